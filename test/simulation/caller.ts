@@ -1,6 +1,7 @@
-/** A client of the whole cluster in simulated time: knows who leads what, and gives up on who says nothing. */
+/** A client of the whole cluster: knows who leads what, and gives up on who says nothing. */
 import { Client } from "../../engine/client/client.ts";
 import type { Call } from "../../engine/client/client.ts";
+import type { Cancel } from "../../engine/io/clock.ts";
 import { SimulatedClock } from "../../engine/io/time_simulated.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
@@ -20,9 +21,27 @@ export type CoordinatorKind = "group" | "transaction";
 /** Nobody answered in time: what was asked for may have happened or not. */
 export class NoAnswer extends Error {}
 
+/** Time and network of a caller, where they are not those of a simulated world. */
+export interface Surroundings {
+  /** Index of the host that is asked first. */
+  readonly first: number;
+  after(ms: number, then: () => void): Cancel;
+  connect(host: string): Promise<Client>;
+}
+
+function surroundingsIn(world: World, name: string, hosts: number): Surroundings {
+  return {
+    first: world.random(`${name} begins`).below(hosts),
+    after: (ms, then) => world.time.after(ms, then),
+    connect: (host) => Client.connect({
+      host, port: PORT, clientId: name, clock: new SimulatedClock(world.time, NOW), dialer: world.network.host(name),
+    }),
+  };
+}
+
 export class Caller {
   readonly name: string;
-  readonly #world: World;
+  readonly #around: Surroundings;
   readonly #hosts: readonly string[];
   readonly #clients = new Map<string, Promise<Client>>();
   readonly #leaders = new Map<string, string>();
@@ -32,15 +51,15 @@ export class Caller {
   readonly #coordinators = new Map<string, string>();
   #next = 0;
 
-  constructor(world: World, name: string, hosts: readonly string[]) {
-    this.#world = world;
+  constructor(world: World | Surroundings, name: string, hosts: readonly string[]) {
+    this.#around = "first" in world ? world : surroundingsIn(world, name, hosts.length);
     this.name = name;
     this.#hosts = hosts;
-    this.#next = world.random(`${name} begins`).below(hosts.length);
+    this.#next = this.#around.first;
   }
 
   pause(ms = AGAIN_MS): Promise<void> {
-    return new Promise((resolve) => this.#world.time.after(ms, resolve));
+    return new Promise((resolve) => this.#around.after(ms, resolve));
   }
 
   async leaderOf(topic: string, partition: number): Promise<string> {
@@ -123,10 +142,10 @@ export class Caller {
     value: InputOfFields<Q>,
     version?: number,
   ): Promise<ValueOfFields<S>> {
-    const connecting = this.#clients.get(host) ?? this.#connect(host);
+    const connecting = this.#clients.get(host) ?? this.#around.connect(host);
     this.#clients.set(host, connecting);
     const late = Promise.withResolvers<never>();
-    const cancel = this.#world.time.after(CALL_MS_MAX, () => late.reject(new NoAnswer(`${host} says nothing`)));
+    const cancel = this.#around.after(CALL_MS_MAX, () => late.reject(new NoAnswer(`${host} says nothing`)));
     try {
       const answered = connecting.then((client) => client.call(call, value, version));
       return await Promise.race([answered, late.promise]);
@@ -142,11 +161,5 @@ export class Caller {
   close(): void {
     for (const connecting of this.#clients.values()) connecting.then((client) => client.close(), () => {});
     this.#clients.clear();
-  }
-
-  #connect(host: string): Promise<Client> {
-    const clock = new SimulatedClock(this.#world.time, NOW);
-    const dialer = this.#world.network.host(this.name);
-    return Client.connect({ host, port: PORT, clientId: this.name, clock, dialer });
   }
 }
