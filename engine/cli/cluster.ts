@@ -1,22 +1,15 @@
 import type { Cluster } from "../client/cluster.ts";
-import { ConnectionLost } from "../client/connection_lost.ts";
-import { SystemClock } from "../io/clock.ts";
-import { KafkaError, UsageError } from "../model/errors.ts";
 import { formatHostAndPort } from "../model/listener.ts";
 import { metadataRequest, metadataResponse } from "../wire/api/03_metadata.ts";
 import { allBrokers } from "./brokers.ts";
-import { risksOf } from "./cluster_risks.ts";
-import type { BrokerState, PartitionState, QuorumState, Risk } from "./cluster_risks.ts";
+import { risksOf } from "../client/cluster_risks.ts";
+import type { PartitionState, Risk } from "../client/cluster_risks.ts";
+import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
+import type { State } from "../client/cluster_summary.ts";
 import type { Command } from "./command.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
-import { describeQuorum } from "./described_quorum.ts";
 import { tableText } from "./table.ts";
 import { configsOf } from "./topic_description.ts";
-
-/** Without a leader the controllers never answer. */
-const QUORUM_MS_MAX = 5_000;
-/** A voter fetches several times a second. */
-const SILENCE_MS_MAX = 5_000;
 
 /** `millrace cluster`: one screen: who leads, who is in sync, what is at risk, and what to do about it. */
 export const clusterCommand: Command = {
@@ -38,13 +31,6 @@ Ends with 1 when something is down: a partition without a leader, or one that re
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
   }),
 };
-
-interface State {
-  readonly clusterId: string | null;
-  readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
-  readonly partitions: readonly PartitionState[];
-  readonly quorum: QuorumState | null;
-}
 
 async function stateOf(cluster: Cluster): Promise<State> {
   const found = await allBrokers(cluster);
@@ -76,57 +62,6 @@ async function stateOf(cluster: Cluster): Promise<State> {
     partitions,
     quorum: await quorumOf(cluster),
   };
-}
-
-/** Null: the controllers do not answer in time. */
-async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
-  const clock = new SystemClock();
-  const late = Promise.withResolvers<null>();
-  const cancel = clock.after(QUORUM_MS_MAX, () => late.resolve(null));
-  try {
-    const asked = describeQuorum(cluster);
-    asked.catch(() => {}); // also when it comes late
-    const quorum = await Promise.race([asked, late.promise]);
-    const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
-    if (quorum === null || leader === undefined) return null;
-    const voters = quorum.voters.map((voter) => ({
-      id: voter.id,
-      isFollowing: voter === leader ||
-        leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX,
-    }));
-    return { leaderId: leader.id, voters };
-  } catch (error) {
-    const isNobodyThere = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
-    if (!isNobodyThere) throw error;
-    return null;
-  } finally {
-    cancel();
-  }
-}
-
-function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
-  const voters = quorum?.voters ?? [];
-  const ids = [...new Set([...brokers, ...voters].map(({ id }) => id))].sort((one, other) => one - other);
-  const nodes = ids.map((id) => {
-    const broker = brokers.find((each) => each.id === id);
-    const replicas = partitions.filter((partition) => partition.replicas.includes(id));
-    return {
-      id,
-      address: broker?.address ?? null,
-      isInService: broker?.isInService ?? null,
-      controller: roleOf(id, quorum),
-      leads: partitions.filter(({ leader }) => leader === id).length,
-      replicas: replicas.length,
-      inSync: replicas.filter(({ isr }) => isr.includes(id)).length,
-    };
-  });
-  return { clusterId, nodes };
-}
-
-function roleOf(id: number, quorum: QuorumState | null): "active" | "standby" | "silent" | null {
-  const voter = quorum?.voters.find((each) => each.id === id);
-  if (voter === undefined) return null;
-  return id === quorum!.leaderId ? "active" : voter.isFollowing ? "standby" : "silent";
 }
 
 function stateText(state: State): string {

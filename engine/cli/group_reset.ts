@@ -1,21 +1,17 @@
-import { GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing } from "../client/coordinators.ts";
+import { commit } from "../client/group_commit.ts";
+import type { NewOffset } from "../client/group_commit.ts";
 import { byTopicPartition, committedOffsets, describeGroup } from "../client/groups.ts";
 import type { TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST, listOffset } from "../client/offsets.ts";
 import { UsageError } from "../model/errors.ts";
 import { DATE_TIME_FORM, durationText, parseDateTime, parseDuration } from "../model/time_text.ts";
 import { typedMs } from "../model/typed_quantity.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../wire/api/08_offset_commit.ts";
 import { existingTopic } from "./connection_flags.ts";
 import { namedPartitions } from "./group_offsets.ts";
 import type { GroupWork } from "./group_work.ts";
 import { offsetLine, readOffsetsFile } from "./offsets_file.ts";
 import type { OffsetLine } from "./offsets_file.ts";
 import { tableText } from "./table.ts";
-
-interface NewOffset extends TopicPartition {
-  readonly offset: number;
-}
 
 /** Where to: the way, and what it says for all groups. */
 interface Target {
@@ -34,11 +30,6 @@ const WAYS = [
   "by-duration",
   "from-file",
 ] as const;
-
-/** Commits without membership carry no generation. */
-const NO_GENERATION = -1;
-/** The last version that names topics instead of giving their ids. */
-const NAMES_UP_TO_VERSION = 9;
 
 /** `groups --reset-offsets`: shows the new offsets, and with `--execute` commits them. */
 export async function resetOffsets(work: GroupWork, groupIds: readonly string[]): Promise<number> {
@@ -187,38 +178,4 @@ export function durationMs(text: string): number {
   const typed = typedMs(text);
   const example = typed === null ? "such as PT1H30M" : `here ${durationText(typed)}`;
   throw new UsageError(`--by-duration ${text}: write it as PnDTnHnMnS, ${example}`);
-}
-
-async function commit(
-  { clock, cluster }: GroupWork,
-  groupId: string,
-  offsets: readonly NewOffset[],
-): Promise<void> {
-  const client = await coordinatorOf(cluster, clock, GROUP_KEY, groupId);
-  const version = Math.min(client.versionOf(offsetCommitRequest), NAMES_UP_TO_VERSION);
-  await retryWhilePassing(clock, async () => {
-    const answer = await client.call(
-      { request: offsetCommitRequest, response: offsetCommitResponse },
-      {
-        groupId,
-        generationIdOrMemberEpoch: NO_GENERATION,
-        memberId: "",
-        topics: [...new Set(offsets.map(({ topic }) => topic))].map((name) => ({
-          name,
-          partitions: offsets
-            .filter(({ topic }) => topic === name)
-            .map(({ offset, partition }) => ({
-              partitionIndex: partition,
-              committedOffset: offset,
-              committedMetadata: "",
-            })),
-        })),
-      },
-      version,
-    );
-    for (const { name, partitions } of answer.topics) {
-      for (const { errorCode, partitionIndex } of partitions)
-        refuseError(errorCode, `${name} ${partitionIndex}`);
-    }
-  });
 }

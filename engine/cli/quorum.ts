@@ -4,7 +4,7 @@ import { SystemClock } from "../io/clock.ts";
 import { UsageError } from "../model/errors.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
-import { describeQuorum } from "./described_quorum.ts";
+import { describeQuorum } from "../client/described_quorum.ts";
 import { addController, letChange, removeController } from "./quorum_changes.ts";
 import { rescue } from "./quorum_rescue.ts";
 import { tableText } from "./table.ts";

@@ -9,7 +9,7 @@ import { updateFeaturesRequest, updateFeaturesResponse } from "../wire/api/57_up
 import { addRaftVoterRequest, addRaftVoterResponse } from "../wire/api/80_add_raft_voter.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../wire/api/81_remove_raft_voter.ts";
 import type { Flags, Terminal } from "./command.ts";
-import { describeQuorum } from "./described_quorum.ts";
+import { describeQuorum } from "../client/described_quorum.ts";
 import { DEFAULT_DIRECTORY } from "./listener_flags.ts";
 import { readPropertiesFile } from "./properties_file.ts";
 

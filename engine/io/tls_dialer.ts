@@ -14,12 +14,18 @@ export class TlsRefused extends Error {
  * host that was asked for.
  */
 export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
-  return { connect: (host, port, events) => connectTls(identity, checksHost, host, port, events) };
+  const isHarmless = (code: string) => code === OTHER_HOST && !checksHost;
+  return { connect: (host, port, events) => connectTls(identity, isHarmless, host, port, events) };
+}
+
+/** Only for a port that this very process listens on: nobody else can be there, so no authority is needed. */
+export function ownTlsDialer(identity: TlsIdentity): Dialer {
+  return { connect: (host, port, events) => connectTls(identity, () => true, host, port, events) };
 }
 
 async function connectTls(
   identity: TlsIdentity,
-  checksHost: boolean,
+  isHarmless: (code: string) => boolean,
   host: string,
   port: number,
   events: TcpEvents,
@@ -41,7 +47,7 @@ async function connectTls(
     socket: {
       handshake: (socket, _, error) => {
         const code = (error as { code?: string } | null)?.code ?? null;
-        const isGood = code === null || (code === OTHER_HOST && !checksHost);
+        const isGood = code === null || isHarmless(code);
         if (!isGood) {
           secured.reject(new TlsRefused(refusalText(code, host)));
           return void socket.end();

@@ -1,7 +1,7 @@
 /** What `millrace cluster` makes of a cluster, and where more replicas go. */
 import { describe, expect, test } from "bun:test";
-import { risksOf } from "../../engine/cli/cluster_risks.ts";
-import type { ClusterState, PartitionState } from "../../engine/cli/cluster_risks.ts";
+import { risksOf } from "../../engine/client/cluster_risks.ts";
+import type { ClusterState, PartitionState } from "../../engine/client/cluster_risks.ts";
 import { planFactor } from "../../engine/metadata/replication_factor.ts";
 
 const BROKERS = [1, 2, 3].map((id) => ({ id, isInService: true }));

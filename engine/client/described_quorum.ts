@@ -1,5 +1,5 @@
-import { refuseError } from "../client/coordinators.ts";
-import type { Cluster } from "../client/cluster.ts";
+import { refuseError } from "./coordinators.ts";
+import type { Cluster } from "./cluster.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../wire/api/55_describe_quorum.ts";
 import { describeClusterRequest, describeClusterResponse } from "../wire/api/60_describe_cluster.ts";
 import type { ValueOf } from "../wire/schema.ts";

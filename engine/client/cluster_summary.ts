@@ -1,0 +1,70 @@
+import { SystemClock } from "../io/clock.ts";
+import { KafkaError, UsageError } from "../model/errors.ts";
+import type { Cluster } from "./cluster.ts";
+import type { BrokerState, PartitionState, QuorumState } from "./cluster_risks.ts";
+import { ConnectionLost } from "./connection_lost.ts";
+import { describeQuorum } from "./described_quorum.ts";
+
+/** Without a leader the controllers never answer. */
+const QUORUM_MS_MAX = 5_000;
+/** A voter fetches several times a second. */
+const SILENCE_MS_MAX = 5_000;
+
+export interface State {
+  readonly clusterId: string | null;
+  readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
+  readonly partitions: readonly PartitionState[];
+  readonly quorum: QuorumState | null;
+}
+
+/** Null: the controllers do not answer in time. */
+export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
+  const clock = new SystemClock();
+  const late = Promise.withResolvers<null>();
+  const cancel = clock.after(QUORUM_MS_MAX, () => late.resolve(null));
+  try {
+    const asked = describeQuorum(cluster);
+    asked.catch(() => {}); // also when it comes late
+    const quorum = await Promise.race([asked, late.promise]);
+    const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
+    if (quorum === null || leader === undefined) return null;
+    const voters = quorum.voters.map((voter) => ({
+      id: voter.id,
+      isFollowing: voter === leader ||
+        leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX,
+    }));
+    return { leaderId: leader.id, voters };
+  } catch (error) {
+    const isNobodyThere = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
+    if (!isNobodyThere) throw error;
+    return null;
+  } finally {
+    cancel();
+  }
+}
+
+/** A row for each node. */
+export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
+  const voters = quorum?.voters ?? [];
+  const ids = [...new Set([...brokers, ...voters].map(({ id }) => id))].sort((one, other) => one - other);
+  const nodes = ids.map((id) => {
+    const broker = brokers.find((each) => each.id === id);
+    const replicas = partitions.filter((partition) => partition.replicas.includes(id));
+    return {
+      id,
+      address: broker?.address ?? null,
+      isInService: broker?.isInService ?? null,
+      controller: roleOf(id, quorum),
+      leads: partitions.filter(({ leader }) => leader === id).length,
+      replicas: replicas.length,
+      inSync: replicas.filter(({ isr }) => isr.includes(id)).length,
+    };
+  });
+  return { clusterId, nodes };
+}
+
+function roleOf(id: number, quorum: QuorumState | null): "active" | "standby" | "silent" | null {
+  const voter = quorum?.voters.find((each) => each.id === id);
+  if (voter === undefined) return null;
+  return id === quorum!.leaderId ? "active" : voter.isFollowing ? "standby" : "silent";
+}
