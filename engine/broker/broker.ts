@@ -39,9 +39,7 @@ import { Connection } from "./connection.ts";
 import type { ConnectionHost } from "./connection.ts";
 import { Coordinators } from "./coordinators.ts";
 import type { Health } from "./health.ts";
-import type * as MetricsPage from "./metrics/metrics_page.ts";
-import type * as RequestTimesModule from "./metrics/request_times.ts";
-import type { RequestTimes } from "./metrics/request_times.ts";
+import { RequestTimes } from "./metrics/request_times.ts";
 import { DeletedTopics } from "./deleted_topics.ts";
 import { FetchSessionCache } from "./fetch_session.ts";
 import type * as ListenerGates from "./listener_gate.ts";
@@ -123,7 +121,6 @@ export class Broker implements ConnectionHost, Services {
   readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
   readonly #cancelSweep: Cancel;
   #heldBytes = 0;
-  #metrics: Promise<string> | null = null;
   #stopped: Promise<void> | null = null;
   #allClosed: (() => void) | null = null;
 
@@ -238,19 +235,13 @@ export class Broker implements ConnectionHost, Services {
     };
   }
 
-  /** From now on `metrics` tells of requests, too. */
-  measureRequests(): void {
-    const { RequestTimes: Meter } = require("./metrics/request_times.ts") as typeof RequestTimesModule;
-    this.requestMeter ??= new Meter(this.clock);
+  /** From now on requests are counted and timed. */
+  measureRequests(): RequestTimes {
+    return this.requestMeter ??= new RequestTimes(this.clock);
   }
 
-  /** For Prometheus. Whoever asks while a page is put together gets the same one: a flood costs no more. */
-  metrics(): Promise<string> {
-    const { metricsPage } = require("./metrics/metrics_page.ts") as typeof MetricsPage;
-    this.#metrics ??= metricsPage(this).finally(() => {
-      this.#metrics = null;
-    });
-    return this.#metrics;
+  connections(): Iterable<Connection> {
+    return this.#connections.keys();
   }
 
   /** Takes no more, answers what is parked or in flight, then closes every connection. */

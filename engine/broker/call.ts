@@ -57,7 +57,10 @@ export interface Services {
 
 /** Counts requests and their times (metrics/request_times.ts). */
 export interface RequestMeter {
+  /** For how many requests the time of this one stands; 0: it is not timed. */
+  weightOf(call: Call): number;
   answered(call: Call): void;
+  readCold(): void;
 }
 
 /** What clients with quotas have to wait for (quotas/client_quotas.ts). Times are in milliseconds. */
@@ -175,8 +178,12 @@ export class Call {
   readonly header: CallHeader;
   /** As of the last sweep. */
   readonly takenUpAt: MonotonicMs;
-  /** Exactly; 0 without a meter. */
+  /** See RequestMeter; 0 without one. */
+  readonly weight: number;
+  /** Exactly; 0 when it is not timed. */
   readonly beganAt: number;
+  /** A fetch, and not that of a replica. */
+  isOfConsumer = false;
   /** False: somebody still needs the request's bytes when it is answered. */
   isDoneWithBytes = true;
   /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */
@@ -191,7 +198,8 @@ export class Call {
     this.caller = caller;
     this.header = header;
     this.takenUpAt = services.sweptAt;
-    this.beganAt = services.requestMeter === null ? 0 : services.clock.monotonicMs();
+    this.weight = services.requestMeter?.weightOf(this) ?? 0;
+    this.beganAt = this.weight === 0 ? 0 : services.clock.monotonicMs();
   }
 
   get api(): Api {

@@ -123,6 +123,7 @@ export class Connection implements SocketHandler, Caller {
     this.#sender = new Sender(socket, {
       onIdle: () => this.#run(),
       onBroken: (error) => this.#broken(error),
+      onCold: () => host.services.requestMeter?.readCold(),
     });
     this.#activeAt = host.sweptAt;
     this.#frameBeganAt = host.sweptAt;
@@ -141,6 +142,20 @@ export class Connection implements SocketHandler, Caller {
   /** When anything last happened here, as sweeps see it. */
   get activeAt(): MonotonicMs {
     return this.#activeAt;
+  }
+
+  /** Those that `inFlight` counts. */
+  get calls(): readonly Call[] {
+    return this.#calls.slice(this.#first);
+  }
+
+  /** One has arrived whole, and is not taken up yet. */
+  get hasWaitingRequest(): boolean {
+    return this.#held !== null;
+  }
+
+  get isSending(): boolean {
+    return !this.#sender.isIdle;
   }
 
   /** Requests taken up and not yet answered. */

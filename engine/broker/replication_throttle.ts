@@ -32,6 +32,7 @@ export class ReplicationThrottle {
 
   /** To any follower. */
   sent(partition: Partition, byteCount: number): void {
+    partition.traffic.replicationBytesOut += byteCount;
     this.#rate.copied(partition, byteCount);
   }
 }

@@ -39,6 +39,8 @@ export interface SenderEvents {
   onIdle(): void;
   /** The answer cannot be completed: a file too short, a disk that fails. */
   onBroken(error: unknown): void;
+  /** What leaves next has to be read from the disk. */
+  onCold?(): void;
 }
 
 /**
@@ -168,6 +170,7 @@ export class Sender {
     const isReadOn = goesOn && this.#wasCold && length >= READ_ON_BYTES;
     const isCold = isMissing || (isReadOn && hasToReadOn(range.file, position, length));
     this.#wasCold = isCold;
+    if (isCold) this.#events.onCold?.();
     this.#lastFile = range.file;
     this.#lastEnd = position + length;
     const readOnBytes = goesOn ? READ_ON_SEQUENTIAL_BYTES : READ_ON_BYTES;

@@ -33,7 +33,7 @@ import type * as Membership from "./serve_member.ts";
 import { Signals } from "./signals.ts";
 import { tellUnheard } from "./unheard.ts";
 import type * as EnvironmentProperties from "./environment_properties.ts";
-import type * as ProcessMetrics from "./process_metrics.ts";
+import type * as Metrics from "./node_metrics.ts";
 import { releaseVersion } from "./version.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
@@ -92,6 +92,7 @@ export const serveCommand: Command = {
     },
     "json-log": { kind: "switch", help: "log lines as JSON" },
     "health-port": { kind: "text", value: "PORT", help: "for GET /health and /metrics; or HOST:PORT" },
+    "metrics-port": { kind: "text", value: "PORT", help: "a port for Prometheus alone; or HOST:PORT" },
   },
   notes: `
 process.roles in the properties makes it a broker or a controller of a cluster: see \`millrace format\`.
@@ -115,7 +116,7 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
     ? await loadClusterFlags().placeOf(flags, alone)
     : null;
   const config = place === null ? alone : readConfig(flags, settings, place.properties);
-  const healthPlace = healthAddress(flags);
+  const httpPlaces = ["health-port", "metrics-port"].flatMap((flag) => httpPlace(flags, flag) ?? []);
   const dir = resolve(config.dataDirectory ?? DEFAULT_DIRECTORY);
   const others = config.dataDirectories.slice(1).map((other) =>
     ({ dir: resolve(other), disk: systemDisk({ readOnly: false }) }));
@@ -125,7 +126,7 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
   // Before anything is made: a port in use should not leave a new directory behind.
   const probe = new SystemNet(systemDisk({ readOnly: true }).native);
   Broker.checkAddresses(probe, config.listeners);
-  if (healthPlace !== null) startHealth(healthPlace, probe, () => NOT_YET).stop();
+  startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const version = releaseVersion();
   const openedMs = clock.monotonicMs();
   const adopt = flags.switch("adopt") ? { adopt: loadAdopted().adoptFolders } : {};
@@ -135,8 +136,8 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
   }
   const parts = { dir, others, config, clock, random, codecs, logger };
   if (role === "controller") {
-    const health = (net: SystemNet, check: () => Health) =>
-      healthPlace === null ? null : startHealth(healthPlace, net, check);
+    const health = (net: SystemNet, check: () => Health, metrics: () => Metrics.NodeMetrics) =>
+      startHttp(httpPlaces, net, check, metricsPages(metrics));
     return loadLoneController().serveController(parts, signals.first, terminal, health);
   }
   place?.format();
@@ -150,7 +151,7 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
   logger.info("millrace starts", { version, bun: Bun.version, platform, dir: realDir, lastStop, tookMs });
   store.problems.add(() => settings.problems);
   let broker: Broker | null = null;
-  let health: Listener | null = null;
+  let health: Pick<Listener, "stop"> | null = null;
   try {
     const net = new SystemNet(store.disk.native);
     broker = Broker.start(store, { net, clock, random, codecs, logger });
@@ -158,13 +159,12 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
       const { details, ok } = broker!.health();
       return { ok, details: { version, ...details } };
     };
-    const metrics = async () => await broker!.metrics() + loadProcessMetrics().processMetrics();
-    if (healthPlace !== null) {
-      broker.measureRequests();
-      health = startHealth(healthPlace, net, check, { "/metrics": metrics });
-    }
+    if (httpPlaces.length > 0) broker.measureRequests();
+    const metrics = () => loadMetrics().NodeMetrics.ofBroker(broker!, membership?.quorum ?? null);
+    health = startHttp(httpPlaces, net, check, metricsPages(metrics));
     await membership?.ready();
   } catch (error) {
+    health?.stop();
     await broker?.stop();
     await store.close();
     throw error;
@@ -198,8 +198,8 @@ function loadEnvironment(): typeof EnvironmentProperties {
   return require("./environment_properties.ts") as typeof EnvironmentProperties;
 }
 
-function loadProcessMetrics(): typeof ProcessMetrics {
-  return require("./process_metrics.ts") as typeof ProcessMetrics;
+function loadMetrics(): typeof Metrics {
+  return require("./node_metrics.ts") as typeof Metrics;
 }
 
 function loadClusterFlags(): typeof ClusterFlags {
@@ -278,28 +278,44 @@ function keepDirectory({ misreadings, properties }: PropertiesFile, logger: Logg
 
 const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
 
-/** `--health-port` alone is on the host that clients use. */
-function healthAddress(flags: Flags): HostAndPort | null {
-  const text = flags.text("health-port");
-  const address = text?.includes(":") === true ? parseAddress(text) : null;
-  if (address !== null) return address;
-  const port = flags.port("health-port");
-  return port === undefined ? null : { host: flags.text("host") ?? DEFAULT_HOST, port };
+interface HttpPlace extends HostAndPort {
+  readonly flag: string;
 }
 
-function startHealth(
-  { host, port }: HostAndPort,
+/** A port alone is on the host that clients use. */
+function httpPlace(flags: Flags, flag: string): HttpPlace | null {
+  const text = flags.text(flag);
+  const address = text?.includes(":") === true ? parseAddress(text) : null;
+  if (address !== null) return { ...address, flag };
+  const port = flags.port(flag);
+  return port === undefined ? null : { host: flags.text("host") ?? DEFAULT_HOST, port, flag };
+}
+
+/** Nothing of them is loaded before the first scrape. */
+function metricsPages(make: () => Metrics.NodeMetrics): TextPages {
+  let metrics: Metrics.NodeMetrics | null = null;
+  return { "/metrics": async () => Buffer.concat(await (metrics ??= make()).page()).toString() };
+}
+
+function startHttp(
+  places: readonly HttpPlace[],
   net: SystemNet,
   check: () => Health,
-  pages: TextPages = {},
-): Listener {
-  try {
-    return serveHealth(net, host, port, check, pages);
-  } catch (error) {
-    if (!(error instanceof NetError)) throw error;
-    const reason = error.code === "EADDRINUSE" ? "the port is in use: choose another" : error.message;
-    throw new UsageError(`--health-port ${port}: ${reason} (${error.code})`, { cause: error });
+  pages: TextPages,
+): Pick<Listener, "stop"> {
+  const listeners: Listener[] = [];
+  const stop = () => listeners.forEach((listener) => listener.stop());
+  for (const { flag, host, port } of places) {
+    try {
+      listeners.push(serveHealth(net, host, port, check, pages));
+    } catch (error) {
+      stop();
+      if (!(error instanceof NetError)) throw error;
+      const reason = error.code === "EADDRINUSE" ? "the port is in use: choose another" : error.message;
+      throw new UsageError(`--${flag} ${port}: ${reason} (${error.code})`, { cause: error });
+    }
   }
+  return { stop };
 }
 
 /** A unit of `Type=notify` counts as started from now on. */

@@ -1,4 +1,5 @@
 import type { Health } from "../broker/health.ts";
+import { RequestTimes } from "../broker/metrics/request_times.ts";
 import type { Listener } from "../io/net.ts";
 import { systemDisk } from "../io/disk_system.ts";
 import { SystemNet } from "../io/net_system.ts";
@@ -7,6 +8,7 @@ import { formatHostAndPort } from "../model/listener.ts";
 import { startController } from "../node/lone_controller.ts";
 import type { StoreOptions } from "../store/store.ts";
 import type { Terminal } from "./command.ts";
+import { NodeMetrics } from "./node_metrics.ts";
 import { tellUnheard } from "./unheard.ts";
 import { releaseVersion } from "./version.ts";
 
@@ -15,21 +17,24 @@ export async function serveController(
   options: StoreOptions,
   signal: Promise<string>,
   terminal: Terminal,
-  startHealth: (net: SystemNet, check: () => Health) => Listener | null,
+  startHealth: (net: SystemNet, check: () => Health, metrics: () => NodeMetrics) => Pick<Listener, "stop">,
 ): Promise<number> {
-  const { config, dir, logger } = options;
+  const { clock, config, dir, logger } = options;
   const disk = systemDisk({ readOnly: false });
   const net = new SystemNet(disk.native);
   const version = releaseVersion();
-  const { clusterId, node, stop } = startController({ ...options, disk, net, dialer: SYSTEM_DIALER });
+  const requests = new RequestTimes(clock);
+  const parts = { disk, net, dialer: SYSTEM_DIALER, requestMeter: requests };
+  const { clusterId, node, stop } = startController({ ...options, ...parts });
   const { nodeId } = config;
   logger.info("a controller of millrace starts", { version, clusterId, nodeId, dir });
   const { quorum } = node;
+  const measured = { clock, nodeId, directories: [{ dir, disk }], requests, broker: null };
   const health = startHealth(net, () => {
     const { epoch, leaderId } = quorum;
     const details = { version, clusterId, nodeId, leaderId, epoch, diskFault: disk.fault?.message ?? null };
     return { ok: disk.fault === null && leaderId >= 0, details };
-  });
+  }, () => new NodeMetrics({ ...measured, controller: quorum }));
   const stopTelling = tellUnheard(logger);
   const addresses = config.listeners.controllers.map(({ host, port }) => formatHostAndPort(host, port));
   terminal.out(`millrace ready as controller ${nodeId} on ${addresses.join(", ")}, data in ${dir}\n`);
@@ -40,7 +45,7 @@ export async function serveController(
   });
   logger.info("stopping", { signal: await Promise.race([signal, exclusion]) });
   const isWhole = await stop();
-  health?.stop();
+  health.stop();
   stopTelling();
   logger.info("stopped");
   if (excluded !== null) throw excluded as Error; // the last line says why

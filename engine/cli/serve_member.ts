@@ -18,6 +18,8 @@ const LEAVE_MS_MAX = 30_000;
 /** The broker of this process as one of several. */
 export interface Membership {
   readonly store: Store;
+  /** Null: this process is none of the controllers. */
+  readonly quorum: ControllerNode["quorum"] | null;
   /** Resolves with the signal, or with the reason why this broker can be no part of the cluster any more. */
   readonly ended: Promise<string>;
   readonly isExcluded: boolean;
@@ -28,12 +30,17 @@ export interface Membership {
 }
 
 /** For a process that is one of the controllers, too. */
-function ownSource(options: StoreOptions, net: SystemNet): NonNullable<JoinOptions["ownSource"]> {
+function ownSource(
+  options: StoreOptions,
+  net: SystemNet,
+  made: (node: ControllerNode) => void,
+): NonNullable<JoinOptions["ownSource"]> {
   return ({ directory: { wasCleanlyClosed }, directoryId, environment }, clusterId, leader) => {
     // By flags, and not by properties that name all controllers (cluster_flags.ts).
     const growsAlone = clusterRole(options.config) === "alone";
     const parts = { ...options, environment, directoryId, wasCleanlyClosed, clusterId, growsAlone };
     const node = new ControllerNode({ ...parts, net, dialer: SYSTEM_DIALER });
+    made(node);
     return new OwnSource(node, leader);
   };
 }
@@ -50,9 +57,13 @@ export async function join(
   });
   cancelled.catch(() => {}); // also when it comes later
   const disk = systemDisk({ readOnly: false });
+  let quorum: Membership["quorum"] = null;
+  const made = (node: ControllerNode) => {
+    quorum = node.quorum;
+  };
   const { failed, member, store } = await joinCluster({
     ...options, disk, dialer: new DirectDialer(disk.native), hostName: hostname(), cancelled,
-    ...(role === "both" && { ownSource: ownSource(options, new SystemNet(disk.native)) }),
+    ...(role === "both" && { ownSource: ownSource(options, new SystemNet(disk.native), made) }),
   });
   let isExcluded = false;
   const excluded = failed.catch((error: Error) => {
@@ -61,6 +72,7 @@ export async function join(
   });
   return {
     store,
+    quorum,
     ended: Promise.race([signal, excluded]),
     get isExcluded() {
       return isExcluded;

@@ -19,6 +19,7 @@ import type {
   SyncRequest,
 } from "./classic/event.ts";
 import { offsetRecord } from "./committed_offset.ts";
+import type { OffsetStore } from "./offset_store.ts";
 import type { ConsumerDescription } from "./consumer/describe.ts";
 import type {
   HeartbeatAnswer as ConsumerHeartbeatAnswer,
@@ -338,6 +339,13 @@ export class GroupCoordinator {
       await shard.write([]);
       return fetched;
     });
+  }
+
+  /** For metrics: the groups that are loaded here, as they are now, durable or not. */
+  *loadedGroups(): Generator<{ group: Group; committed: ReturnType<OffsetStore["ofGroup"]> }> {
+    for (const { state: { groups, offsets } } of [...this.#coordinator.loadedShards()]) {
+      for (const group of [...groups.values()]) yield { group, committed: offsets.ofGroup(group.groupId) };
+    }
   }
 
   /** OffsetDelete, of partitions that exist. */

@@ -1,5 +1,6 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
 import type { Native } from "../../native/native.ts";
+import type { Durations } from "../base/durations.ts";
 import { DiskFault } from "../model/errors.ts";
 import type { Cancel } from "./clock.ts";
 
@@ -22,6 +23,8 @@ import type { Cancel } from "./clock.ts";
 export interface Disk {
   /** For io/net: sendfile and its kind. */
   readonly native: Native;
+  /** How long the syncs of its files took. Absent: it has no device. */
+  readonly syncTimes?: Durations;
   /** The first latched fault of this data directory (K1). */
   readonly fault: DiskFault | null;
   /** Called once, when a fault latches; at once when that has already happened. */

@@ -4,6 +4,7 @@ import { EAGAIN, ENOSYS, errnoName } from "../../native/errno.ts";
 import type { Native } from "../../native/native.ts";
 import type { DiskFault } from "../model/errors.ts";
 import { pause } from "./clock.ts";
+import { Durations } from "../base/durations.ts";
 import type { Cancel } from "./clock.ts";
 import type { DirectoryEntry, Disk, DiskFile, DiskLock } from "./disk.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
@@ -25,7 +26,8 @@ export class NodeDisk implements Disk {
   readonly #readOnly: boolean;
   readonly #latch: FaultLatch;
   readonly #scratch = new Scratch();
-  readonly #pace = { lastSyncMs: Infinity };
+  readonly syncTimes = new Durations();
+  readonly #pace = { lastSyncMs: Infinity, times: this.syncTimes };
   #lock: NodeDiskLock | null = null;
   /** Syncs of the file system that run. */
   readonly #fileSystemSyncs = new Set<Promise<void>>();

@@ -9,6 +9,7 @@ import {
 } from "../../native/native.ts";
 import type { Native } from "../../native/native.ts";
 import { assert } from "../base/assert.ts";
+import type { Durations } from "../base/durations.ts";
 import { DiskFault } from "../model/errors.ts";
 import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "./disk.ts";
 import type { DiskFile, Reservation } from "./disk.ts";
@@ -60,6 +61,7 @@ export interface FileContext {
 export interface SyncPace {
   /** What the last sync took, from call to answer; Infinity before the first. */
   lastSyncMs: number;
+  readonly times: Durations;
 }
 
 /** A file of NodeDisk. See DiskFile. */
@@ -198,6 +200,7 @@ export class NodeDiskFile implements DiskFile {
     return new Promise((resolve, reject) => {
       const done = (error: unknown): void => {
         pace.lastSyncMs = performance.now() - startedMs;
+        pace.times.add(pace.lastSyncMs, startedMs + pace.lastSyncMs);
         if (error == null && covered > slot.syncedWrites) slot.syncedWrites = covered;
         descriptors.unpin(slot);
         settleSync(latch, slot.path, error, resolve, reject);

@@ -168,9 +168,6 @@ export class Log {
 
   // State
 
-  /** Of all batches since the log was opened. */
-  appendedBytes = 0;
-
   get config(): LogConfig {
     return this.#config;
   }
@@ -488,7 +485,6 @@ export class Log {
     this.#changes++;
     const lastOffset = (baseOffset + producer.lastOffsetDelta) as Offset;
     const batch = { records, batchBytes, baseOffset, maxTimestamp, producer, marker };
-    this.appendedBytes += batchBytes;
     const settled = this.#tail.append(batch);
     if (settled instanceof DiskFault) return this.#refuse(refusedByDisk(settled));
     return {

@@ -11,7 +11,7 @@ import { NO_BROKER_EPOCH } from "./clean_shutdown.ts";
 import { partitionDirectoryName } from "./directory_names.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "./log.ts";
-import type { LastStop, LogDirectory } from "./log_directory.ts";
+import type { DirectoryFigures, LastStop, LogDirectory } from "./log_directory.ts";
 import { isReservedDirectoryId } from "./meta_properties.ts";
 import { PARTITION_METADATA_FILE } from "./partition_metadata.ts";
 import { LOG_SUFFIX } from "./segment_names.ts";
@@ -21,7 +21,7 @@ import type { SpaceGuard } from "./space_guard.ts";
 export interface LogStorage extends Pick<
   LogDirectory,
   | "dir" | "wasCleanlyClosed" | "lastStop" | "previousBrokerEpoch" | "hasCloseFailed"
-  | "recall" | "noteRun" | "start" | "problems" | "close" | "abandon"
+  | "recall" | "noteRun" | "start" | "problems" | "figures" | "close" | "abandon"
   | "partitions" | "hasPartition" | "topicIdOnDisk" | "checkpointedHighWatermark"
   | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
   | "isForgetting" | "persistDeletions" | "persistLogStarts"
@@ -223,6 +223,10 @@ export class LogDirectories implements LogStorage {
       yield { kind: "disk_failed", reason };
     }
     for (const directory of this.#directories()) yield* directory.problems();
+  }
+
+  figures(): DirectoryFigures[] {
+    return this.#directories().flatMap((directory) => directory.figures());
   }
 
   *partitions(): Generator<{ readonly topic: string; readonly partition: number }, void, undefined> {

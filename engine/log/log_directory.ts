@@ -31,7 +31,15 @@ import {
 } from "./partition_metadata.ts";
 import { isRemembered, removeRunNote, writeRunNote } from "./run_note.ts";
 import { SpaceGuard } from "./space_guard.ts";
+import type { Syncer } from "./syncer.ts";
 import { removeSegments, truncateFiles } from "./truncate_files.ts";
+
+/** For metrics: the work that goes on in one data directory beside appends and reads. */
+export interface DirectoryFigures {
+  readonly dir: string;
+  readonly cleaner: Pick<LogCleaner, "backlogBytes" | "cleanings">;
+  readonly journal: Syncer["journaled"];
+}
 
 export interface LogDirectoryOptions {
   readonly dir: string;
@@ -204,6 +212,10 @@ export class LogDirectory {
     yield* this.#checkpoints.problems();
     yield* this.#upkeep.problems();
     yield* this.#cleaner.problems();
+  }
+
+  figures(): DirectoryFigures[] {
+    return [{ dir: this.dir, cleaner: this.#cleaner, journal: this.#environment.syncer.journaled }];
   }
 
   /** The compaction of its logs. */

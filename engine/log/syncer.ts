@@ -47,6 +47,13 @@ export interface JournalNote {
   generation: number;
 }
 
+/** What a journal took since the start: a block is one sync, an entry stands for that of one log. */
+export interface Journaled {
+  blocks: number;
+  entries: number;
+  bytes: number;
+}
+
 /** "journal": the bytes are durable, the files may not hold them yet. Nothing: the files do. */
 export type Reached = "journal" | void;
 
@@ -66,6 +73,8 @@ export interface SyncWaiter {
  * A log has at most one job in flight.
  */
 export interface Syncer {
+  /** Absent: it keeps no journal. */
+  readonly journaled?: Readonly<Journaled>;
   sync(job: SyncJob, waiter: SyncWaiter): void;
   /**
    * Before bytes that were synced give way to others at the same place of a file of the same name: no crash

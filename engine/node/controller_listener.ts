@@ -2,7 +2,7 @@ import { ADMINISTRATORS_APIS } from "./controller_apis.ts";
 import type { Administered } from "./administered_store.ts";
 import { SWEEP_MS, TOTAL_REQUEST_BYTES_MAX } from "../broker/broker_limits.ts";
 import { accessTo } from "../broker/access_to.ts";
-import type { Access, Call, Caller, ServedApi, Services } from "../broker/call.ts";
+import type { Access, Call, Caller, RequestMeter, ServedApi, Services } from "../broker/call.ts";
 import { Connection } from "../broker/connection.ts";
 import type { ConnectionHost } from "../broker/connection.ts";
 import { ListenerGate } from "../broker/listener_gate.ts";
@@ -33,6 +33,7 @@ export interface ControllerListenerOptions {
   readonly role: ControllerRole;
   /** What the quorum and the controller answer, beside administrators' requests. */
   readonly apis: readonly ServedApi[];
+  readonly requestMeter?: RequestMeter;
 }
 
 /**
@@ -198,7 +199,7 @@ function servicesFor(
   const services: ControllersServices = {
     clock, random, logger, store, apis, access,
     quotas: new MutationQuotas({ clock, config: () => store.config }, () => store.image),
-    requestMeter: null,
+    requestMeter: options.requestMeter ?? null,
     deletedTopics: { add: () => {} }, // brokers make topics anew, not controllers
     get sweptAt() {
       return clock.monotonicMs();

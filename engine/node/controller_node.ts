@@ -1,4 +1,5 @@
 import type { Uuid } from "../base/uuid.ts";
+import type { RequestMeter } from "../broker/call.ts";
 import type { Client } from "../client/client.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
@@ -46,6 +47,7 @@ export interface ControllerNodeOptions {
   readonly dialer: Dialer;
   /** Controllers that join get votes without being asked for. Absent: when somebody says so. */
   readonly growsAlone?: boolean;
+  readonly requestMeter?: RequestMeter;
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { RequestMeter } from "../broker/call.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Net } from "../io/net.ts";
 import type { Dialer } from "../io/tcp.ts";
@@ -11,6 +12,7 @@ export interface LoneControllerOptions extends StoreOptions {
   readonly disk: Disk;
   readonly net: Net;
   readonly dialer: Dialer;
+  readonly requestMeter?: RequestMeter;
 }
 
 /** A controller without a broker beside it, and the data directory that it holds. */

@@ -7,6 +7,7 @@ import type { Prepared } from "../log/batch_preparation.ts";
 import type { TransactionEnd } from "../log/control_record.ts";
 import type { EpochEnd } from "../log/epoch_history.ts";
 import type { Log } from "../log/log.ts";
+import { totalBytes } from "../log/pieces.ts";
 import { isOutOfRange } from "../log/read_plan.ts";
 import type { FileRange } from "../log/read_plan.ts";
 import type { ProducerBatch, ProducerRefusal } from "../log/producer_state.ts";
@@ -19,6 +20,7 @@ import type { LeaderEpoch, Offset, TimestampMs } from "../model/offsets.ts";
 import { CommitWaiters } from "./commit_waiters.ts";
 import { Leadership } from "./leadership.ts";
 import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
+import { Traffic } from "./traffic.ts";
 
 /** What readers see: "written" is for followers, who need what is not committed yet. */
 export type Isolation = "uncommitted" | "committed" | "written";
@@ -93,16 +95,17 @@ export class Partition {
   #sharedHighWatermark: Offset | null = null;
   readonly #commits = new CommitWaiters();
   #isGone = false;
-  /** To consumers, since it was opened. */
-  sentBytes = 0;
+  /** Of its whole topic. */
+  readonly traffic: Traffic;
   readonly #waiters = new Set<PartitionWaiter>();
   readonly #endListeners = new Set<TransactionEndListener>();
   /** Appends that are being prepared, in order: later ones queue behind. */
   #preparing: Promise<unknown> | null = null;
 
   /** `leaderEpoch` as the metadata says. */
-  constructor(log: Log, leaderEpoch: LeaderEpoch) {
+  constructor(log: Log, leaderEpoch: LeaderEpoch, traffic = new Traffic()) {
     this.#log = log;
+    this.traffic = traffic;
     this.topic = log.topic;
     this.topicId = log.topicId;
     this.index = log.partition;
@@ -284,6 +287,7 @@ export class Partition {
   /** Appends one batch of the leader's, as it is. */
   replicate(records: readonly Uint8Array[]): AppendResult {
     if (this.#isGone || !this.#isFollowing) return this.#refuseGone();
+    this.traffic.replicationBytesIn += totalBytes(records);
     return this.#log.appendAsFollower(records);
   }
 
@@ -315,7 +319,13 @@ export class Partition {
     guard: VerificationGuard | null = null,
   ): AppendResult {
     if (this.#isGone || this.#isFollowing) return this.#refuseGone();
-    return this.log.appendAsLeader(records, this.#leaderEpoch, source, guard);
+    const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard);
+    if (!result.ok || result.duplicate) return result;
+    const { traffic } = this;
+    traffic.batchesIn++;
+    traffic.messagesIn += result.lastOffset - result.baseOffset + 1;
+    traffic.bytesIn += totalBytes(records);
+    return result;
   }
 
   /**

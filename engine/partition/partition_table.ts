@@ -1,6 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { Uuid } from "../base/uuid.ts";
 import type { Partition } from "./partition.ts";
+import { TrafficTable } from "./traffic.ts";
 
 type ByIndex = Map<number, Partition>;
 
@@ -9,6 +10,7 @@ type ByIndex = Map<number, Partition>;
  * key string per request costs four times as much (bench/micro/partition_lookup.bench.ts).
  */
 export class PartitionTable {
+  readonly traffic = new TrafficTable();
   readonly #byName = new Map<string, ByIndex>();
   readonly #byId = new Map<Uuid, ByIndex>();
   #size = 0;

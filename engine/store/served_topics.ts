@@ -229,6 +229,7 @@ export class ServedTopics {
       if (partition.topicId === topic.id) this.#letGo(partition);
     }
     this.partitions.forgetFailures(topic.id);
+    this.partitions.traffic.forget(topic.id);
     this.#logConfigs.delete(topic.id);
     this.#warnings.forgetTopic(topic.name);
     this.#deleteLogs(topic.name, topic.partitions.keys());
@@ -322,7 +323,7 @@ export class ServedTopics {
       const fields = { topic: topic.name, partition: index, truncatedBytes, deletedSegments };
       logger.warn("the torn end of a log was cut off", fields);
     }
-    const partition = new Partition(log, state.leaderEpoch);
+    const partition = new Partition(log, state.leaderEpoch, this.partitions.traffic.of(topic.id));
     this.#roles?.take(partition, state);
     return partition;
   }

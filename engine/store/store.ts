@@ -7,7 +7,7 @@ import { keepProcessAlive } from "../io/keep_alive.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
 import type { LogDirectories, LogStorage } from "../log/log_directories.ts";
-import type { LastStop } from "../log/log_directory.ts";
+import type { DirectoryFigures, LastStop } from "../log/log_directory.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
@@ -343,6 +343,10 @@ export class Store extends Administration {
   /** Bytes of the metadata log. */
   get metadataBytes(): number {
     return this.#parts.metadata.sizeBytes;
+  }
+
+  directoryFigures(): DirectoryFigures[] {
+    return this.#parts.directory.figures();
   }
 
   logConfigOf(topic: TopicImage): LogConfig {

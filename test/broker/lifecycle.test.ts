@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { networkInterfaces } from "node:os";
 import { HEALTH_CONNECTIONS_MAX, serveHealth } from "../../engine/broker/health.ts";
 import { Client } from "../../engine/client/client.ts";
+import { NodeMetrics } from "../../engine/cli/node_metrics.ts";
 import { ConnectionLost } from "../../engine/client/connection_lost.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
 import type { Cancel } from "../../engine/io/clock.ts";
@@ -270,10 +271,11 @@ test("a connection that is cut leaves no parked fetch behind", async () => {
 
 test("metrics are put together once for all who ask meanwhile", async () => {
   const { broker } = await start();
-  const asked = [broker.metrics(), broker.metrics()];
+  const metrics = NodeMetrics.ofBroker(broker, null);
+  const asked = [metrics.page(), metrics.page()];
   expect(asked[0]).toBe(asked[1]!);
-  expect(await asked[0]).toContain("kafka_brokers 1");
-  expect(broker.metrics()).not.toBe(asked[0]!);
+  expect(Buffer.concat(await asked[0]!).toString()).toContain("kafka_brokers 1");
+  expect(metrics.page()).not.toBe(asked[0]!);
 });
 
 describe("the health page", () => {

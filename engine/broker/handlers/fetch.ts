@@ -125,6 +125,7 @@ class FetchCall implements Reply {
     this.#context = sessions.open(request, this.#byId);
     const isV15 = call.version >= REPLICA_STATE_SINCE;
     this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
+    call.isOfConsumer = this.#replicaId < 0;
     this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
     this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
     this.#rack = this.#isNearReader ? request.rackId : "";
@@ -190,6 +191,7 @@ class FetchCall implements Reply {
   /** Reads in the headers that are on the disk alone, off the loop, and looks again. */
   #warm(): void {
     const cold = this.#cold.values();
+    this.#call.services.requestMeter?.readCold();
     this.#cold = [];
     this.#looks++;
     const warmNext = async () => {
@@ -416,10 +418,13 @@ class FetchCall implements Reply {
 
   #answerPartition(planned: Planned, gathered: GatheredRecords): PartitionAnswer {
     const { plan, diverging, errorCode, fetched, partition, preferred } = planned;
-    if (plan !== null) {
-      if (this.#replicaId < 0) partition!.sentBytes += plan.byteCount;
-      else this.#call.services.replicationThrottle.sent(partition!, plan.byteCount);
-    }
+    const { replicationThrottle, store } = this.#call.services;
+    if (this.#replicaId < 0) {
+      const traffic = partition?.traffic ?? store.partitions.traffic.others;
+      traffic.fetches++;
+      traffic.bytesOut += plan?.byteCount ?? 0;
+      if (errorCode !== ErrorCode.NONE) traffic.failedFetches++;
+    } else if (plan !== null) replicationThrottle.sent(partition!, plan.byteCount);
     const answer: PartitionAnswer = {
       partitionIndex: fetched.index,
       errorCode,

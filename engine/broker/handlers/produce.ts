@@ -26,7 +26,7 @@
 import { ZERO_UUID } from "../../base/uuid.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { Codec } from "../../model/compression.ts";
-import { ErrorCode } from "../../model/error_code.ts";
+import { ErrorCode, errorName } from "../../model/error_code.ts";
 import { KafkaError } from "../../model/errors.ts";
 import type { MonotonicMs } from "../../model/offsets.ts";
 import {
@@ -341,12 +341,30 @@ class ProduceCall implements Reply, SettlementWaiter {
 
   #finish(): void {
     this.#isDone = true;
+    if (this.#hasErrors()) this.#noteRefusals();
     if (this.#acks === 0) this.#endUnanswered();
     this.#call.answer(this.#acks === 0 ? NO_ANSWER : this);
   }
 
+  /** A producer may never look at its answers: the operator is told, too. */
+  #noteRefusals(): void {
+    const { caller: { remoteAddress: peer }, clientId: client, services: { logger, store } } = this.#call;
+    const { image, partitions: { traffic } } = store;
+    for (const { name, topicId, partitionResponses } of this.#responses) {
+      const topic = topicId === ZERO_UUID ? image.topic(name) : image.topicById(topicId);
+      for (const { errorCode, errorMessage: reason, index: partition } of partitionResponses) {
+        // Leaders move all the time, and clients follow.
+        if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) continue;
+        (topic === undefined ? traffic.others : traffic.of(topic.id)).failedProduces++;
+        const fields = { topic: topic?.name ?? (name || topicId), partition, reason, client, peer };
+        logger.info(`records were refused with ${errorName(errorCode)}`, fields);
+      }
+    }
+  }
+
   #endUnanswered(): void {
-    const { quotas } = this.#call.services;
+    const { quotas, requestMeter } = this.#call.services;
+    requestMeter?.answered(this.#call);
     if (quotas !== null) this.#call.throttle(quotas.charge(this.#call));
     if (!this.#hasErrors()) return;
     for (const answer of this.#answers()) {

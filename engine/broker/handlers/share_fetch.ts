@@ -360,6 +360,8 @@ class ShareFetchCall implements Reply {
       return { ...answer, currentLeader: leaderHint(this.#call, asked, errorCode) };
     }
     if (taken === null) return answer;
+    const { traffic } = this.#call.services.store.partitions;
+    (traffic.find(asked.topicId) ?? traffic.others).bytesOut += taken.byteCount;
     return {
       ...answer,
       records: gathered.recordsOf(taken.ranges, taken.byteCount),

@@ -1,110 +1,77 @@
+import { Durations } from "../../base/durations.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { MonotonicMs } from "../../model/offsets.ts";
 import type { Call, RequestMeter } from "../call.ts";
-import type { Exposition } from "./exposition.ts";
-
-const QUANTILES = [0.5, 0.75, 0.95, 0.98, 0.99, 0.999];
-/** Quantiles are of the last one to two of these. */
-const WINDOW_MS = 60_000;
 
 /**
- * Times are counted by their size: each power of two has so many classes of equal width. So what a quantile
- * says is at most an eighth too low.
+ * Two looks at the clock are a hundredth of what a small request costs. So between two sweeps only the first
+ * requests of a kind are all timed; of the rest, one stands for several. A prime, because clients send in
+ * rounds of even sizes.
  */
-const CLASS_BITS = 3;
-const CLASSES = 32 << CLASS_BITS;
+const ALL_TIMED = 64;
+const ONE_OF = 31;
 
-/** Requests with one API key. */
-interface Requests {
+const FETCH = 1;
+
+/** Requests of one kind, by Kafka's name for it. */
+export class Requests {
   readonly name: string;
-  count: number;
-  sumMs: number;
-  recent: Uint32Array;
-  before: Uint32Array;
+  readonly times = new Durations();
+  answered = 0;
+  /** Since the sweep at `sweptAt`. */
+  begun = 0;
+  sweptAt = -Infinity;
+
+  constructor(name: string) {
+    this.name = name;
+  }
 }
 
 /**
  * RequestTimes: how many requests of each kind were answered, and how long they took until the answer was
  * written: waiting for records, other brokers and the disk included.
  *
- * Owner: the Broker, when somebody wants its metrics. Concurrency: none. Errors: none.
+ * Owner: a node whose metrics somebody wants. Concurrency: none. Errors: none.
  */
 export class RequestTimes implements RequestMeter {
+  coldReads = 0;
   readonly #clock: Clock;
   readonly #byKey: (Requests | undefined)[] = [];
-  #windowEndsAt: MonotonicMs;
+  readonly #ofConsumers = new Requests("FetchConsumer");
+  readonly #ofFollowers = new Requests("FetchFollower");
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#windowEndsAt = (clock.monotonicMs() + WINDOW_MS) as MonotonicMs;
   }
 
-  answered({ api, beganAt }: Call): void {
-    const now = this.#clock.monotonicMs();
-    if (now >= this.#windowEndsAt) this.#beginWindow(now);
-    const requests = this.#byKey[api.key] ??= newRequests(api.name);
-    const tookMs = now - beganAt;
-    requests.count++;
-    requests.sumMs += tookMs;
-    requests.recent[classOf(tookMs * 1000)]!++;
-  }
-
-  addTo(page: Exposition): void {
-    if (this.#clock.monotonicMs() >= this.#windowEndsAt) this.#beginWindow(this.#clock.monotonicMs());
-    const name = "kafka_network_requestmetrics";
-    const total = page.family(`${name}_requests_total`, "counter", "Requests answered");
-    const times = page.family(`${name}_totaltimems`, "summary", "Time until the answer, in ms");
-    for (const requests of this.#byKey) {
-      if (requests === undefined) continue;
-      const labels = `request="${requests.name}"`;
-      total.addLabelled(requests.count, labels);
-      for (const [quantile, micros] of quantilesOf(requests)) {
-        times.addLabelled(micros / 1000, `${labels},quantile="${quantile}"`);
-      }
-      times.addTotals(requests.count, requests.sumMs, labels);
+  weightOf({ api, takenUpAt }: Call): number {
+    const requests = this.#byKey[api.key] ??= new Requests(api.name);
+    if (requests.sweptAt !== takenUpAt) {
+      requests.sweptAt = takenUpAt;
+      requests.begun = 0;
     }
+    if (++requests.begun <= ALL_TIMED) return 1;
+    return requests.begun % ONE_OF === ONE_OF >> 1 ? ONE_OF : 0;
   }
 
-  #beginWindow(now: MonotonicMs): void {
-    const isLate = now >= this.#windowEndsAt + WINDOW_MS;
-    this.#windowEndsAt = (now + WINDOW_MS) as MonotonicMs;
-    for (const requests of this.#byKey) {
-      if (requests === undefined) continue;
-      const { before, recent } = requests;
-      requests.before = recent;
-      requests.recent = before.fill(0);
-      if (isLate) recent.fill(0);
-    }
+  answered(call: Call): void {
+    const { api } = call;
+    this.#count(this.#byKey[api.key] ??= new Requests(api.name), call);
+    if (api.key === FETCH) this.#count(call.isOfConsumer ? this.#ofConsumers : this.#ofFollowers, call);
   }
-}
 
-function newRequests(name: string): Requests {
-  return { name, count: 0, sumMs: 0, recent: new Uint32Array(CLASSES), before: new Uint32Array(CLASSES) };
-}
-
-function classOf(micros: number): number {
-  const whole = Math.min(micros, 0xffff_ffff) >>> 0;
-  if (whole < 1 << CLASS_BITS) return whole;
-  const exponent = 31 - Math.clz32(whole);
-  return (exponent - CLASS_BITS + 1 << CLASS_BITS) + (whole >>> exponent - CLASS_BITS) - (1 << CLASS_BITS);
-}
-
-/** The least time of a class. */
-function microsOf(index: number): number {
-  if (index < 1 << CLASS_BITS) return index;
-  const shift = (index >> CLASS_BITS) - 1;
-  return ((index & (1 << CLASS_BITS) - 1) + (1 << CLASS_BITS)) * 2 ** shift;
-}
-
-function quantilesOf({ before, recent }: Requests): readonly (readonly [quantile: number, micros: number])[] {
-  const counts = recent.map((count, index) => count + before[index]!);
-  const all = counts.reduce((sum, count) => sum + count, 0);
-  if (all === 0) return [];
-  const found: [number, number][] = [];
-  let [index, below] = [0, counts[0]!];
-  for (const quantile of QUANTILES) {
-    while (below < quantile * all) below += counts[++index]!;
-    found.push([quantile, microsOf(index)]);
+  readCold(): void {
+    this.coldReads++;
   }
-  return found;
+
+  /** As in Kafka, a fetch is in two of them. */
+  kinds(): Requests[] {
+    return [...this.#byKey.filter((kind) => kind !== undefined), this.#ofConsumers, this.#ofFollowers];
+  }
+
+  #count(requests: Requests, call: Call): void {
+    requests.answered++;
+    if (call.weight === 0) return;
+    const nowMs = this.#clock.monotonicMs();
+    requests.times.add(nowMs - call.beganAt, nowMs, call.weight);
+  }
 }

@@ -1,124 +1,163 @@
-import type { PartitionImage, TopicImage } from "../../metadata/image.ts";
 import type { Turn } from "../../io/turn.ts";
+import type { PartitionImage, TopicImage } from "../../metadata/image.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { labelText } from "./exposition.ts";
-import type { Exposition, Family } from "./exposition.ts";
-
-/** Of a partition: the names of kafka_exporter, and those that the JMX exporter gives to Kafka's own. */
-interface PartitionFamilies {
-  readonly currentOffset: Family;
-  readonly oldestOffset: Family;
-  readonly inSyncReplicas: Family;
-  readonly leader: Family;
-  readonly isPreferred: Family;
-  readonly replicas: Family;
-  readonly underReplicated: Family;
-  readonly sizeBytes: Family;
-}
+import type { Traffic } from "../../partition/traffic.ts";
+import type { Store } from "../../store/store.ts";
+import type { Allowance } from "./allowance.ts";
+import { labelText, partitionLabels } from "./exposition.ts";
+import type { Exposition } from "./exposition.ts";
 
 /** Partitions that are added before the clock is looked at. */
-const PARTITIONS_A_LOOK = 32;
+const PARTITIONS_A_LOOK = 16;
 
-/** What clients did with a topic at this broker since its start. */
-interface Traffic {
-  messagesIn: number;
-  bytesIn: number;
-  bytesOut: number;
+const TRAFFIC = "kafka_server_brokertopicmetrics";
+
+export interface TopicAllowances {
+  readonly topics: Allowance;
+  readonly partitions: Allowance;
+}
+
+/** The names of kafka_exporter, and those that the JMX exporter gives to Kafka's own. */
+function familiesOf(page: Exposition) {
+  const partition = (name: string, help: string) => page.gauge(`kafka_topic_partition_${name}`, help);
+  const traffic = (name: string, help: string) => page.counter(`${TRAFFIC}_${name}_total`, help);
+  return {
+    partitions: page.gauge("kafka_topic_partitions", "Number of partitions"),
+    currentOffset: partition("current_offset", "End of the partition for consumers"),
+    oldestOffset: partition("oldest_offset", "Oldest offset of the partition"),
+    inSyncReplicas: partition("in_sync_replica", "Number of replicas in sync"),
+    leader: partition("leader", "Node that leads the partition"),
+    isPreferred: partition("leader_is_preferred", "1 if the preferred one leads"),
+    replicas: partition("replicas", "Number of replicas"),
+    underReplicated: partition("under_replicated_partition", "1 if one is not in sync"),
+    sizeBytes: page.gauge("kafka_log_log_size", "Bytes of the partition on this broker"),
+    messagesIn: traffic("messagesin", "Records appended as the leader"),
+    bytesIn: traffic("bytesin", "Bytes appended as the leader"),
+    bytesOut: traffic("bytesout", "Bytes sent to consumers"),
+    produces: traffic("totalproducerequests", "Batches appended or refused"),
+    fetches: traffic("totalfetchrequests", "Partitions in answers to consumers"),
+    failedProduces: traffic("failedproducerequests", "Batches refused"),
+    failedFetches: traffic("failedfetchrequests", "Partitions with an error in answers to consumers"),
+    replicationIn: traffic("replicationbytesin", "Bytes copied from leaders"),
+    replicationOut: traffic("replicationbytesout", "Bytes sent to followers"),
+  };
 }
 
 /**
- * TopicMetrics: what a page says of topics. Each partition is told by the broker that leads it, so that the
- * pages of all brokers together have it once.
+ * TopicMetrics: what one page says of topics. The pages of all brokers together have each series of
+ * kafka_exporter once: a partition is told by its leader, a topic with its first partition.
  */
 export class TopicMetrics {
-  readonly #partitionCounts: Family;
-  readonly #of: PartitionFamilies;
-  readonly #messagesIn: Family;
-  readonly #bytesIn: Family;
-  readonly #bytesOut: Family;
-  readonly #nodeId: number;
-  readonly #partitionsMax: number;
-  #told = 0;
-  underReplicated = 0;
-  offline = 0;
-  underMinIsr = 0;
-  led = 0;
-  held = 0;
-  /** Partitions that the page leaves out. */
-  leftOut = 0;
+  readonly #page: Exposition;
+  readonly #store: Store;
+  readonly #allowed: TopicAllowances;
+  readonly #of: ReturnType<typeof familiesOf>;
+  /** It tells of partitions without a leader. */
+  readonly #firstBroker: number;
+  readonly #counts = { held: 0, led: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 };
 
-  constructor(page: Exposition, nodeId: number, partitionsMax: number) {
-    this.#nodeId = nodeId;
-    this.#partitionsMax = partitionsMax;
-    const gauge = (name: string, help: string) => page.family(name, "gauge", help);
-    const counter = (name: string, help: string) => page.family(name, "counter", help);
-    this.#partitionCounts = gauge("kafka_topic_partitions", "Number of partitions for this Topic");
-    this.#of = {
-      currentOffset: gauge("kafka_topic_partition_current_offset", "End of the partition for consumers"),
-      oldestOffset: gauge("kafka_topic_partition_oldest_offset", "Oldest offset of the partition"),
-      inSyncReplicas: gauge("kafka_topic_partition_in_sync_replica", "Number of replicas in sync"),
-      leader: gauge("kafka_topic_partition_leader", "Node that leads the partition"),
-      isPreferred: gauge("kafka_topic_partition_leader_is_preferred", "1 if the preferred one leads"),
-      replicas: gauge("kafka_topic_partition_replicas", "Number of replicas"),
-      underReplicated: gauge("kafka_topic_partition_under_replicated_partition", "1 if one is not in sync"),
-      sizeBytes: gauge("kafka_log_log_size", "Bytes of the partition on this broker"),
-    };
-    this.#messagesIn = counter("kafka_server_brokertopicmetrics_messagesin_total", "Records appended");
-    this.#bytesIn = counter("kafka_server_brokertopicmetrics_bytesin_total", "Bytes appended");
-    this.#bytesOut = counter("kafka_server_brokertopicmetrics_bytesout_total", "Bytes sent to consumers");
+  constructor(page: Exposition, store: Store, allowed: TopicAllowances) {
+    this.#page = page;
+    this.#store = store;
+    this.#allowed = allowed;
+    this.#of = familiesOf(page);
+    const serving = [...store.image.brokers.values()].filter(({ fenced }) => !fenced);
+    this.#firstBroker = Math.min(...serving.map(({ id }) => id));
   }
 
-  async addTopic(
-    { name, partitions }: TopicImage,
-    open: (index: number) => Partition | undefined,
-    turn: Turn,
-  ): Promise<void> {
-    this.#partitionCounts.add(partitions.length, { topic: name });
-    const traffic: Traffic = { messagesIn: 0, bytesIn: 0, bytesOut: 0 };
-    let isLedHere = false;
-    for (const [index, image] of partitions.entries()) {
-      if (index % PARTITIONS_A_LOOK === 0 && turn.isOver) await turn.next();
-      if (image.leader === -1) this.offline++;
-      if (!image.replicas.includes(this.#nodeId)) continue;
-      this.held++;
-      const partition = open(index);
-      const isLed = image.leader === this.#nodeId;
-      isLedHere ||= isLed;
-      if (partition === undefined) continue;
-      this.#addPartition(`partition="${index}",${labelText({ topic: name })}`, image, partition, isLed);
-      if (!isLed) continue;
-      traffic.messagesIn += partition.log.logEndOffset;
-      traffic.bytesIn += partition.log.appendedBytes;
-      traffic.bytesOut += partition.sentBytes;
+  async addAll(turn: Turn): Promise<void> {
+    for (const topic of this.#store.image.topics()) {
+      const labels = labelText({ topic: topic.name });
+      this.#addTopic(topic, labels);
+      for (let next = 0; next < topic.partitions.length; next = this.#addSome(topic, next, labels)) {
+        if (turn.isOver) await turn.next();
+      }
     }
-    if (!isLedHere) return;
-    const topic = { topic: name };
-    this.#messagesIn.add(traffic.messagesIn, topic);
-    this.#bytesIn.add(traffic.bytesIn, topic);
-    this.#bytesOut.add(traffic.bytesOut, topic);
+    this.#addTotals();
   }
 
-  #addPartition(labels: string, image: PartitionImage, partition: Partition, isLed: boolean): void {
-    const isWhole = image.isr.length >= image.replicas.length;
-    if (isLed) {
-      this.led++;
-      if (!isWhole) this.underReplicated++;
-      if (partition.lacksReplicas) this.underMinIsr++;
-    }
-    if (this.#told === this.#partitionsMax) {
-      this.leftOut++;
-      return;
-    }
-    this.#told++;
+  #tellsOf({ leader }: PartitionImage): boolean {
+    return (leader < 0 ? this.#firstBroker : leader) === this.#store.nodeId;
+  }
+
+  #addTopic({ id, partitions }: TopicImage, labels: string): void {
+    const isTold = partitions.length > 0 && this.#tellsOf(partitions[0]!);
+    const traffic = this.#store.partitions.traffic.find(id);
+    if ((!isTold && traffic === undefined) || !this.#allowed.topics.take()) return;
+    if (isTold) this.#of.partitions.addLabelled(partitions.length, labels);
+    if (traffic !== undefined) this.#addTraffic(traffic, labels);
+  }
+
+  #addTraffic(traffic: Traffic, labels: string): void {
     const of = this.#of;
-    of.sizeBytes.addLabelled(partition.log.sizeBytes, labels);
-    if (!isLed) return;
+    of.messagesIn.addLabelled(traffic.messagesIn, labels);
+    of.bytesIn.addLabelled(traffic.bytesIn, labels);
+    of.bytesOut.addLabelled(traffic.bytesOut, labels);
+    of.produces.addLabelled(traffic.batchesIn + traffic.failedProduces, labels);
+    of.fetches.addLabelled(traffic.fetches, labels);
+    of.failedProduces.addLabelled(traffic.failedProduces, labels);
+    of.failedFetches.addLabelled(traffic.failedFetches, labels);
+  }
+
+  /** Returns the partition to go on with. */
+  #addSome(topic: TopicImage, from: number, ofTopic: string): number {
+    const { nodeId, partitions } = this.#store;
+    const end = Math.min(from + PARTITIONS_A_LOOK, topic.partitions.length);
+    for (let index = from; index < end; index++) {
+      const image = topic.partitions[index]!;
+      if (image.replicas.includes(nodeId)) this.#count(topic, image);
+      else if (!this.#tellsOf(image)) continue;
+      if (!this.#allowed.partitions.take()) continue;
+      const opened = partitions.openedAt(topic.name, index);
+      const partition = opened ?? partitions.findById(topic.id, index);
+      this.#addPartition(image, partition, partitionLabels(index, ofTopic));
+      if (opened === undefined) return index + 1; // to open a log takes its time
+    }
+    return end;
+  }
+
+  #count(topic: TopicImage, image: PartitionImage): void {
+    const { addingReplicas, isr, leader, removingReplicas, replicas } = image;
+    const counts = this.#counts;
+    counts.held++;
+    if (leader !== this.#store.nodeId) return;
+    counts.led++;
+    const minIsr = Math.min(this.#store.logConfigOf(topic).minInsyncReplicas, replicas.length);
+    // Replicas that are being added are not missed yet.
+    if (isr.length < replicas.length - addingReplicas.length) counts.underReplicated++;
+    if (isr.length < minIsr) counts.underMinIsr++;
+    if (isr.length === minIsr) counts.atMinIsr++;
+    if (addingReplicas.length + removingReplicas.length > 0) counts.reassigning++;
+  }
+
+  #addPartition(image: PartitionImage, partition: Partition | undefined, labels: string): void {
+    const of = this.#of;
+    const { isr, leader, replicas } = image;
+    if (partition !== undefined) of.sizeBytes.addLabelled(partition.log.sizeBytes, labels);
+    if (!this.#tellsOf(image)) return;
+    of.inSyncReplicas.addLabelled(isr.length, labels);
+    of.leader.addLabelled(leader, labels);
+    of.isPreferred.addLabelled(Number(leader === replicas[0]), labels);
+    of.replicas.addLabelled(replicas.length, labels);
+    of.underReplicated.addLabelled(Number(isr.length < replicas.length), labels);
+    if (partition === undefined || leader < 0) return;
     of.currentOffset.addLabelled(partition.highWatermark, labels);
     of.oldestOffset.addLabelled(partition.log.logStartOffset, labels);
-    of.inSyncReplicas.addLabelled(image.isr.length, labels);
-    of.leader.addLabelled(image.leader, labels);
-    of.isPreferred.addLabelled(image.leader === image.replicas[0] ? 1 : 0, labels);
-    of.replicas.addLabelled(image.replicas.length, labels);
-    of.underReplicated.addLabelled(isWhole ? 0 : 1, labels);
+  }
+
+  #addTotals(): void {
+    const total = this.#store.partitions.traffic.total();
+    this.#addTraffic(total, labelText({}));
+    this.#of.replicationIn.add(total.replicationBytesIn);
+    this.#of.replicationOut.add(total.replicationBytesOut);
+    const { atMinIsr, held, led, reassigning, underMinIsr, underReplicated } = this.#counts;
+    const add = (name: string, help: string, value: number) =>
+      this.#page.gauge(`kafka_server_replicamanager_${name}`, help).add(value);
+    add("partitioncount", "Partitions on this broker", held);
+    add("leadercount", "Partitions that this broker leads", led);
+    add("underreplicatedpartitions", "Led here, with replicas not in sync", underReplicated);
+    add("underminisrpartitioncount", "Led here, and refuse acks=all", underMinIsr);
+    add("atminisrpartitioncount", "Led here, with no replica in sync to spare", atMinIsr);
+    add("reassigningpartitions", "Led here, with replicas that move", reassigning);
   }
 }

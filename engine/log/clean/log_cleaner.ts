@@ -8,7 +8,7 @@ import type { Problem } from "../../model/problem.ts";
 import { cleanLog } from "./clean_log.ts";
 import type { CleaningResult, CleaningSettings } from "./clean_log.ts";
 import { CleaningAborted, CleaningBudget, CleaningPace } from "./clean_pace.ts";
-import { dirtiest, dirtyRange } from "./clean_selection.ts";
+import { dirtiest, dirtyRange, isDirtyEnough } from "./clean_selection.ts";
 import type { CleanableSegment, DirtyRange } from "./clean_selection.ts";
 import type { DirectoryCheckpoints } from "../directory_checkpoints.ts";
 import type { Log } from "../log.ts";
@@ -83,6 +83,7 @@ export class LogCleaner {
   #isStarted = false;
   #isStopped = false;
   #cleanings = 0;
+  #backlogBytes = 0;
   #longestSliceMs = 0;
 
   constructor(options: LogCleanerOptions, settings: CleanerSettings) {
@@ -95,6 +96,11 @@ export class LogCleaner {
   /** Cleanings that ended well since the start. */
   get cleanings(): number {
     return this.#cleanings;
+  }
+
+  /** Dirty bytes of the logs that were worth a cleaning at the last look. */
+  get backlogBytes(): number {
+    return this.#backlogBytes;
   }
 
   /** Logs that are left alone (C4). */
@@ -199,6 +205,8 @@ export class LogCleaner {
         this.#leaveAlone(log, error);
       }
     });
+    this.#backlogBytes = candidates.filter(({ config, range }) => isDirtyEnough(range, config))
+      .reduce((sum, { range }) => sum + range.dirtyBytes, 0);
     if (this.#isStopped || environment.disk.fault !== null) return null;
     const found = dirtiest(candidates.filter(({ log }) =>
       log.isOpen && !this.#running.has(log) && !this.#left.has(log)));

@@ -5,7 +5,7 @@ import type { Random } from "../../io/random.ts";
 import { KafkaError } from "../../model/errors.ts";
 import { JOURNAL_DIRECTORY } from "../directory_names.ts";
 import { FileSyncer } from "../syncer.ts";
-import type { AppendedBytes, SyncJob, SyncWaiter, Syncer } from "../syncer.ts";
+import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer } from "../syncer.ts";
 import { JournalBlock, roomForEntry } from "./journal_block.ts";
 import { JournalFile } from "./journal_file.ts";
 import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES } from "./journal_format.ts";
@@ -84,6 +84,7 @@ const NO_JOBS: readonly WaitingJob[] = [];
  * Owner: one data directory. Concurrency: one block or turn at a time (`#run`). Errors: as a Syncer.
  */
 export class Journal implements Syncer {
+  readonly journaled: Journaled = { blocks: 0, entries: 0, bytes: 0 };
   readonly #options: JournalOptions;
   readonly #settings: JournalSettings;
   readonly #dir: string;
@@ -292,6 +293,9 @@ export class Journal implements Syncer {
     const { current } = this.#pair!;
     for (const { tail } of jobs) current.tellOf(tail.log);
     await current.append(block.seal(current.use, this.#crc32c));
+    this.journaled.blocks++;
+    this.journaled.entries += jobs.length;
+    this.journaled.bytes += block.pageBytes;
   }
 
   /** The other file has its turn, once the logs in it have caught up: until then this one may grow. */

@@ -1,0 +1,58 @@
+/** Quantiles are of the last one to two of these. */
+const WINDOW_MS = 60_000;
+
+/**
+ * Times are counted by their size: each power of two has so many classes of equal width. So what a quantile
+ * says is at most an eighth too low.
+ */
+const CLASS_BITS = 3;
+const CLASSES = 32 << CLASS_BITS;
+
+/** Durations: how long something took, in all and lately, in memory of a fixed size. Times are monotonic. */
+export class Durations {
+  count = 0;
+  sumMs = 0;
+  #recent = new Uint32Array(CLASSES);
+  #before = new Uint32Array(CLASSES);
+  #windowEndsAtMs = -Infinity;
+
+  /** `weight`: it stands for so many. */
+  add(tookMs: number, nowMs: number, weight = 1): void {
+    if (nowMs >= this.#windowEndsAtMs) this.#beginWindow(nowMs);
+    this.count += weight;
+    this.sumMs += tookMs * weight;
+    this.#recent[classOf(tookMs * 1000)]! += weight;
+  }
+
+  /** NaN: nothing happened lately. */
+  quantileMs(quantile: number, nowMs: number): number {
+    if (nowMs >= this.#windowEndsAtMs) this.#beginWindow(nowMs);
+    let all = 0;
+    for (let index = 0; index < CLASSES; index++) all += this.#recent[index]! + this.#before[index]!;
+    if (all === 0) return NaN;
+    for (let index = 0, below = 0; ; index++) {
+      below += this.#recent[index]! + this.#before[index]!;
+      if (below >= quantile * all) return microsOf(index) / 1000;
+    }
+  }
+
+  #beginWindow(nowMs: number): void {
+    if (nowMs >= this.#windowEndsAtMs + WINDOW_MS) this.#recent.fill(0);
+    [this.#before, this.#recent] = [this.#recent, this.#before.fill(0)];
+    this.#windowEndsAtMs = nowMs + WINDOW_MS;
+  }
+}
+
+function classOf(micros: number): number {
+  const whole = Math.min(micros, 0xffff_ffff) >>> 0;
+  if (whole < 1 << CLASS_BITS) return whole;
+  const exponent = 31 - Math.clz32(whole);
+  return (exponent - CLASS_BITS + 1 << CLASS_BITS) + (whole >>> exponent - CLASS_BITS) - (1 << CLASS_BITS);
+}
+
+/** The least time of a class. */
+function microsOf(index: number): number {
+  if (index < 1 << CLASS_BITS) return index;
+  const shift = (index >> CLASS_BITS) - 1;
+  return ((index & (1 << CLASS_BITS) - 1) + (1 << CLASS_BITS)) * 2 ** shift;
+}

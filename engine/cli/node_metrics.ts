@@ -1,0 +1,83 @@
+import type { Broker } from "../broker/broker.ts";
+import { BrokerMetrics } from "../broker/metrics/broker_metrics.ts";
+import { ControllerMetrics } from "../broker/metrics/controller_metrics.ts";
+import type { ControllerSource } from "../broker/metrics/controller_metrics.ts";
+import { Exposition } from "../broker/metrics/exposition.ts";
+import { addRequests } from "../broker/metrics/request_metrics.ts";
+import type { RequestTimes } from "../broker/metrics/request_times.ts";
+import { addDisks } from "../broker/metrics/storage_metrics.ts";
+import type { Clock } from "../io/clock.ts";
+import { Turn } from "../io/turn.ts";
+import type { DirectoryPlace } from "../store/several_directories.ts";
+import type { Store } from "../store/store.ts";
+import { ProcessMetrics } from "./process_metrics.ts";
+
+/** Requests that arrive during a scrape wait so long. */
+const TURN_MS = 1;
+
+export interface MeasuredNode {
+  readonly clock: Clock;
+  readonly nodeId: number;
+  readonly directories: readonly DirectoryPlace[];
+  readonly requests: RequestTimes;
+  /** Null: it does not have this role. */
+  readonly broker: Broker | null;
+  readonly controller: ControllerSource | null;
+}
+
+/** NodeMetrics: what `GET /metrics` answers. Made at the first scrape, and kept as long as the process. */
+export class NodeMetrics {
+  readonly #node: MeasuredNode;
+  readonly #process: ProcessMetrics;
+  readonly #broker: BrokerMetrics | null;
+  readonly #controller: ControllerMetrics | null;
+  #page: Promise<readonly Uint8Array[]> | null = null;
+
+  constructor(node: MeasuredNode) {
+    this.#node = node;
+    this.#process = new ProcessMetrics(node.clock);
+    this.#broker = node.broker && new BrokerMetrics(node.broker);
+    this.#controller = node.controller && new ControllerMetrics(node.controller, node.nodeId);
+  }
+
+  /** `quorum`: of a broker that is one of its cluster's controllers, too. */
+  static ofBroker(broker: Broker, quorum: ControllerSource | null): NodeMetrics {
+    const { clock, store } = broker;
+    const { directories, nodeId } = store;
+    const requests = broker.measureRequests();
+    const controller = store.peers === null ? ownController(store) : quorum;
+    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller });
+  }
+
+  /** Whoever asks while a page is put together gets the same one: a flood costs no more. */
+  page(): Promise<readonly Uint8Array[]> {
+    this.#page ??= this.#putTogether().finally(() => {
+      this.#page = null;
+    });
+    return this.#page;
+  }
+
+  async #putTogether(): Promise<readonly Uint8Array[]> {
+    const { clock, directories, requests } = this.#node;
+    const turn = new Turn(clock, TURN_MS);
+    const page = new Exposition();
+    this.#process.addTo(page);
+    addRequests(page, requests, clock.monotonicMs());
+    addDisks(page, directories, clock.monotonicMs());
+    await this.#controller?.addTo(page, turn);
+    await this.#broker?.addTo(page, turn);
+    return page.pieces();
+  }
+}
+
+/** A node that is alone decides for itself. */
+function ownController(store: Store): ControllerSource {
+  return {
+    get image() {
+      return store.image;
+    },
+    leaderId: store.nodeId,
+    epoch: store.image.position.epoch,
+    onImage: (listener) => void store.onImage(listener),
+  };
+}
