@@ -1,11 +1,12 @@
 /*
- * CRC-32C (Castagnoli, reflected polynomial 0x82f63b78). Three ways, the best one chosen at run time:
+ * CRC-32C (Castagnoli, reflected polynomial 0x82f63b78). Four ways, the best one chosen at run time:
  *
- *   3 folding      256 bytes a step with 512-bit carry-less multiplication    (not TinyCC)
+ *   4 folding      256 bytes a step with 512-bit carry-less multiplication    (not TinyCC)
+ *   3 mixed        the instruction, and 128-bit multiplication beside it      (not TinyCC)
  *   2 instruction  three interleaved streams of the processor's CRC instruction
  *   1 table        eight bytes a step from tables
  *
- * (Folding with 128-bit multiplication was measured at half the speed of the instruction on Zen 4.)
+ * (Folding with 128-bit multiplication alone was measured at half the speed of the instruction on Zen 4.)
  * A "state" is a CRC register without the inversion before and after. Constants are derived at start,
  * not copied: x_power(n) is x^n modulo the polynomial.
  */
@@ -13,7 +14,7 @@
 
 #define POLYNOMIAL 0x82f63b78u
 
-enum { CRC_TABLE = 1, CRC_INSTRUCTION = 2, CRC_FOLD = 3 };
+enum { CRC_TABLE = 1, CRC_INSTRUCTION = 2, CRC_MIXED = 3, CRC_FOLD = 4 };
 
 static i32 crc_kind; /* in use */
 static i32 crc_best; /* of this processor and build; 0 before the first look */
@@ -128,6 +129,24 @@ static u32 crc_by_instruction(u32 state, const u8 *bytes, i64 length) {
   return crc_serial(state, bytes, length);
 }
 
+#if defined(CRC_CAN_FOLD)
+/* Three blocks fit into what a scan of a batch checks at a time. */
+#define STREAM_MIXED 1024
+#define MIXED_BYTES (5 * STREAM_MIXED)
+
+static struct power_table power_mixed;
+
+static u32 crc_by_both(u32 state, const u8 *bytes, i64 length) {
+  for (; length >= MIXED_BYTES; length -= MIXED_BYTES, bytes += MIXED_BYTES) {
+    u32 states[3];
+    i32 i;
+    state = fold_beside_streams(state, states, bytes, STREAM_MIXED);
+    for (i = 0; i < 3; i++) state = times_power(&power_mixed, state) ^ states[i];
+  }
+  return crc_by_instruction(state, bytes, length);
+}
+#endif
+
 /* Which way is taken from now on: the best one, or a humbler one (tests and benchmarks compare). */
 EXPORT double mr_crc_kind(double at_most) {
   if (crc_best == 0) {
@@ -137,6 +156,9 @@ EXPORT double mr_crc_kind(double at_most) {
       make_power_table(&power_long, STREAM_LONG);
       make_power_table(&power_short, STREAM_SHORT);
     }
+#if defined(CRC_CAN_FOLD)
+    if (best >= CRC_MIXED) make_power_table(&power_mixed, STREAM_MIXED);
+#endif
     crc_best = best;
   }
   crc_kind = at_most > 0 && at_most < crc_best ? (i32)at_most : crc_best;
@@ -146,6 +168,7 @@ EXPORT double mr_crc_kind(double at_most) {
 static u32 crc_update(u32 state, const u8 *bytes, i64 length) {
 #if defined(CRC_CAN_FOLD)
   if (crc_kind == CRC_FOLD && length >= FOLD_BYTES_MIN) return crc_by_folding(state, bytes, length);
+  if (crc_kind == CRC_MIXED) return crc_by_both(state, bytes, length);
 #endif
   if (crc_kind >= CRC_INSTRUCTION) return crc_by_instruction(state, bytes, length);
   return crc_by_table(state, bytes, length);

@@ -28,10 +28,14 @@ static u32 saved_registers(void) {
   return low;
 }
 
+#define LEAF1_C_PCLMUL (1u << 1)
 #define LEAF1_C_SSE42 (1u << 20)
 #define LEAF1_C_OSXSAVE (1u << 27)
+#define LEAF7_B_AVX2 (1u << 5)
 #define LEAF7_B_AVX512F (1u << 16)
 #define LEAF7_C_VPCLMUL (1u << 10)
+/* SSE and AVX. */
+#define SAVED_FOR_AVX 0x06u
 /* SSE, AVX, and the three parts of AVX-512 state. */
 #define SAVED_FOR_AVX512 0xe6u
 
@@ -157,6 +161,56 @@ static u32 crc_by_folding(u32 state, const u8 *bytes, i64 length) {
       : "xmm0", "xmm1", "xmm2", "xmm3", "xmm4", "xmm5", "xmm6", "xmm7", "xmm8", "memory", "cc");
   return crc_serial(crc_serial(0, rest, sizeof rest), bytes, length % 64);
 }
+
+#define FOLD_LANE(lane, at)                             \
+  "vpclmulqdq $0x00, %%xmm4, %%" lane ", %%xmm5\n\t"    \
+  "vpclmulqdq $0x11, %%xmm4, %%" lane ", %%" lane "\n\t" \
+  "vpxor " at "(%[p]), %%xmm5, %%xmm5\n\t"              \
+  "vpxor %%xmm5, %%" lane ", %%" lane "\n\t"
+
+/*
+ * Multiplication and the CRC instruction use different parts of a processor, so both can work at one time:
+ *
+ *   bytes   | folded: 2 * stream | stream | stream | stream |        `stream`: a multiple of 32, at least 64
+ *
+ * Returns the state behind the folded part; `states` are those of the streams, each from 0.
+ */
+static u32 fold_beside_streams(u32 state, u32 *states, const u8 *bytes, i64 stream) {
+  u8 rest[64];
+  const u8 *streams = bytes + 2 * stream;
+  i64 rounds = stream / 32 - 1;
+  u64 a = 0;
+  register u64 b __asm__("r8") = 0;
+  register u64 c __asm__("r9") = 0;
+  __asm__ volatile(
+      "vmovdqu (%[k64]), %%xmm4\n\t"
+      "vmovd %[state], %%xmm5\n\t"
+      "vpxor (%[p]), %%xmm5, %%xmm0\n\t"
+      "vmovdqu 16(%[p]), %%xmm1\n\t"
+      "vmovdqu 32(%[p]), %%xmm2\n\t"
+      "vmovdqu 48(%[p]), %%xmm3\n\t"
+      "1:\n\t"
+      "addq $64, %[p]\n\t"
+      FOLD_LANE("xmm0", "0") CRC_ABC("0")
+      FOLD_LANE("xmm1", "16") CRC_ABC("8")
+      FOLD_LANE("xmm2", "32") CRC_ABC("16")
+      FOLD_LANE("xmm3", "48") CRC_ABC("24")
+      "addq $32, %%rsi\n\t"
+      "decq %[n]\n\t"
+      "jnz 1b\n\t"
+      CRC_ABC("0") CRC_ABC("8") CRC_ABC("16") CRC_ABC("24")
+      "vmovdqu %%xmm0, (%[rest])\n\t"
+      "vmovdqu %%xmm1, 16(%[rest])\n\t"
+      "vmovdqu %%xmm2, 32(%[rest])\n\t"
+      "vmovdqu %%xmm3, 48(%[rest])"
+      : [p] "+&r"(bytes), [n] "+&r"(rounds), "+&S"(streams), "+&a"(a), "+&r"(b), "+&r"(c)
+      : [k64] "r"(fold_step_64), [state] "r"(state), [rest] "r"(rest), "d"(stream)
+      : "xmm0", "xmm1", "xmm2", "xmm3", "xmm4", "xmm5", "memory", "cc");
+  states[0] = (u32)a;
+  states[1] = (u32)b;
+  states[2] = (u32)c;
+  return crc_serial(0, rest, sizeof rest);
+}
 #endif
 
 static i32 crc_detect(void) {
@@ -165,13 +219,15 @@ static i32 crc_detect(void) {
   cpu_id(1, &a, &b, &c, &d);
   if (!(c & LEAF1_C_SSE42)) return CRC_TABLE;
 #if defined(CRC_CAN_FOLD)
-  if (leaf_max >= 7 && (c & LEAF1_C_OSXSAVE)) {
+  if (leaf_max >= 7 && (c & LEAF1_C_OSXSAVE) && (c & LEAF1_C_PCLMUL)) {
+    fold_prepare();
     cpu_id(7, &a, &b, &c, &d);
     if ((b & LEAF7_B_AVX512F) && (c & LEAF7_C_VPCLMUL) &&
         (saved_registers() & SAVED_FOR_AVX512) == SAVED_FOR_AVX512) {
-      fold_prepare();
       return CRC_FOLD;
     }
+    /* Processors older than AVX2 multiply too slowly. */
+    if ((b & LEAF7_B_AVX2) && (saved_registers() & SAVED_FOR_AVX) == SAVED_FOR_AVX) return CRC_MIXED;
   }
 #endif
   return CRC_INSTRUCTION;

@@ -229,7 +229,7 @@ export interface NativeCapabilities {
   readonly wideCrc: boolean;
   /** pwritev is one system call for many pieces. */
   readonly vectoredWrite: boolean;
-  /** How CRC-32C is computed: "folding", "instruction", "table" or "javascript". */
+  /** How CRC-32C is computed: "folding", "mixed", "instruction", "table" or "javascript". */
   readonly crc: string;
 }
 

@@ -35,8 +35,8 @@ const PAGE_BYTES = 4096;
 const BEING_READ_BYTES_MIN = 128 * 1024;
 const PAGE_BYTES_KNOWN = process.arch === "x64";
 
-const CRC_KINDS = ["", "table", "instruction", "folding"];
-const CRC_FOLDING = 3;
+const CRC_KINDS = ["", "table", "instruction", "mixed", "folding"];
+const CRC_FOLDING = 4;
 
 /**
  * ShimNative: the native surface over the C shim, whichever compiler built it. Asserts every argument,
