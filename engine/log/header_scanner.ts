@@ -3,6 +3,7 @@ import type { DiskFile } from "../io/disk.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../model/offsets.ts";
 import { LEGACY_BYTES_MIN, describeLegacy, legacyBytesOf, looksLegacy } from "../model/legacy_message.ts";
 import * as batch from "../model/record_batch.ts";
+import { Bookmarks } from "./bookmarks.ts";
 import { ColdRead } from "./cold_read.ts";
 import { HEADERS_READ_BYTES } from "./offset_index.ts";
 import type { LoadedBytes } from "./read_plan.ts";
@@ -13,6 +14,9 @@ import type { LoadedBytes } from "./read_plan.ts";
  */
 export const SMALL_READ_BYTES_MAX = 16 * 1024;
 const INTERVAL_BYTES = 4 * 1024 + batch.BATCH_HEADER_BYTES;
+
+/** The first batch is sent whole, however little was asked for; to read less than this saves nothing. */
+const READ_BYTES_MIN = 512;
 
 const CHUNK_BYTES_MAX = INTERVAL_BYTES + SMALL_READ_BYTES_MAX;
 
@@ -48,6 +52,12 @@ export class HeaderScanner {
   ended: ScanEnd = "end";
   /** False: a header that is not in the page cache is a ColdRead. */
   mayWait = true;
+  #bookmarks: Bookmarks | null = null;
+
+  /** Where later walks may start. */
+  get bookmarks(): Bookmarks {
+    return (this.#bookmarks ??= new Bookmarks());
+  }
 
   /**
    * Starts a walk at a batch boundary; bytes from `end` on do not exist for it. `recordsBytes`: so
@@ -69,7 +79,7 @@ export class HeaderScanner {
   startAt(file: DiskFile, position: number, end: number, recordsBytes: number): void {
     this.start(file, position, end);
     const isSmall = recordsBytes > 0 && recordsBytes <= SMALL_READ_BYTES_MAX;
-    if (isSmall) this.#chunkBytes = Math.max(recordsBytes, INTERVAL_BYTES);
+    if (isSmall) this.#chunkBytes = Math.max(recordsBytes, READ_BYTES_MIN);
   }
 
   /** Goes to the next batch. False: there is none; `ended` says why, `nextPosition` where. */

@@ -70,6 +70,9 @@ function findRanges(
       if (request.minOneBatch) left = Math.max(left, scanner.sizeBytes);
       // Part of one batch is of no use to anybody (Kafka, since KIP-74, sends nothing then).
       if (left < scanner.sizeBytes) break;
+      if (left < 2 * scanner.sizeBytes) {
+        scanner.bookmarks.put(segment, (scanner.lastOffset + 1) as Offset, scanner.nextPosition);
+      }
     }
     const end = endPosition(segment, scanner, request);
     const length = Math.min(end - start, left);
@@ -78,6 +81,7 @@ function findRanges(
     ranges.push({ file: segment.file, position: start, length, loaded });
     const isCut = start + length < end;
     endOffset = Math.min(upTo, isCut ? segment.offsetBeyond(start + length) : segment.readableEnd) as Offset;
+    if (!isCut) scanner.bookmarks.put(segment, endOffset, end);
     byteCount += length;
     left -= length;
   }

@@ -17,7 +17,8 @@ export function positionOf(
   recordsBytes = 0,
 ): number {
   const end = segment.readableBytes;
-  const likely = segment.likelyPosition(offset);
+  const marked = scanner.bookmarks.positionOf(segment, offset);
+  const likely = marked >= 0 && marked < end ? marked : segment.likelyPosition(offset);
   if (likely >= 0) {
     scanner.startAt(segment.file, likely, end, recordsBytes);
     const isThere = scanner.next() && isAtOrBelow(segment, offset, scanner);

@@ -88,6 +88,21 @@ describe("by offset", () => {
     expect(read).toHaveBeenCalledTimes(24);
   });
 
+  test("who goes on where a read ended reads nothing that lies before", () => {
+    const { log, clock } = mixed([10, 10, 10, 10, 10]);
+    const taken = (from: number, maxBytes: number) => {
+      const plan = log.planRead(offset(from), log.stableOffset, maxBytes, true);
+      if (isOutOfRange(plan)) throw new Error("out of range");
+      return plan.ranges[0]!;
+    };
+    const read = spyOn(taken(0, 1).file, "read");
+    const positions = [taken(3, 1), taken(6, 1e6)].map(({ position }) => position);
+    appended(log, makeBatch(["at the end"]));
+    clock.endTick();
+    positions.push(taken(15, 1e6).position);
+    expect(read.mock.calls.map((call) => call[3])).toEqual(positions);
+  });
+
   test("records of small reads come along with their headers, until something else is read", () => {
     const { log } = filled();
     const taken = (from: number) => {
