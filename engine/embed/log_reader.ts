@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../io/clock.ts";
 import { FILE_CLOSED } from "../io/disk.ts";
-import { endOfTick } from "../io/turn.ts";
+import { Turn, endOfTick } from "../io/turn.ts";
 import { COLD_LOOKS_MAX, ColdRead } from "../log/cold_read.ts";
 import { AbortedProducers } from "../model/aborted_producers.ts";
 import { UNPACKED_BYTES_MAX, batchesIn } from "../model/batch_run.ts";
@@ -99,11 +99,16 @@ export class LogReader {
   readonly #parts: LogReaderParts;
   /** As `parts.closed` tells, which costs more to ask before each record. */
   #isClosed: boolean;
+  /** Wake the followers that wait. A listener for each wait costs more. */
+  readonly #waits = new Set<() => void>();
 
   constructor(parts: LogReaderParts) {
     this.#parts = parts;
     this.#isClosed = parts.closed.aborted;
-    parts.closed.addEventListener("abort", () => (this.#isClosed = true), { once: true });
+    parts.closed.addEventListener("abort", () => {
+      this.#isClosed = true;
+      for (const stop of this.#waits) stop();
+    }, { once: true });
   }
 
   /** Up to the high watermark of the moment of the first `next()`, or on and on. */
@@ -205,6 +210,7 @@ export class LogReader {
     const { end, isolation, maxBytes, resetsToEarliest } = request;
     let next = request.from;
     let looks = 0;
+    const turn = new Turn(this.#parts.clock);
     while (!this.#isOver(request) && (end === null || next < end)) {
       let plan: RecordsPlan;
       try {
@@ -227,7 +233,7 @@ export class LogReader {
         await this.#progress(next, request);
         continue;
       }
-      const stored = await this.#read(plan, next, memory);
+      const stored = loadedOf(plan, memory) ?? await this.#read(plan, next, memory);
       if (stored === null) continue;
       const bytes = startsLegacy(stored) ? await this.#upgraded(stored, next) : stored;
       const run = this.#checked(bytes, plan.abortedTransactions, next, end);
@@ -235,7 +241,7 @@ export class LogReader {
       if (run.spans.length === 0) continue;
       yield run;
       // What is in the page cache needs no waiting: timers and sockets are to have their turn all the same.
-      await endOfTick(this.#parts.clock);
+      if (turn.isOver) await turn.next();
     }
   }
 
@@ -328,21 +334,30 @@ export class LogReader {
 
   /** Resolves when there may be more to read at `next`, or when there is no point in waiting. */
   #progress(next: Offset, request: ReadRequest): Promise<void> {
-    const { closed, source } = this.#parts;
+    const { source } = this.#parts;
     return new Promise((resolve) => {
       const stop = (): void => {
         cancel();
         request.signal?.removeEventListener("abort", stop);
-        closed.removeEventListener("abort", stop);
+        this.#waits.delete(stop);
         resolve();
       };
       const cancel = source.wait({ onProgress: stop });
       request.signal?.addEventListener("abort", stop);
-      closed.addEventListener("abort", stop);
+      this.#waits.add(stop);
       const isThere = this.#readableEnd(request.isolation) > next;
       if (isThere || source.isGone || this.#isOver(request)) stop();
     });
   }
+}
+
+/** A copy of the records, where the search for them has read them already: so at the end of the log. */
+function loadedOf({ ranges }: RecordsPlan, memory: ReadMemory | null): Uint8Array | null {
+  const loaded = ranges.length === 1 ? ranges[0]!.loaded?.take() : null;
+  if (loaded == null) return null;
+  const bytes = memory?.room(loaded.length) ?? new Uint8Array(loaded.length);
+  bytes.set(loaded);
+  return bytes;
 }
 
 interface Taken {

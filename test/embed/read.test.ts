@@ -326,6 +326,21 @@ describe("many records at a time", () => {
   });
 });
 
+describe("a follower that never has to wait", () => {
+  test("lets timers have their turn", async () => {
+    await using log = await open();
+    const large = { value: new Uint8Array(17_000) }; // written within the call
+    const timer = { isOver: false };
+    await log.append(large);
+    for await (const { offset } of log.follow()) {
+      if (offset === 0) setTimeout(() => (timer.isOver = true), 1);
+      if (timer.isOver || offset > 3000) break;
+      void log.append(large);
+    }
+    expect(timer.isOver).toBe(true);
+  });
+});
+
 describe("damage in the files", () => {
   test("is an error, never a record", async () => {
     const dir = newFolder();
