@@ -6,7 +6,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createTopic, deleteTopic } from "./admin.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";
-import { lineOf } from "./lines.ts";
+import { type Goal, lineOf } from "./lines.ts";
 import { touchMemory } from "./machine.ts";
 import type { Measured } from "./measurement.ts";
 import { buildProgram } from "./native_build.ts";
@@ -35,8 +35,8 @@ export interface Beside {
   readonly isCold: boolean;
   /** With 10 GiB for each slice, or seconds for p99, a round takes longer than those of other scenarios. */
   readonly roundsShare: number;
-  /** Of the p99 alone. */
-  readonly ratioMax: number;
+  /** The p99 through the p99 alone: at most so much, or so many times Kafka's. */
+  readonly ratioMax: Pick<Goal, "of" | "value">;
 }
 
 export const BESIDE_SCENARIOS: readonly Beside[] = [
@@ -49,7 +49,7 @@ export const BESIDE_SCENARIOS: readonly Beside[] = [
     quickGib: 3,
     isCold: true,
     roundsShare: 0.3,
-    ratioMax: 1.5,
+    ratioMax: { of: null, value: 1.5 },
   },
   {
     name: "beside-ten",
@@ -60,7 +60,7 @@ export const BESIDE_SCENARIOS: readonly Beside[] = [
     quickGib: 0.5,
     isCold: false,
     roundsShare: 0.4,
-    ratioMax: 1.5,
+    ratioMax: { of: "kafka", value: 1 },
   },
 ];
 
@@ -199,7 +199,7 @@ function summarize(beside: Beside, results: readonly Result[], seed: number): Ou
     millrace: ratioOf("millrace"),
     kafka: ratioOf("kafka"),
     floor: null,
-  }, [{ figure: "p99Ratio", of: null, bound: "at most", value: beside.ratioMax }]);
+  }, [{ figure: "p99Ratio", bound: "at most", ...beside.ratioMax }]);
   return {
     scenario: beside.name,
     about: beside.about,

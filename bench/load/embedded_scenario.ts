@@ -3,9 +3,13 @@ import { join } from "node:path";
 import { median } from "../../engine/bench/statistics.ts";
 import { BATCH_RECORDS } from "../embedded/child.ts";
 import type { EmbeddedResult } from "../embedded/child.ts";
+import type { FollowResult } from "../embedded/follow.ts";
 import { STORES } from "../embedded/stores.ts";
 import type { StoreName } from "../embedded/stores.ts";
+import { measureWith } from "./generator.ts";
 import { lineOf } from "./lines.ts";
+import type { Goal, Line } from "./lines.ts";
+import { touchMemory } from "./machine.ts";
 import type { RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
 import { newDir, removeDir } from "./targets.ts";
@@ -23,28 +27,45 @@ type Work = (typeof WORKS)[number];
 const ROUNDS_SHARE = 0.3;
 const SLICE_SHARE = 0.5;
 
+const FOLLOW_GOALS: readonly Goal<keyof FollowResult>[] = [
+  { figure: "recordsPerSecond", of: null, bound: "at least", value: 1_000_000 },
+  { figure: "p50Us", of: null, bound: "at most", value: 20 },
+];
+
 /** Records a second of each store, for docs/benchmarks.md. */
 export interface EmbeddedTable {
   readonly stores: readonly string[];
   readonly rows: readonly { readonly title: string; readonly recordsPerSecond: readonly number[] }[];
 }
 
-async function slice(store: StoreName, { work, durable }: Work, options: RunOptions): Promise<EmbeddedResult> {
+/** What a program of bench/embedded prints. */
+async function inChild<Result>(program: string, options: RunOptions, flags: (dir: string, ms: string) => string[]): Promise<Result> {
   const dir = newDir(options.dirRoot, "embedded");
   try {
-    const child = Bun.spawn([
-      process.execPath, join(import.meta.dir, "../embedded/child.ts"),
-      ...["--store", store, "--work", work, "--durable", durable ? "1" : "0"],
-      ...["--dir", dir, "--ms", String(options.durationMs * SLICE_SHARE)],
-    ], { stdout: "pipe", stderr: "pipe" });
-    const [output, errors, code] = await Promise.all([
-      new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited,
-    ]);
-    if (code !== 0) throw new Error(`${store}, ${work}: ${errors.trim()}`);
-    return JSON.parse(output) as EmbeddedResult;
+    const path = join(import.meta.dir, "../embedded", program);
+    return await measureWith<Result>([process.execPath, path, ...flags(dir, String(options.durationMs * SLICE_SHARE))]);
   } finally {
     removeDir(dir);
   }
+}
+
+function slice(store: StoreName, { work, durable }: Work, options: RunOptions): Promise<EmbeddedResult> {
+  return inChild("child.ts", options, (dir, ms) =>
+    ["--store", store, "--work", work, "--durable", durable ? "1" : "0", "--dir", dir, "--ms", ms]);
+}
+
+async function followLines(rounds: number, options: RunOptions): Promise<Line[]> {
+  const found: FollowResult[] = [];
+  for (let round = 0; round < rounds; round++) {
+    touchMemory();
+    found.push(await inChild("follow.ts", options, (dir, ms) => [dir, ms]));
+  }
+  const alone = (figure: keyof FollowResult) =>
+    ({ figure, millrace: median(found.map((each) => each[figure])), kafka: null, floor: null });
+  return [
+    lineOf({ ...alone("recordsPerSecond"), label: ["append and follow", "records/s", "more"] }, FOLLOW_GOALS),
+    lineOf({ ...alone("p50Us"), label: ["from append to the follower, p50", "us", "less"] }, FOLLOW_GOALS),
+  ];
 }
 
 export async function runEmbeddedScenario(options: RunOptions): Promise<Outcome> {
@@ -69,12 +90,13 @@ export async function runEmbeddedScenario(options: RunOptions): Promise<Outcome>
     kafka: null,
     floor: recordsPerSecond.at(-1)!,
   }, []));
+  lines.push(...await followLines(rounds, options));
   return {
     scenario: "embedded",
     about: "records of 100 B a second, in a program of Bun; the floor is a loop of pwrite and pread",
     table: [["", ...stores], ...rows.map(({ title, recordsPerSecond }) => [title, ...recordsPerSecond.map(shortNumber)])],
     lines,
-    verdicts: [],
+    verdicts: lines.flatMap(({ verdicts }) => verdicts),
     notes: [],
     details: { table, slices: found },
   };

@@ -7,7 +7,7 @@ export function generatorCommand(settings: Readonly<Record<string, string | numb
 }
 
 /** Runs a measuring program to its end; what it prints is its result. */
-export async function measureWith(command: readonly string[]): Promise<Measured> {
+export async function measureWith<Result = Measured>(command: readonly string[]): Promise<Result> {
   const child = Bun.spawn([...command], { stdout: "pipe", stderr: "pipe" });
   const [output, errors, code] = await Promise.all([
     new Response(child.stdout).text(),
@@ -15,5 +15,5 @@ export async function measureWith(command: readonly string[]): Promise<Measured>
     child.exited,
   ]);
   if (code !== 0) throw new Error(`${command.join(" ")}: ${errors.trim()}`);
-  return JSON.parse(output) as Measured;
+  return JSON.parse(output) as Result;
 }

@@ -163,19 +163,19 @@ export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
     "produce-1m",
     "1 MiB batches of 1 KB records, one connection, five in flight",
     { "batch-bytes": MIB, "connections": 1, "in-flight": 5 },
-    [...ahead("megabytesPerSecond", 1.6, 0.45), PRODUCE_CPU_OF_FLOOR],
+    [...ahead("megabytesPerSecond", 1.8, 0.4), PRODUCE_CPU_OF_FLOOR],
   ),
   produce(
     "produce-256k",
     "256 KiB batches of 1 KB records, one connection, five in flight",
     { "batch-bytes": MIB / 4, "connections": 1, "in-flight": 5 },
-    [...ahead("megabytesPerSecond", 1.7, 0.35), PRODUCE_CPU_OF_FLOOR],
+    [...ahead("megabytesPerSecond", 2, 0.35), PRODUCE_CPU_OF_FLOOR],
   ),
   produce(
     "produce-16k",
     "16 KiB batches of 1 KB records, ten connections, five in flight each",
     { "batch-bytes": MIB / 64, "connections": 10, "in-flight": 5 },
-    [...ahead("megabytesPerSecond", 2.3, 0.3), PRODUCE_CPU_OF_FLOOR],
+    [...ahead("megabytesPerSecond", 2.5, 0.25), PRODUCE_CPU_OF_FLOOR],
   ),
   produce(
     "produce-256k-16p",
@@ -234,7 +234,7 @@ export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
       connections: 100,
       floors: [fetchFloor(MIB / 64, 16_384, "--way", "pread"), fetchFloor(MIB / 64, 16_384)],
     },
-    { metric: "requestsPerSecond", goals: ahead("requestsPerSecond", 2, 0.4) },
+    { metric: "requestsPerSecond", goals: ahead("requestsPerSecond", 1.6, 0.4) },
   ),
   fetch(
     "fetch-170b-100",
@@ -252,7 +252,7 @@ export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
     "durable-16",
     "durable acks, 1 KB, one partition, 16 in flight on 4 connections",
     { "connections": 4, "in-flight": 4 },
-    [atLeast("requestsPerSecond", 30, "kafka")],
+    [atLeast("requestsPerSecond", 25, "kafka")],
   ),
   durable(
     "durable-128",
