@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { headlineTable } from "./headlines.ts";
 import { releasePlots } from "./plots.ts";
+import { otherProcessors, processorsTable } from "./processors.ts";
 import { RESULTS } from "./release_file.ts";
 import type { Release } from "./release_file.ts";
 import { figuresText, longTable, putBetweenMarks } from "./table.ts";
@@ -29,9 +30,13 @@ export function renderRelease(release: Release, folder: string | null): void {
 
 /** By path: the page with this release's figures in it. */
 export function pageChanges(release: Release, plots: readonly string[]): ReadonlyMap<string, (page: string) => string> {
+  const figures = [figuresText(release, plots, RESULTS_FROM_DOCS)];
+  const others = otherProcessors(release.version);
+  if (others.length > 0) {
+    figures.push("### By processor", processorsTable([{ release, folder: "" }, ...others], RESULTS_FROM_DOCS));
+  }
   return new Map([
-    ["docs/benchmarks.md", (page) =>
-      putBetweenMarks(page, "release figures", figuresText(release, plots, RESULTS_FROM_DOCS))],
+    ["docs/benchmarks.md", (page) => putBetweenMarks(page, "release figures", figures.join("\n\n"))],
     ["README.md", (page) => putBetweenMarks(page, "headline figures", headlineTable(release))],
   ]);
 }

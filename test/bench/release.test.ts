@@ -10,6 +10,7 @@ import { progressLine } from "../../bench/release/measure.ts";
 import { headlineTable } from "../../bench/release/headlines.ts";
 import { RESULTS, currentVersion, readRelease, releaseText, withMeasurement } from "../../bench/release/release_file.ts";
 import type { Measurement, Release } from "../../bench/release/release_file.ts";
+import { processorsTable } from "../../bench/release/processors.ts";
 import { pageChanges } from "../../bench/release/render.ts";
 import { ROWS, WHOLE_MINUTES } from "../../bench/release/rows.ts";
 import { releasePlots } from "../../bench/release/plots.ts";
@@ -52,6 +53,18 @@ function measurement(slices: readonly Slice[]): Measurement {
 }
 
 const RELEASE: Release = { version: "9.9.9", measurements: { "small-100x1": measurement(SLICES) } };
+
+test("processors stand side by side, and a lead that the pairs do not show is called noise", () => {
+  const close = [90, 130].flatMap((rate, round) => [slice("millrace", round, rate), slice("kafka 4.3.1", round, 100)]);
+  const other = { ...RELEASE, measurements: { "small-100x1": measurement(close), "small-10x10": measurement(close) } };
+  const table = processorsTable([{ release: RELEASE, folder: "" }, { release: other, folder: "other/" }], "results/");
+  expect(table.split("\n")).toEqual([
+    "| Millrace / Kafka | [P, d](results/9.9.9.md) | [P, d](results/other/9.9.9.md) |",
+    "|---|---:|---:|",
+    "| **One record of 100 B a request** |  |  |",
+    "| 100 connections, one in flight | 2.5 x at 0.417 x the CPU | 1.1 x at 0.94 x the CPU, within the noise |",
+  ]);
+});
 
 describe("a line", () => {
   test("takes ratios within rounds that count, and judges the goals", () => {
