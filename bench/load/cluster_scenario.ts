@@ -32,7 +32,7 @@ const KAFKA_WARMUP_QUICK_MS = 60_000;
 const WARMUP_MS = 4_000;
 const QUICK_ROUNDS = 3;
 
-const STEADY = { topic: "steady", rate: 200, recordBytes: 1024 };
+export const STEADY = { topic: "steady", rate: 200, recordBytes: 1024 };
 /** The producer alone, before the follower comes back. */
 const ALONE_MS = 5_000;
 
@@ -60,7 +60,7 @@ interface Result {
   readonly returns: Return[];
 }
 
-function load(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
+export function load(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
   const { pid, port } = cluster.leader;
   return measureWith(generatorCommand({ port, pid, topic, acks: ALL, ...settings }));
 }
@@ -69,7 +69,7 @@ function bulk(cluster: BenchCluster, topic: string, settings: Readonly<Record<st
   return load(cluster, topic, { "batch-bytes": BATCH_BYTES, "in-flight": 5, ...settings });
 }
 
-function failUnlessWhole({ errors, firstProblem }: Measured): void {
+export function failUnlessWhole({ errors, firstProblem }: Measured): void {
   if ((errors ?? 0) > 0) throw new Error(`${errors} errors: ${firstProblem}`);
 }
 
@@ -109,7 +109,7 @@ async function takeSlice(cluster: BenchCluster, round: number, options: RunOptio
   };
 }
 
-async function bringBack(cluster: BenchCluster, round: number): Promise<Return> {
+export async function bringBack(cluster: BenchCluster, round: number): Promise<Return> {
   const away = cluster.followers.at(-1)!;
   const topic = `missed-${round}`;
   await cluster.createTopic(topic, {});

@@ -40,7 +40,7 @@ type Start = (dir: string, controller: Controller, id: number, properties: Prope
 export class BenchCluster {
   readonly name: string;
   readonly brokers: readonly ClusterBroker[];
-  readonly #controller: Controller;
+  readonly #controller: Controller | null;
 
   static async start(kind: "millrace" | "kafka", dir: string, properties: Properties): Promise<BenchCluster> {
     const start: Start = kind === "kafka" ? startKafkaBroker : startMillraceBroker;
@@ -51,7 +51,7 @@ export class BenchCluster {
     return new BenchCluster(kind === "kafka" ? `kafka ${KAFKA_VERSION}` : "millrace", brokers, controller);
   }
 
-  private constructor(name: string, brokers: readonly ClusterBroker[], controller: Controller) {
+  protected constructor(name: string, brokers: readonly ClusterBroker[], controller: Controller | null) {
     this.name = name;
     this.brokers = brokers;
     this.#controller = controller;
@@ -98,7 +98,7 @@ export class BenchCluster {
 
   async stop(): Promise<void> {
     for (const broker of this.brokers) await broker.stop();
-    await this.#controller.kafka.kill();
+    await this.#controller?.kafka.kill();
   }
 
   async #ask(what: (client: Client) => Promise<void>): Promise<void> {

@@ -79,8 +79,8 @@ export function millraceEntry(): string {
 }
 
 /** The bundle that a start through npm uses, made anew from the sources as they are. */
-export function bundledEntry(): string {
-  const folder = join(cacheDir(), "bundle", "current");
+export function bundledEntry(root = cacheDir()): string {
+  const folder = join(root, "bundle", "current");
   rmSync(folder, { recursive: true, force: true });
   const bundle = join(folder, "main.js");
   const result = Bun.spawnSync([process.execPath, join(ROOT, "engine/cli/bundle.ts"), bundle], { cwd: ROOT });
