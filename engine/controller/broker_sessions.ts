@@ -11,6 +11,8 @@ export interface Heartbeat {
   readonly wantsShutdown: boolean;
   /** Log directories that have failed. Absent: none. */
   readonly failedDirectories?: readonly Uuid[];
+  /** Those that are to get no new partitions (KIP-1066). Absent, null: it does not say. */
+  readonly cordonedDirectories?: readonly Uuid[] | null;
 }
 
 /** What a heartbeat brings about. */

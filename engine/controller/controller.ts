@@ -29,7 +29,7 @@ import {
 } from "./membership.ts";
 import { RecoveryState } from "./partition_change.ts";
 import { registerController } from "./plan_controllers.ts";
-import { loseDirectories, planDirectories } from "./plan_directories.ts";
+import { cordonDirectories, loseDirectories, planDirectories } from "./plan_directories.ts";
 import type { PlacedReplica } from "./plan_directories.ts";
 import { registerBroker } from "./registration.ts";
 import type { BrokerRegistration } from "./registration.ts";
@@ -41,6 +41,8 @@ export interface LedMetadata {
   readonly nextOffset: Offset;
   /** Resolves when the records are committed. */
   append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
+  /** Resolves when all of `latest` is committed. Absent: nothing that was appended is ever taken back. */
+  settled?(): Promise<unknown>;
 }
 
 export interface ControllerSettings {
@@ -50,6 +52,8 @@ export interface ControllerSettings {
   readonly balanceMs: number | null;
   /** unclean.leader.election.interval.ms */
   readonly uncleanMs: number;
+  /** metadata.max.idle.interval.ms: a record that says nothing is written so often. Absent, 0: never. */
+  readonly idleMs?: number;
 }
 
 export interface ControllerOptions {
@@ -73,6 +77,7 @@ export interface HeartbeatAnswer {
 
 /** Sessions are looked at so often within their length. */
 const LOOKS_A_SESSION = 8;
+const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
  * Controller: decides for the whole cluster, while it is the active one.
@@ -114,6 +119,8 @@ export class Controller {
       this.#fenceExpired();
     }));
     this.#timers.push(clock.every(settings.uncleanMs, () => this.#findLeaders()));
+    const { idleMs = 0 } = settings;
+    if (idleMs > 0) this.#timers.push(clock.every(idleMs, () => this.#tellFailure(this.#append([NOTHING]))));
     if (settings.balanceMs !== null) {
       this.#timers.push(clock.every(settings.balanceMs, () => this.#balanceLeaders()));
     }
@@ -135,7 +142,10 @@ export class Controller {
       newId: () => random.uuid(),
       below: (bound) => random.below(bound),
     });
-    if (records.length === 0) return { results, offset: NO_OFFSET };
+    if (records.length === 0) {
+      await metadata.settled?.(); // D1: "it is so already" may rest on records that are on their way
+      return { results, offset: NO_OFFSET };
+    }
     for (const record of records) {
       if (record.kind === "unregisterBroker") this.#sessions.end(record.value.brokerId);
     }
@@ -176,6 +186,11 @@ export class Controller {
     const failed = heartbeat.failedDirectories ?? [];
     if (failed.length > 0) {
       await this.#append(loseDirectories(this.#view(), metadata.latest.brokers.get(brokerId)!, failed));
+    }
+    if (heartbeat.cordonedDirectories != null) {
+      const broker = this.#requireBroker(brokerId, registeredAt);
+      const version = metadata.latest.metadataVersion;
+      this.#tellFailure(this.#append(cordonDirectories(version, broker, heartbeat.cordonedDirectories)));
     }
     const view = this.#view();
     const isFenced = view.broker(brokerId)!.fenced;
@@ -274,6 +289,7 @@ export class Controller {
 
   async #append(records: readonly MetadataRecord[]): Promise<void> {
     if (records.length > 0) await this.#options.metadata.append(records);
+    else await this.#options.metadata.settled?.(); // D1
   }
 
   /** A process that stood still, or was starved, has not read the heartbeats that wait for it. */

@@ -44,6 +44,21 @@ export function planDirectories(
   return { records: drafts.records(), errorCodes };
 }
 
+/** The record in which a broker's cordoned directories stand. */
+const CORDONS_SINCE = 3;
+
+/** KIP-1066. A broker repeats them in every heartbeat. */
+export function cordonDirectories(
+  metadataVersion: number,
+  { cordonedLogDirs: before, epoch: brokerEpoch, id: brokerId }: BrokerImage,
+  cordoned: readonly Uuid[],
+): readonly MetadataRecord[] {
+  const version = brokerRegistrationChangeVersion(metadataVersion);
+  if (version < CORDONS_SINCE || Bun.deepEquals(new Set(before), new Set(cordoned))) return [];
+  const same = { brokerId, brokerEpoch, fenced: 0, inControlledShutdown: 0, logDirs: [] };
+  return [{ kind: "brokerRegistrationChange", version, value: { ...same, cordonedLogDirs: [...cordoned] } }];
+}
+
 /** Directories of a broker have failed: it goes on with the others, and other brokers lead what lay there. */
 export function loseDirectories(
   view: ClusterView,

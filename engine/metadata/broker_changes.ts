@@ -64,6 +64,8 @@ export function brokerChangesRefusal(
     return invalid(`Set these for one broker, not for all: [${single}]`);
   }
   for (const { name, value, definition } of known) {
+    // The broker that has passed it on to this controller knows whether it can: those of Kafka can.
+    if (name === "cordoned.log.dirs" && resourceName !== String(config.nodeId)) continue;
     const refusal = definition === undefined ? null : valueRefusal(config, name, value);
     if (refusal !== null) return refusal;
   }

@@ -2,7 +2,7 @@ import type { FeatureRange, MetadataImage } from "./image.ts";
 import { SERVED_FEATURES } from "./record_versions.ts";
 
 /** A node need not know more of the quorum's own feature than the records of its voters. */
-const QUORUM_FEATURE = { name: "kraft.version", minSupportedVersion: 0, maxSupportedVersion: 1 };
+export const QUORUM_FEATURE = { name: "kraft.version", minSupportedVersion: 0, maxSupportedVersion: 1 };
 
 /** What a node of a cluster tells of itself. */
 export const KNOWN_FEATURES: readonly FeatureRange[] = [

@@ -17,8 +17,14 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
 
 /** Where replicas of new partitions go when the request leaves that to us. */
 export function newPlacer({ below, image }: PlanContext): ReplicaPlacer {
-  const brokers = [...image.brokers.values()].filter(({ inControlledShutdown }) => !inControlledShutdown);
+  const brokers = [...image.brokers.values()].filter(takesReplicas);
   return new ReplicaPlacer(brokers.map(({ fenced, id, rack }) => ({ id, rack, isFenced: fenced })), below);
+}
+
+/** One that has finished its stop is a last resort, as any fenced one: topics are made during restarts. */
+function takesReplicas({ cordonedLogDirs, fenced, inControlledShutdown, logDirs }: BrokerImage): boolean {
+  const isCordoned = logDirs.length > 0 && logDirs.every((id) => cordonedLogDirs?.includes(id) === true);
+  return !isCordoned && (fenced || !inControlledShutdown);
 }
 
 /** Throws Refusal INVALID_REPLICA_ASSIGNMENT unless these replicas can be a partition's. */

@@ -15,7 +15,7 @@ import {
 import type { MetadataRecord } from "./records.ts";
 
 /** Ways to change a level (KIP-584). */
-const UpgradeType = { UPGRADE: 1, SAFE_DOWNGRADE: 2, UNSAFE_DOWNGRADE: 3 } as const;
+export const UpgradeType = { UPGRADE: 1, SAFE_DOWNGRADE: 2, UNSAFE_DOWNGRADE: 3 } as const;
 
 export interface FeatureUpdate {
   readonly feature: string;
@@ -30,8 +30,9 @@ export function planUpdateFeatures(
 ): Plan<Outcome> {
   const last = new Map(updates.map((update) => [update.feature, update]));
   const records: MetadataRecord[] = [];
+  const version = last.get(METADATA_VERSION_FEATURE)?.maxVersionLevel ?? image.metadataVersion;
   for (const update of last.values()) {
-    const reason = updateRefusal(image, update) ??
+    const reason = updateRefusal(image, update, version) ??
       strangerTo(image, config.nodeId, update.feature, update.maxVersionLevel);
     if (reason !== null) {
       const what = `level ${update.maxVersionLevel} of feature ${update.feature} is not possible. ${reason}`;
@@ -39,7 +40,9 @@ export function planUpdateFeatures(
       return { records: [], results: [refused(ErrorCode.INVALID_UPDATE_VERSION, text)] };
     }
     if (levelOf(image, update.feature) !== update.maxVersionLevel) {
-      records.push(featureLevelRecord(update.feature, update.maxVersionLevel));
+      const record = featureLevelRecord(update.feature, update.maxVersionLevel);
+      if (update.feature === METADATA_VERSION_FEATURE) records.unshift(record);
+      else records.push(record);
     }
   }
   const isElrNew = !hasElr(image) && (last.get(ELR_FEATURE)?.maxVersionLevel ?? 0) > 0;
@@ -47,7 +50,8 @@ export function planUpdateFeatures(
   return { records, results: [DONE] };
 }
 
-function updateRefusal(image: MetadataImage, update: FeatureUpdate): string | null {
+/** `version`: the metadata.version after all updates. */
+function updateRefusal(image: MetadataImage, update: FeatureUpdate, version: number): string | null {
   const { feature, maxVersionLevel: level, upgradeType } = update;
   if (upgradeType < UpgradeType.UPGRADE || upgradeType > UpgradeType.UNSAFE_DOWNGRADE) {
     return "There is no such upgrade type.";
@@ -68,7 +72,7 @@ function updateRefusal(image: MetadataImage, update: FeatureUpdate): string | nu
       ? "The lower version might lose what the metadata says."
       : "A downgrade that loses metadata is not supported.";
   }
-  if (feature === ELR_FEATURE && level > 0 && image.metadataVersion < ELR_METADATA_VERSION_MIN) {
+  if (feature === ELR_FEATURE && level > 0 && version < ELR_METADATA_VERSION_MIN) {
     return `It needs a metadata.version of ${ELR_METADATA_VERSION_MIN}.`;
   }
   return null;

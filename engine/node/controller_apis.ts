@@ -162,6 +162,7 @@ function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeat
     wantsFence: wantFence,
     wantsShutdown: wantShutDown,
     failedDirectories: offlineLogDirs,
+    cordonedDirectories: request.cordonedLogDirs,
   });
 }
 

@@ -67,6 +67,13 @@ export class LedMetadata implements LedLog {
     return new Promise((resolve, reject) => this.#pending.push({ image, resolve, reject }));
   }
 
+  async settled(): Promise<MetadataImage> {
+    if (this.#isEnded) throw deposed();
+    const image = this.latest;
+    if (this.#pending.length === 0) return image;
+    return new Promise((resolve, reject) => this.#pending.push({ image, resolve, reject }));
+  }
+
   /** More is committed: `log.image` has it. */
   committed(): void {
     const { offset } = this.#options.log.image.position;
