@@ -98,6 +98,7 @@ export class Broker implements ConnectionHost, Services {
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
   readonly access: Access | null;
   quotas: Quotas | null = null;
+  openToOthers: Services["openToOthers"];
   requestMeter: RequestTimes | null = null;
   readonly writer = new Writer();
   readonly frameBytesMax: number;

@@ -6,6 +6,7 @@ import type { Random } from "../io/random.ts";
 import type { FileRange } from "../log/read_plan.ts";
 import type { Codecs } from "../model/compression.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
+import type { OpenToOthers } from "../model/opening.ts";
 import type { Principal } from "../model/principal.ts";
 import type { Shares } from "../share/shares.ts";
 import type { Store } from "../store/store.ts";
@@ -51,6 +52,8 @@ export interface Services {
   readonly access: Access | null;
   /** Null: no client has a quota. */
   readonly quotas: Quotas | null;
+  /** Absent: this node is one of several already, or cannot become one. */
+  readonly openToOthers?: OpenToOthers | undefined;
   /** Null: nobody wants to know. */
   readonly requestMeter: RequestMeter | null;
 }

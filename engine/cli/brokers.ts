@@ -11,10 +11,10 @@ export interface ListedBroker {
 }
 
 /** The brokers of the cluster by id; `cluster.broker(id)` connects to each. */
-export async function allBrokers(cluster: Cluster): Promise<ListedBroker[]> {
+export async function allBrokers(cluster: Cluster, includeFencedBrokers = false): Promise<ListedBroker[]> {
   const answer = await cluster.any(
     { request: describeClusterRequest, response: describeClusterResponse },
-    { includeClusterAuthorizedOperations: false },
+    { includeClusterAuthorizedOperations: false, includeFencedBrokers },
   );
   refuseError(answer.errorCode, "the cluster", answer.errorMessage);
   return answer.brokers

@@ -1,4 +1,5 @@
 import type { Cluster } from "../client/cluster.ts";
+import { UsageError } from "../model/errors.ts";
 import { formatHostAndPort } from "../model/listener.ts";
 import { metadataRequest, metadataResponse } from "../wire/api/03_metadata.ts";
 import { allBrokers } from "./brokers.ts";
@@ -6,7 +7,8 @@ import { risksOf } from "../client/cluster_risks.ts";
 import type { PartitionState, Risk } from "../client/cluster_risks.ts";
 import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
 import type { State } from "../client/cluster_summary.ts";
-import type { Command } from "./command.ts";
+import { removeNodes } from "./cluster_remove.ts";
+import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
 import { tableText } from "./table.ts";
 import { configsOf } from "./topic_description.ts";
@@ -15,22 +17,35 @@ import { configsOf } from "./topic_description.ts";
 export const clusterCommand: Command = {
   name: "cluster",
   summary: "Tell in one screen how a cluster is, and what to do where something is at risk.",
-  positionals: "",
+  positionals: "[remove ID...]",
   flags: {
     ...CONNECTION_FLAGS,
     json: { kind: "switch", help: "print JSON" },
+    "fewer-replicas": { kind: "switch", help: "to remove: also when too few brokers are left" },
+    "lose-records": { kind: "switch", help: "to remove: also when only a stopped node has some records" },
   },
   notes: `
-Ends with 1 when something is down: a partition without a leader, or one that refuses acks=all.`,
-  run: (flags, _positionals, terminal) => withCluster(flags, async (cluster) => {
+Ends with 1 when something is down: a partition without a leader, or one that refuses acks=all.
+
+remove takes nodes out for good, whether they run or not: their replicas move to the others, they lose their
+votes, and a broker that runs stops. After Ctrl-C the same command goes on.`,
+  run(flags, [action, ...ids], terminal) {
+    if (action === "remove") return removeNodes(flags, ids, terminal);
+    if (action !== undefined) throw new UsageError(`${action}: write \`millrace cluster [remove ID]\``);
+    return tell(flags, terminal);
+  },
+};
+
+function tell(flags: Flags, terminal: Terminal): Promise<number> {
+  return withCluster(flags, async (cluster) => {
     const state = await stateOf(cluster);
     const risks = risksOf(state);
     terminal.out(flags.switch("json")
       ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
       : `${stateText(state)}\n${risksText(risks)}`);
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
-  }),
-};
+  });
+}
 
 async function stateOf(cluster: Cluster): Promise<State> {
   const found = await allBrokers(cluster);

@@ -1,5 +1,5 @@
 import type { BrokerConfig } from "../model/broker_config.ts";
-import { directoriesOf, takePlace } from "./cluster_flags.ts";
+import { directoriesOf, takePlace } from "./node_directory.ts";
 
 /** Variables of Apache Kafka's image that are for Java, its log or its scripts. */
 const OTHERS = /^KAFKA_(VERSION|HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_.*|.*LOG4J.*)$/;

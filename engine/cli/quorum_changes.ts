@@ -1,16 +1,15 @@
-import { resolve } from "node:path";
+import { hostname } from "node:os";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
-import { systemDisk } from "../io/disk_system.ts";
-import { META_PROPERTIES_FILE, parseMetaProperties } from "../log/meta_properties.ts";
 import { parseBrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
-import { updateFeaturesRequest, updateFeaturesResponse } from "../wire/api/57_update_features.ts";
+import { controllerEndpoints } from "../node/controller_endpoints.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../wire/api/80_add_raft_voter.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../wire/api/81_remove_raft_voter.ts";
 import type { Flags, Terminal } from "./command.ts";
 import { describeQuorum } from "../client/described_quorum.ts";
-import { DEFAULT_DIRECTORY } from "./listener_flags.ts";
+import { updateFeatures } from "./features.ts";
+import { directoriesOf, metaOf } from "./node_directory.ts";
 import { readPropertiesFile } from "./properties_file.ts";
 
 const WAIT_MS = 30_000;
@@ -18,11 +17,7 @@ const UPGRADE = 1;
 
 /** `kraft.version` 1: from then on controllers can be added and removed. There is no way back. */
 export async function letChange(cluster: Cluster, terminal: Terminal): Promise<void> {
-  const featureUpdates = [{ feature: "kraft.version", maxVersionLevel: 1, upgradeType: UPGRADE }];
-  const call = { request: updateFeaturesRequest, response: updateFeaturesResponse };
-  const answer = await cluster.any(call, { featureUpdates, timeoutMs: WAIT_MS });
-  refuseError(answer.errorCode, "kraft.version", answer.errorMessage);
-  for (const result of answer.results) refuseError(result.errorCode, "kraft.version", result.errorMessage);
+  await updateFeatures(cluster, [{ feature: "kraft.version", maxVersionLevel: 1, upgradeType: UPGRADE }]);
   terminal.out("controllers can be added and removed from now on\n");
 }
 
@@ -31,16 +26,15 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
   const path = flags.required("config", "the server.properties of the controller that is to be added");
   const { config, problems } = parseBrokerConfig(readPropertiesFile("config", path).properties);
   if (config === null) throw new UsageError(`--config ${path}: ${problems.join("; ")}`);
-  const [dir = DEFAULT_DIRECTORY] = config.dataDirectories; // that of the metadata log
-  const bytes = systemDisk({ readOnly: true }).readAll(`${resolve(dir)}/${META_PROPERTIES_FILE}`);
-  const meta = bytes === null ? null : parseMetaProperties(bytes);
-  if (meta?.ok !== true || meta.value.directoryId === null) {
+  const [dir] = directoriesOf(config);
+  const meta = metaOf(dir);
+  if (meta?.directoryId == null) {
     throw new UsageError(`${dir} is not formatted: run this where the controller runs`);
   }
-  const listeners = config.listeners.controllers.map(({ host, name, port }) => ({ name, host, port }));
+  const listeners = controllerEndpoints(config, hostname());
   if (listeners.length === 0) throw new UsageError(`--config ${path}: no controller: see process.roles`);
   const call = { request: addRaftVoterRequest, response: addRaftVoterResponse };
-  const { clusterId, directoryId } = meta.value;
+  const { clusterId, directoryId } = meta;
   const answer = await cluster.any(call, {
     clusterId, timeoutMs: WAIT_MS, voterId: config.nodeId, voterDirectoryId: directoryId, listeners,
   });

@@ -73,6 +73,7 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
   const names = [...new Set([...hosts.length > 0 ? hosts : [hostname()], ...LOCAL_HOSTS])];
   const server = await makeIdentity({ commonName: names[0]!, hosts: names, days, nowMs, authority });
   const password = randomBytes(PASSWORD_BYTES).toString("base64url");
+  const login = `${PLAIN_LOGIN} required username="${user}" password="${password}"`;
   files.write("ca-key.pem", authority.key, PRIVATE);
   files.write("ca.pem", authority.certificate);
   files.write("server.pem", server.key + server.certificate, PRIVATE);
@@ -82,14 +83,18 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
     ["ssl.keystore.type", "PEM"],
     ["ssl.keystore.location", files.path("server.pem")],
     ["sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN"],
-    ["listener.name.sasl_ssl.plain.sasl.jaas.config", `${PLAIN_LOGIN} required user_${user}="${password}";`],
+    ["listener.name.sasl_ssl.plain.sasl.jaas.config", `${login} user_${user}="${password}";`],
+    // How it reaches other nodes, once one joins.
+    ["sasl.mechanism.inter.broker.protocol", "PLAIN"],
+    ["ssl.truststore.type", "PEM"],
+    ["ssl.truststore.location", files.path("ca.pem")],
     ["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
     ["super.users", `User:${user}`],
   ]), PRIVATE);
   files.write("client.properties", formatProperties([
     ["security.protocol", "SASL_SSL"],
     ["sasl.mechanism", "PLAIN"],
-    ["sasl.jaas.config", `${PLAIN_LOGIN} required username="${user}" password="${password}";`],
+    ["sasl.jaas.config", `${login};`],
     ["ssl.truststore.type", "PEM"],
     ["ssl.truststore.location", files.path("ca.pem")],
   ]), PRIVATE);

@@ -26,8 +26,12 @@ import { Store } from "../store/store.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
 import { readPropertiesFile } from "./properties_file.ts";
-import { DEFAULT_DIRECTORY, DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "./listener_flags.ts";
+import {
+  DEFAULT_DIRECTORY, DEFAULT_HOST, DEFAULT_PORT, SEAT_FILE, applyListenerFlags,
+} from "./listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
+import type { NodeStart } from "./node_start.ts";
+import type * as Openings from "./opening.ts";
 import type * as LoneController from "./serve_controller.ts";
 import type * as Membership from "./serve_member.ts";
 import { Signals } from "./signals.ts";
@@ -76,9 +80,10 @@ export const serveCommand: Command = {
     "controller-port": {
       kind: "text",
       value: "PORT",
-      help: "be a controller, by this port: of a cluster that others can join, or that of --join",
+      help: "of this node's controller (default: the next free one above --port); none: broker only",
     },
     join: { kind: "text", value: "HOST:PORT", help: "join the cluster of the node that clients find there" },
+    replace: { kind: "number", value: "ID", help: "with --join: be this node, whose disk is lost" },
     set: {
       kind: "list",
       value: "KEY=VALUE",
@@ -111,26 +116,48 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
     write: (line) => terminal.error(line),
   });
   const settings = new KeptWarnings(logger);
-  const alone = readConfig(flags, settings);
-  const place = flags.has("join") || flags.has("controller-port")
-    ? await loadClusterFlags().placeOf(flags, alone)
-    : null;
-  const config = place === null ? alone : readConfig(flags, settings, place.properties);
+  const given = readConfig(flags, settings);
+  const start = { flags, config: given, logger, net: new SystemNet(systemDisk({ readOnly: true }).native) };
+  if (flags.switch("from-environment") && !flags.has("join")) {
+    loadEnvironment().formatFirst(given, process.env["CLUSTER_ID"]);
+  }
+  const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
+  const run = { start, terminal, clock, logger, settings, signals: new Signals(clock) };
+  return serveAs(place === null ? given : readConfig(flags, settings, place), run);
+}
+
+function mayHavePlace({ config, flags }: NodeStart): boolean {
+  return ["join", "controller-port", "replace"].some((flag) => flags.has(flag)) ||
+    config.listeners.controllers.length > 0 ||
+    existsSync(join(config.dataDirectory ?? DEFAULT_DIRECTORY, SEAT_FILE));
+}
+
+/** What stays when a node that was alone becomes one of several. */
+interface Run {
+  readonly start: NodeStart;
+  readonly terminal: Terminal;
+  readonly clock: SystemClock;
+  readonly logger: LineLogger;
+  readonly settings: KeptWarnings;
+  readonly signals: Signals;
+}
+
+/** Resolves to the exit code. */
+async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
+  const { clock, logger, settings, signals, start: { flags, net: probe }, terminal } = run;
   const httpPlaces = ["health-port", "metrics-port"].flatMap((flag) => httpPlace(flags, flag) ?? []);
   const dir = resolve(config.dataDirectory ?? DEFAULT_DIRECTORY);
   const others = config.dataDirectories.slice(1).map((other) =>
     ({ dir: resolve(other), disk: systemDisk({ readOnly: false }) }));
-  const signals = new Signals(clock);
   const random = new SystemRandom();
   const codecs = new NativeCodecs();
   // Before anything is made: a port in use should not leave a new directory behind.
-  const probe = new SystemNet(systemDisk({ readOnly: true }).native);
   Broker.checkAddresses(probe, config.listeners);
   startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const version = releaseVersion();
   const openedMs = clock.monotonicMs();
   const adopt = flags.switch("adopt") ? { adopt: loadAdopted().adoptFolders } : {};
-  const role = place?.role ?? clusterRole(config);
+  const role = clusterRole(config);
   if (role !== "alone" && flags.switch("adopt")) {
     throw new UsageError("--adopt: topics of a cluster are its controllers' to make; leave it out");
   }
@@ -140,8 +167,6 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
       startHttp(httpPlaces, net, check, metricsPages(metrics));
     return loadLoneController().serveController(parts, signals.first, terminal, health);
   }
-  place?.format();
-  if (flags.switch("from-environment")) loadEnvironment().formatFirst(config, process.env["CLUSTER_ID"]);
   const membership = role === "alone" ? null : await loadMembership().join(parts, signals.first, role);
   const store = membership?.store ?? await Store.open({ ...parts, ...adopt });
   const tookMs = Math.round(clock.monotonicMs() - openedMs);
@@ -169,11 +194,14 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
     await store.close();
     throw error;
   }
+  const growth = membership === null ? expectOthers(run.start, broker) : null;
   const stopTelling = tellUnheard(logger);
   tellSystemd();
   terminal.out(readyLines(broker, config, [dir, ...others.map((other) => other.dir)].join(", ")));
-  const signal = await (membership?.ended ?? signals.first);
-  logger.info("stopping", { signal });
+  const end = await (membership?.ended ?? Promise.race([signals.first, growth!.config]));
+  if (typeof end === "string") logger.info("stopping", { signal: end });
+  else logger.info("another node comes: this one opens its data anew, as one of a cluster");
+  growth?.stop();
   await membership?.leave();
   await broker.stop();
   // It ends when the disk has taken everything: leaving sooner would only cost the next start a recovery.
@@ -185,8 +213,23 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
   cancel();
   health?.stop(); // asked to the last, and then it must not keep the process
   stopTelling();
+  if (typeof end !== "string" && !store.hasCloseFailed) return serveAs(end, run);
   logger.info("stopped");
   return store.hasCloseFailed || membership?.isExcluded === true ? 1 : 0;
+}
+
+/** `config` resolves when a second node comes. Most nodes stay alone, and load nothing for it. */
+function expectOthers(start: NodeStart, broker: Broker) {
+  const { promise: config, resolve: opened } = Promise.withResolvers<BrokerConfig>();
+  let opening: Openings.Opening | undefined;
+  const load = () => (opening ??= new (loadOpening().Opening)(start, broker, opened));
+  broker.openToOthers = (wish) => load().open(wish);
+  if (start.config.listeners.controllers.length > 0) load().watchControllerPort();
+  return { config, stop: () => opening?.stop() };
+}
+
+function loadOpening(): typeof Openings {
+  return require("./opening.ts") as typeof Openings;
 }
 
 /** A node that is alone starts without it. */

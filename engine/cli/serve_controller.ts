@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import type { Health } from "../broker/health.ts";
 import { RequestTimes } from "../broker/metrics/request_times.ts";
 import type { Listener } from "../io/net.ts";
@@ -24,7 +25,7 @@ export async function serveController(
   const net = new SystemNet(disk.native);
   const version = releaseVersion();
   const requests = new RequestTimes(clock);
-  const parts = { disk, net, dialer: SYSTEM_DIALER, requestMeter: requests };
+  const parts = { disk, net, dialer: SYSTEM_DIALER, hostName: hostname(), requestMeter: requests };
   const { clusterId, node, stop } = startController({ ...options, ...parts });
   const { nodeId } = config;
   logger.info("a controller of millrace starts", { version, clusterId, nodeId, dir });

@@ -4,7 +4,6 @@ import { systemDisk } from "../io/disk_system.ts";
 import { SystemNet } from "../io/net_system.ts";
 import { SYSTEM_DIALER } from "../io/tcp.ts";
 import { UsageError } from "../model/errors.ts";
-import { clusterRole } from "../model/member_config.ts";
 import type { ClusterRole } from "../model/member_config.ts";
 import { ControllerNode } from "../node/controller_node.ts";
 import { OwnSource } from "../node/own_source.ts";
@@ -36,10 +35,8 @@ function ownSource(
   made: (node: ControllerNode) => void,
 ): NonNullable<JoinOptions["ownSource"]> {
   return ({ directory: { wasCleanlyClosed }, directoryId, environment }, clusterId, leader) => {
-    // By flags, and not by properties that name all controllers (cluster_flags.ts).
-    const growsAlone = clusterRole(options.config) === "alone";
-    const parts = { ...options, environment, directoryId, wasCleanlyClosed, clusterId, growsAlone };
-    const node = new ControllerNode({ ...parts, net, dialer: SYSTEM_DIALER });
+    const parts = { ...options, environment, directoryId, wasCleanlyClosed, clusterId };
+    const node = new ControllerNode({ ...parts, net, dialer: SYSTEM_DIALER, hostName: hostname() });
     made(node);
     return new OwnSource(node, leader);
   };
@@ -70,18 +67,23 @@ export async function join(
     isExcluded = true;
     return error.message;
   });
+  const isRemoved = () => !store.image.brokers.has(store.nodeId);
+  const removed = new Promise<string>((resolve) => store.onImage(() => {
+    // The others may need its vote.
+    if (isRemoved() && quorum?.controllers.has(store.nodeId) !== true) resolve("removed from the cluster");
+  }));
   return {
     store,
     quorum,
-    ended: Promise.race([signal, excluded]),
+    ended: Promise.race([signal, excluded, removed]),
     get isExcluded() {
       return isExcluded;
     },
     async ready() {
-      await Promise.race([member.ready(), signal]);
+      await Promise.race([member.ready(), signal, failed]);
     },
     async leave() {
-      if (isExcluded) return member.stop();
+      if (isExcluded || isRemoved()) return member.stop();
       const late = Promise.withResolvers<void>();
       const cancel = clock.after(LEAVE_MS_MAX, () => {
         logger.warn("the cluster does not let this broker go in time: it leaves all the same");

@@ -68,7 +68,7 @@ function* quorumRisks({ brokers, quorum }: ClusterState): Generator<Risk> {
     const what = voters.length === 1
       ? `node ${ids[0]} is the only controller: when it stops, ${WITHOUT_CONTROLLER}`
       : `there are two controllers, ${ids.join(" and ")}: when one stops, ${WITHOUT_CONTROLLER}`;
-    const advice = "make controllers of two other nodes: start them with --controller-port";
+    const advice = "let nodes join until three are controllers: `millrace serve --join HOST:PORT`";
     yield { kind: "at risk", what, advice };
   }
 }

@@ -3,12 +3,10 @@ import { KafkaError, UsageError } from "../model/errors.ts";
 import type { Cluster } from "./cluster.ts";
 import type { BrokerState, PartitionState, QuorumState } from "./cluster_risks.ts";
 import { ConnectionLost } from "./connection_lost.ts";
-import { describeQuorum } from "./described_quorum.ts";
+import { describeQuorum, isFollowing } from "./described_quorum.ts";
 
 /** Without a leader the controllers never answer. */
 const QUORUM_MS_MAX = 5_000;
-/** A voter fetches several times a second. */
-const SILENCE_MS_MAX = 5_000;
 
 export interface State {
   readonly clusterId: string | null;
@@ -30,8 +28,7 @@ export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
     if (quorum === null || leader === undefined) return null;
     const voters = quorum.voters.map((voter) => ({
       id: voter.id,
-      isFollowing: voter === leader ||
-        leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX,
+      isFollowing: isFollowing(quorum, voter),
     }));
     return { leaderId: leader.id, voters };
   } catch (error) {

@@ -1,3 +1,4 @@
+import { ZERO_UUID } from "../base/uuid.ts";
 import { refuseError } from "./coordinators.ts";
 import type { Cluster } from "./cluster.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../wire/api/55_describe_quorum.ts";
@@ -9,7 +10,7 @@ const METADATA_TOPIC = "__cluster_metadata";
 type DescribedPartition = ValueOf<typeof describeQuorumResponse>["topics"][number]["partitions"][number];
 
 /** The controllers, and who else follows the metadata log. */
-export async function describeQuorum(cluster: Cluster) {
+export async function describeQuorum(cluster: Pick<Cluster, "any">) {
   const about = await cluster.any(
     { request: describeClusterRequest, response: describeClusterResponse },
     { includeClusterAuthorizedOperations: false },
@@ -44,4 +45,20 @@ export async function describeQuorum(cluster: Cluster) {
     voters: partition.currentVoters.map(viewOf),
     observers: partition.observers.map(viewOf),
   };
+}
+
+export type DescribedQuorum = Awaited<ReturnType<typeof describeQuorum>>;
+
+/** A voter fetches several times a second. */
+const SILENCE_MS_MAX = 5_000;
+
+/** Whether the voter leads, or takes what the leader writes. */
+export function isFollowing(quorum: DescribedQuorum, voter: DescribedQuorum["voters"][number]): boolean {
+  const leader = quorum.voters.find(({ id }) => id === quorum.leaderId);
+  return leader !== undefined && leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX;
+}
+
+/** The voters stand in everybody's properties (kraft.version 0). */
+export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
+  return voters.some(({ directoryId }) => directoryId === ZERO_UUID);
 }

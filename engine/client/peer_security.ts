@@ -58,6 +58,6 @@ export async function connectPeer(options: ClientOptions, security: ClientSecuri
   }
 }
 
-function isRefusedByTls(error: unknown): boolean {
+export function isRefusedByTls(error: unknown): boolean {
   return ((error as Error).cause as Error | undefined)?.name === "TlsRefused";
 }

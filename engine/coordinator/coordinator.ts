@@ -122,13 +122,16 @@ export class Coordinator<S extends StateMachine> {
 
   async #createTopic(): Promise<void> {
     const { logger, store, topic } = this.#options;
-    const isAlone = store.peers === null;
+    const wanted = topic.replicationFactor(store.config);
+    // A cluster that grows by itself adds the missing replicas when it has the brokers for them.
+    const isSmall = store.peers === null ||
+      store.config.flag("controller.quorum.auto.grow.enable") && store.image.brokers.size < wanted;
     const [created] = await store.createTopics([{
       name: topic.name,
       numPartitions: topic.partitionCount(store.config),
-      replicationFactor: isAlone ? 1 : topic.replicationFactor(store.config),
+      replicationFactor: isSmall ? store.image.brokers.size : wanted,
       assignments: [],
-      configs: topic.configs(store.config, isAlone),
+      configs: topic.configs(store.config, isSmall),
     }], { validateOnly: false });
     const { errorCode, errorMessage } = created!;
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return;

@@ -12,6 +12,7 @@ export const MEMBER_CONFIGS = [
   "auto.leader.rebalance.enable",
   "broker.heartbeat.interval.ms",
   "broker.session.timeout.ms",
+  "controller.quorum.auto.join.enable",
   "controller.quorum.bootstrap.servers",
   "controller.quorum.election.backoff.max.ms",
   "controller.quorum.election.timeout.ms",
@@ -24,6 +25,7 @@ export const MEMBER_CONFIGS = [
   "initial.broker.registration.timeout.ms",
   "inter.broker.listener.name",
   "leader.imbalance.check.interval.seconds",
+  "metadata.max.idle.interval.ms",
   "replica.fetch.backoff.ms",
   "replica.fetch.max.bytes",
   "replica.fetch.min.bytes",
@@ -78,7 +80,12 @@ export function clusterRole(config: Pick<ConfigTexts, "effectiveText">): Cluster
   const isBroker = roles.includes("broker");
   const isController = roles.includes("controller");
   if (isBroker !== isController) return isBroker ? "broker" : "controller";
-  return listOf(config.effectiveText("controller.quorum.voters")).length > 1 ? "both" : "alone";
+  const namesSeveral = (name: string) => listOf(config.effectiveText(name)).length > 1;
+  if (namesSeveral("controller.quorum.voters")) return "both";
+  // Without this there is no listener to open, and a plain start need not look further.
+  if (listOf(config.effectiveText("controller.listener.names")).length === 0) return "alone";
+  const isOpen = config.effectiveText("controller.listener.enable")?.trim().toLowerCase() === "true";
+  return isOpen || namesSeveral("controller.quorum.bootstrap.servers") ? "both" : "alone";
 }
 
 /** Whether there are other nodes in its cluster. */

@@ -11,10 +11,8 @@ import type { Random } from "../io/random.ts";
 import type { Dialer } from "../io/tcp.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import { firstRecords } from "../metadata/format.ts";
-import type { EndpointImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
-import { SECURITY_PROTOCOLS } from "../model/listener_security.ts";
 import { memberNumber, quorumPlace } from "../model/member_config.ts";
 import type { HostAndPort } from "../model/member_config.ts";
 import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
@@ -23,6 +21,7 @@ import { checkVersion } from "../store/store_start.ts";
 import { metadataLogSettings } from "../store/store_settings.ts";
 import { AdministeredStore } from "./administered_store.ts";
 import { controllerApis } from "./controller_apis.ts";
+import { controllerEndpoints } from "./controller_endpoints.ts";
 import { ControllerListener } from "./controller_listener.ts";
 import { ControllerRole } from "./controller_role.ts";
 import { DeathWatch } from "./death_watch.ts";
@@ -31,6 +30,8 @@ import { quorumApis } from "./quorum_apis.ts";
 import { SameCluster } from "./same_cluster.ts";
 import { SelfRegistration } from "./self_registration.ts";
 import { VoteGiver } from "./vote_giver.ts";
+
+const IDLE_INTERVAL = "metadata.max.idle.interval.ms";
 
 export interface ControllerNodeOptions {
   readonly environment: LogEnvironment;
@@ -45,9 +46,9 @@ export interface ControllerNodeOptions {
   readonly logger: Logger;
   readonly net: Net;
   readonly dialer: Dialer;
-  /** Controllers that join get votes without being asked for. Absent: when somebody says so. */
-  readonly growsAlone?: boolean;
   readonly requestMeter?: RequestMeter;
+  /** What others know this machine by, for a listener without a host. */
+  readonly hostName?: string;
 }
 
 /**
@@ -71,7 +72,6 @@ export class ControllerNode {
   constructor(options: ControllerNodeOptions) {
     const { clusterId, config, dir, environment } = options;
     this.#options = options;
-    const { voters } = quorumPlace(config);
     const security = securityTowardsControllers(config);
     const connect = (address: HostAndPort) => connectController(options, security, address);
     const quorum = this.quorum = openQuorum(options, connect);
@@ -86,15 +86,19 @@ export class ControllerNode {
           ? null
           : memberNumber(config, "leader.imbalance.check.interval.seconds") * 1_000,
         uncleanMs: memberNumber(config, "unclean.leader.election.interval.ms"),
+        // Unasked, an idle cluster does not wake the disks of all its nodes twice a second.
+        idleMs: config.isSet(IDLE_INTERVAL) ? memberNumber(config, IDLE_INTERVAL) : 0,
       },
       firstRecords: () => firstRecords(environment.disk, dir),
     });
     const watch = new DeathWatch({ ...options, ownBrokerId, role, image: () => quorum.image });
-    quorum.onImage((image) => watch.follow(image));
+    // It judges only those whom it has reached.
+    if (config.flag("fast.failover.enable")) quorum.onImage((image) => watch.follow(image));
     quorum.onLeadership(role);
-    const others = [...voters].filter(([id]) => id !== config.nodeId).map(([, address]) => address);
-    this.#sameCluster = new SameCluster({ ...options, others, connect });
-    this.#growth = options.growsAlone !== true ? [] : [
+    const others = [...quorum.controllers].filter(([id]) => id !== config.nodeId).map(([, each]) => each);
+    const asked = quorum.voters.length > 0 ? others : quorumPlace(config).servers;
+    this.#sameCluster = new SameCluster({ ...options, others: asked, connect });
+    this.#growth = !config.flag("controller.quorum.auto.grow.enable") ? [] : [
       new VoteGiver({ ...options, quorum, role }),
       new InternalCopies({ ...options, role, image: () => quorum.image }),
     ];
@@ -106,7 +110,7 @@ export class ControllerNode {
         id: config.nodeId,
         incarnationId: options.random.uuid(),
         zkMigrationReady: false,
-        endpoints: controllerEndpoints(config),
+        endpoints: controllerEndpoints(config, options.hostName),
         features: KNOWN_FEATURES,
       },
       connectLeader: async () => {
@@ -158,21 +162,10 @@ export class ControllerNode {
   }
 }
 
-/** Where this controller listens, as it is told to others. */
-export function controllerEndpoints(config: BrokerConfig): EndpointImage[] {
-  const { voters } = quorumPlace(config);
-  const own = voters.get(config.nodeId);
-  const { controllers, security } = config.listeners;
-  return controllers.map(({ host, name, port }) => {
-    const securityProtocol = SECURITY_PROTOCOLS.indexOf(security.get(name)?.protocol ?? "PLAINTEXT");
-    return { name, host: own?.host ?? host, port: own?.port ?? port, securityProtocol };
-  });
-}
-
 function openQuorum(options: ControllerNodeOptions, connect: ConnectController): MetadataQuorum {
   const { config, dir, wasCleanlyClosed } = options;
   const { servers, voters } = quorumPlace(config);
-  const [own] = controllerEndpoints(config);
+  const [own] = controllerEndpoints(config, options.hostName);
   const quorum = new QuorumVoter({
     ...options,
     cleanStop: wasCleanlyClosed,
@@ -181,7 +174,8 @@ function openQuorum(options: ControllerNodeOptions, connect: ConnectController):
     voters,
     servers,
     address: { host: own!.host, port: own!.port },
-    joinsAlone: config.effectiveText("controller.quorum.auto.join.enable") === "true",
+    joinsAlone: config.effectiveText("controller.quorum.auto.join.enable")?.toLowerCase() === "true",
+    waitsForSilence: !config.flag("fast.failover.enable"),
     listenerName: config.listeners.controllers[0]!.name,
     quorum: {
       electionMs: memberNumber(config, "controller.quorum.election.timeout.ms"),

@@ -2,10 +2,11 @@ import type { Uuid } from "../base/uuid.ts";
 import type { ControlRecord } from "../metadata/raft_batch.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
-import { EVERY_ADDRESS, parseListener } from "../model/listener.ts";
+import { parseListener } from "../model/listener.ts";
 import { clusterRole } from "../model/member_config.ts";
-import { KRAFT_VERSIONS, voterControls } from "../quorum/voter_set.ts";
+import { KRAFT_VERSIONS, voterControls, votersOf } from "../quorum/voter_set.ts";
 import type { Voter } from "../quorum/voter_set.ts";
+import { controllerEndpoints } from "./controller_endpoints.ts";
 
 /** Who has a vote in a new cluster (KIP-853), as the flags of `format` say it. */
 export interface VoterChoice {
@@ -75,13 +76,16 @@ function voterOf(text: string, name: string): Voter {
 
 /** Where other controllers reach this one. */
 function ownListener(flag: string, config: BrokerConfig, hostName: string) {
-  const [listener] = config.listeners.controllers;
+  const [listener] = controllerEndpoints(config, hostName);
   if (listener === undefined) {
     const text = "name the listener of the controllers in controller.listener.names and listeners";
     throw new UsageError(`${flag}: ${text}`);
   }
-  const advertised = (config.effectiveText("advertised.listeners") ?? "").split(",").map(parseListener)
-    .find((each) => each?.name === listener.name);
-  const { host, name, port } = advertised ?? listener;
-  return { name, host: host === "" || EVERY_ADDRESS.has(host) ? hostName : host, port };
+  const { host, name, port } = listener;
+  return { name, host, port };
+}
+
+/** None where the voters stand in the properties. */
+export function votersInLog(controls: readonly ControlRecord[]): readonly Voter[] {
+  return votersOf(controls, { version: 0, voters: [] }).voters;
 }

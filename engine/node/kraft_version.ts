@@ -13,8 +13,6 @@ import { findApi } from "../wire/apis.ts";
 import type { ValueOf } from "../wire/schema.ts";
 
 const KRAFT_VERSION = "kraft.version";
-/** Before that features whose range begins with 0 cannot be told. */
-const ZERO_LEVELS_SINCE = 4;
 
 type Quorum = Pick<MetadataQuorum, "kraftVersion" | "makeVotersChangeable">;
 
@@ -25,7 +23,7 @@ type Quorum = Pick<MetadataQuorum, "kraftVersion" | "makeVotersChangeable">;
 export function kraftVersionApis(quorum: Quorum): ServedApi[] {
   return [
     servedApi(findApi(apiVersionsRequest.apiKey), apiVersionsRequest, apiVersionsResponse, (request, call) =>
-      withKraftVersion(answerVersions(request, call), call.version, quorum.kraftVersion)),
+      answerVersions(request, call, quorum.kraftVersion)),
     servedApi(
       findApi(updateFeaturesRequest.apiKey),
       updateFeaturesRequest,
@@ -33,22 +31,6 @@ export function kraftVersionApis(quorum: Quorum): ServedApi[] {
       (request, call) => updateFeatures(request, call, quorum),
     ),
   ];
-}
-
-function withKraftVersion(
-  answer: AnswerOf<typeof apiVersionsResponse>,
-  version: number,
-  level: number,
-): AnswerOf<typeof apiVersionsResponse> {
-  if (answer.errorCode !== ErrorCode.NONE) return answer;
-  const supported = { name: KRAFT_VERSION, minVersion: KRAFT_VERSIONS.min, maxVersion: KRAFT_VERSIONS.max };
-  const finalized = { name: KRAFT_VERSION, minVersionLevel: level, maxVersionLevel: level };
-  const { finalizedFeatures = [], supportedFeatures = [] } = answer;
-  return {
-    ...answer,
-    supportedFeatures: version >= ZERO_LEVELS_SINCE ? [...supportedFeatures, supported] : supportedFeatures,
-    finalizedFeatures: level > 0 ? [...finalizedFeatures, finalized] : finalizedFeatures,
-  };
 }
 
 async function updateFeatures(

@@ -12,6 +12,7 @@ export interface LoneControllerOptions extends StoreOptions {
   readonly disk: Disk;
   readonly net: Net;
   readonly dialer: Dialer;
+  readonly hostName?: string;
   readonly requestMeter?: RequestMeter;
 }
 

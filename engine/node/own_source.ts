@@ -42,6 +42,10 @@ export class OwnSource implements MetadataSource {
     return this.#node.quorum.sizeBytes;
   }
 
+  get kraftVersion(): number {
+    return this.#node.quorum.kraftVersion;
+  }
+
   get failed(): Promise<never> {
     return this.#node.failed;
   }

@@ -12,7 +12,7 @@ export interface SameClusterOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly clusterId: string;
-  /** The other voters. */
+  /** The other voters; where none are known yet, the controllers that may be asked. */
   readonly others: readonly HostAndPort[];
   /** Rejects with ConnectionLost. */
   readonly connect: (address: HostAndPort) => Promise<Client>;
@@ -75,7 +75,7 @@ export class SameCluster {
     const { clusterId, logger, others } = this.#options;
     const address = formatHostAndPort(host, port);
     const who = `the controller at ${address} is of another cluster, ${theirs}, than this`;
-    const advice = "format a new directory with that id, or correct controller.quorum.voters";
+    const advice = "format a new directory with that id, or correct controller.quorum.*";
     const text = `${who} data directory, ${clusterId}: ${advice}`;
     this.#strangers++;
     const votersLeft = others.length + 1 - this.#strangers;

@@ -1,10 +1,14 @@
 import { METADATA_TOPIC_NAME } from "../model/topic_name.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
+import { isActive } from "../metadata/placement.ts";
 import { ErrorCode, errorName } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
+import type { ReplicaKey } from "../quorum/election.ts";
 import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
 import type { ControllerRole } from "./controller_role.ts";
+import { planVotes } from "./vote_plan.ts";
+import type { VoteChange } from "./vote_plan.ts";
 
 export interface VoteGiverOptions {
   readonly clock: Clock;
@@ -14,19 +18,15 @@ export interface VoteGiverOptions {
   readonly role: ControllerRole;
 }
 
-const LOOK_MS = 1_000;
-/** Any one of three may die; more would only be slower. */
-const VOTERS = 3;
+const LOOK_MS = 500;
 /** Who follows fetches several times a second. */
 const CAUGHT_UP_MS_MAX = 3_000;
 const CHANGE_MS_MAX = 30_000;
-/** Of DescribeQuorum, and of AddRaftVoter. */
-const [DESCRIBE_VERSION, ADD_VERSION] = [2, 1];
+const [DESCRIBE_VERSION, ADD_VERSION, REMOVE_VERSION] = [2, 1, 0];
 
 /**
- * VoteGiver: makes three controllers of one, when two more are there and have caught up. They get their votes
- * one after the other, as they must (KIP-853); but never does the cluster rest with two, where the death of
- * either would stop it.
+ * VoteGiver: keeps three voters where there are three controllers (vote_plan.ts), one change after the other
+ * (KIP-853). A process that had a vote gets no new one: somebody has taken it away on purpose.
  *
  * Owner: the ControllerNode of a cluster that grows by itself, from `start` to `stop`. Errors: none; what
  * fails is tried again.
@@ -35,9 +35,16 @@ export class VoteGiver {
   readonly #options: VoteGiverOptions;
   #cancel: Cancel = () => {};
   #isBusy = false;
+  /** By directory: the epoch of its broker when it was last seen with a vote. */
+  readonly #voted = new Map<string, number | undefined>();
 
   constructor(options: VoteGiverOptions) {
     this.#options = options;
+    options.quorum.onImage(({ brokers }) => {
+      for (const { directoryId, id } of options.quorum.voters) {
+        this.#voted.set(directoryId, brokers.get(id)?.epoch);
+      }
+    });
   }
 
   start(): void {
@@ -63,32 +70,38 @@ export class VoteGiver {
   }
 
   async #give(): Promise<void> {
-    const { clock, clusterId, logger, quorum } = this.#options;
+    const { clock, quorum } = this.#options;
     const { topics } = await quorum.requests.describeQuorum({
       topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [{ partitionIndex: 0 }] }],
     }, DESCRIBE_VERSION);
-    const { currentVoters, observers } = topics[0]!.partitions[0]!;
     const sinceMs = clock.wallMs() - CAUGHT_UP_MS_MAX;
-    const ready = observers.flatMap(({ lastCaughtUpTimestamp, replicaDirectoryId, replicaId }) => {
-      const controller = quorum.image.controllers.get(replicaId);
-      const isReady = (lastCaughtUpTimestamp ?? -1) >= sinceMs;
-      return isReady && controller !== undefined ? [{ controller, directoryId: replicaDirectoryId! }] : [];
-    });
-    const missing = VOTERS - currentVoters.length;
-    if (missing <= 0 || ready.length < missing) return;
-    if (quorum.kraftVersion === 0) await quorum.makeVotersChangeable();
-    for (const { controller: { endpoints, id }, directoryId } of ready.slice(0, missing)) {
-      const { errorCode, errorMessage } = await quorum.requests.addRaftVoter({
-        clusterId,
-        timeoutMs: CHANGE_MS_MAX,
-        voterId: id,
-        voterDirectoryId: directoryId,
-        listeners: endpoints.map(({ host, name, port }) => ({ name, host, port })),
-        ackWhenCommitted: true,
-      }, ADD_VERSION);
-      const code = errorCode as ErrorCode;
-      if (code !== ErrorCode.NONE) throw new KafkaError(code, errorMessage ?? errorName(code));
-      logger.info("a controller has a vote now", { nodeId: id });
-    }
+    const ready = topics[0]!.partitions[0]!.observers
+      .filter(({ lastCaughtUpTimestamp }) => (lastCaughtUpTimestamp ?? -1) >= sinceMs)
+      .map(({ replicaDirectoryId, replicaId }) => ({ id: replicaId, directoryId: replicaDirectoryId! }))
+      .filter((key) => this.#mayVote(key));
+    const changes = planVotes(quorum.voters, ready);
+    if (changes.length > 0) await quorum.makeVotersChangeable();
+    for (const change of changes) await this.#carryOut(change);
+  }
+
+  /** The registration of its broker says which directory is this node now. */
+  #mayVote({ directoryId, id }: ReplicaKey): boolean {
+    const { brokers, controllers } = this.#options.quorum.image;
+    const broker = brokers.get(id);
+    return controllers.has(id) && isActive(broker) && broker.logDirs.includes(directoryId) &&
+      this.#voted.get(directoryId) !== broker.epoch;
+  }
+
+  async #carryOut({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
+    const { clusterId, logger, quorum: { image, requests } } = this.#options;
+    const voter = { clusterId, voterId: id, voterDirectoryId: directoryId };
+    const listeners = image.controllers.get(id)!.endpoints;
+    const added = { ...voter, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: true };
+    const { errorCode, errorMessage } = kind === "add"
+      ? await requests.addRaftVoter(added, ADD_VERSION)
+      : await requests.removeRaftVoter(voter, REMOVE_VERSION);
+    const code = errorCode as ErrorCode;
+    if (code !== ErrorCode.NONE) throw new KafkaError(code, errorMessage ?? errorName(code));
+    if (kind === "add") logger.info("a controller has a vote now", { nodeId: id });
   }
 }

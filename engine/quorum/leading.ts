@@ -98,8 +98,8 @@ export class Leading {
     const write = (batch: Uint8Array) => this.#write(batch);
     this.metadata = new LedMetadata({ clock, crc32c, log, epoch, write });
     const voterIds = keysOf(voters()).map(({ id }) => id);
-    // What a directory was formatted with is in no log yet.
-    const isFirst = log.endOffset === 0 && voters().version === 1;
+    // What a directory was formatted with is in no log yet; nor is it when the node was alone so far.
+    const isFirst = (log.endOffset === 0 || voterIds.length === 1) && voters().version === 1;
     const change = leaderChange(self.id, voterIds, options.grantingIds);
     this.#writeControls(isFirst ? [change, ...voterControls(voters())] : [change]);
     this.#cancelAnnouncing = clock.every(silenceMs, () => this.#announce());

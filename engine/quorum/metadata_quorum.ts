@@ -1,6 +1,7 @@
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { Offset } from "../model/offsets.ts";
+import type { ReplicaKey } from "./election.ts";
 import type { ImageListener } from "./followed_log.ts";
 import type { ServerAddress } from "./quorum_leader.ts";
 import type { QuorumRequests } from "./quorum_requests.ts";
@@ -15,6 +16,8 @@ export interface LedLog {
    * NOT_CONTROLLER when this node leads no more, and the records may be committed or not.
    */
   append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
+  /** The same for all operations so far. */
+  settled(): Promise<MetadataImage>;
 }
 
 /** Who decides for the cluster while this node leads. */
@@ -45,6 +48,8 @@ export interface MetadataQuorum {
   readonly failed: Promise<never>;
   /** Those who have a vote, by their ids, and where they listen. */
   readonly controllers: ReadonlyMap<number, ServerAddress>;
+  /** The same with their directories. */
+  readonly voters: readonly ReplicaKey[];
   /** Null: nobody leads, or it is not known where. */
   readonly leaderAddress: ServerAddress | null;
   /** The level of the feature kraft.version: from 1 on the log says who has a vote. */

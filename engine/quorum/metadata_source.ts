@@ -9,6 +9,8 @@ export interface MetadataSource {
   /** All that is known to be committed. */
   readonly image: MetadataImage;
   readonly sizeBytes: number;
+  /** The level of the feature kraft.version, which is in no image. */
+  readonly kraftVersion: number;
   /** Rejects when the metadata cannot be followed any more. */
   readonly failed: Promise<never>;
   /** May throw UsageError. */

@@ -6,6 +6,7 @@ import type { Clock } from "../io/clock.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import type { SnapshotId } from "../metadata/snapshot.ts";
+import { hasChangeableVoters } from "../metadata/metadata_log.ts";
 import { ErrorCode, errorName } from "../model/error_code.ts";
 import { DataDirectoryError, KafkaError } from "../model/errors.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
@@ -90,6 +91,10 @@ export class QuorumObserver implements MetadataSource {
 
   get image(): MetadataImage {
     return this.#log.image;
+  }
+
+  get kraftVersion(): number {
+    return hasChangeableVoters(this.#log.committedControls) ? 1 : 0;
   }
 
   get sizeBytes(): number {

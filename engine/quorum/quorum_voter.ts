@@ -50,12 +50,14 @@ export interface VoterOptions extends Omit<FollowedLogOptions, "onFault"> {
   readonly directoryId: Uuid;
   /** Where each voter listens, this one included; empty where the log says it (kraft.version 1). */
   readonly voters: ReadonlyMap<number, ServerAddress>;
-  /** Controllers that a node without a vote may ask for the leader. Absent: the voters. */
+  /** Controllers that a node without a vote may ask for the leader, beside the voters. */
   readonly servers?: readonly ServerAddress[];
   /** Where this node listens, for a quorum whose voters can change. */
   readonly address?: ServerAddress;
   /** controller.quorum.auto.join.enable */
   readonly joinsAlone?: boolean;
+  /** A leader whose port refuses connections is not taken for dead. */
+  readonly waitsForSilence?: boolean;
   /** The listener by which controllers are reached. */
   readonly listenerName: string;
   readonly quorum: QuorumSettings;
@@ -167,6 +169,10 @@ export class QuorumVoter implements MetadataQuorum {
       const address = this.#addressOf(id);
       return address === null ? [] : [[id, { host: address.host, port: address.port }]];
     }));
+  }
+
+  get voters(): readonly ReplicaKey[] {
+    return this.#voters.voters.map(({ key }) => key);
   }
 
   get leaderAddress(): ServerAddress | null {
@@ -281,6 +287,7 @@ export class QuorumVoter implements MetadataQuorum {
 
   /** The others notice it, too: not all at one time, or they take each other's votes. */
   #deserted(): void {
+    if (this.#options.waitsForSilence === true) return;
     if (!this.#election.isServed) return; // it may not be there yet
     this.#take({ kind: "deserted" });
     this.#waitFor(this.#options.random.below(Math.max(1, this.#options.quorum.electionMs / DESERTED_SHARE)));
@@ -391,8 +398,7 @@ export class QuorumVoter implements MetadataQuorum {
   }
 
   #search({ epoch }: Election): void {
-    const { voters } = this.#voters;
-    const servers = this.#options.servers ?? voters.flatMap(({ key }) => this.#addressOf(key.id) ?? []);
+    const servers = [...this.controllers.values(), ...this.#options.servers ?? []];
     const searching = this.#part = new Searching({
       ...this.#options, epoch, servers,
       self: this.#self,

@@ -74,7 +74,8 @@ export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): stri
   const bytes = disk.readAll(`${dir}/${META_PROPERTIES_FILE}`);
   const meta = bytes === null ? null : parseMetaProperties(bytes);
   if (meta?.ok === true && meta.value.clusterId !== null) return meta.value.clusterId;
-  const advice = `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster`;
+  const advice = `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster` +
+    `; after a lost disk add --join HOST:PORT --replace ${config.nodeId} to this command`;
   const why = bytes === null ? "is not formatted" : `has a damaged ${META_PROPERTIES_FILE}`;
   throw new DataDirectoryError("FOREIGN", `${dir} ${why} for node ${config.nodeId} of a cluster: ${advice}`);
 }
@@ -199,6 +200,7 @@ class ClusterConnection {
         heartbeatMs: memberNumber(config, "broker.heartbeat.interval.ms"),
       },
       until: (isWanted) => source.until(isWanted),
+      kraftVersion: () => source.kraftVersion,
       offlineDirectories: directories.failedIds,
     });
   }

@@ -40,6 +40,7 @@ export interface RemoteControllerOptions {
   readonly settings: RemoteControllerSettings;
   /** Resolves when the metadata that is followed here is as wanted. */
   readonly until: (isWanted: (image: MetadataImage) => boolean) => Promise<void>;
+  readonly kraftVersion: () => number;
   /** Log directories that cannot be used any more. */
   readonly offlineDirectories: () => readonly Uuid[];
 }
@@ -94,6 +95,10 @@ export class RemoteController {
   }
 
   /** Of the last registration; -1 before. */
+  get kraftVersion(): number {
+    return this.#options.kraftVersion();
+  }
+
   get brokerEpoch(): number {
     return this.#brokerEpoch;
   }

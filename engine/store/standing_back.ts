@@ -21,7 +21,7 @@ function hasEnoughOthers({ isr, leader, replicas }: PartitionImage, nodeId: numb
   return isr.length > Math.max(1, Math.min(minIsr, replicas.length));
 }
 
-function minIsrOf(image: MetadataImage, topic: TopicImage): number {
+export function minIsrOf(image: MetadataImage, topic: TopicImage): number {
   const text = ownTopicConfigs(image, topic).get(MIN_ISR_CONFIG) ??
     image.configs(ConfigResourceType.BROKER, "").get(MIN_ISR_CONFIG);
   return Number(text ?? 1);

@@ -26,7 +26,7 @@ describe("a cluster", () => {
     }, []],
     ["with one controller", { quorum: { leaderId: 1, voters: [VOTERS[0]!] } }, [
       "at risk: node 1 is the only controller: when it stops, nothing can be changed, and no broker takes over from " +
-        "another -> make controllers of two other nodes: start them with --controller-port",
+        "another -> let nodes join until three are controllers: `millrace serve --join HOST:PORT`",
     ]],
     ["whose controllers are gone", { quorum: null }, [
       "down: nobody leads the controllers: nothing can be changed, and no broker takes over from another -> " +

@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { Program, freePort, run } from "../foreign/support/process.ts";
+import { Program, run } from "../foreign/support/process.ts";
+import { freePair } from "../node/machines.ts";
 import { PAGE_TIMEOUT_MS, WHY_NOT, blocksOf, makeClone, readPage, runPage } from "./pages.ts";
 
 if (WHY_NOT !== null) console.error(`skipped: the first steps of the docs: ${WHY_NOT} on this machine`);
@@ -30,8 +31,8 @@ describe.skipIf(WHY_NOT !== null)("the README", () => {
   test("makes a cluster of three nodes in three lines", async () => {
     const folder = newClone();
     const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("--join"))!.text;
-    const ports = new Map(["9092", "9093", "9192", "9193", "9292", "9293"].map((port) => [port, String(freePort())]));
-    const lines = `npm start -- --port 9092 ${block.slice("npm start -- ".length)}`.replaceAll(/\b9\d9[23]\b/g, (port) => ports.get(port)!);
+    const ports = new Map(["9092", "9192", "9292"].map((port) => [port, String(freePair())]));
+    const lines = `npm start -- --port 9092${block.slice("npm start".length)}`.replaceAll(/\b9\d92\b/g, (port) => ports.get(port)!);
     const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
     const nodes: Program[] = [];
     for (const line of lines.trim().split("\n")) {

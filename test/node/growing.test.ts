@@ -1,85 +1,80 @@
-/** From one node that is alone, with its data, to a cluster of three: `--controller-port`, then `--join`. */
-import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { MAIN, millrace, printed } from "../cli/harness.ts";
-import { Program, freePort } from "../foreign/support/process.ts";
-import { eventually } from "./nodes.ts";
+/** The life of a cluster that begins as a plain node: others join, are replaced, and leave. One story, in order. */
+import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { metaOf } from "../../engine/cli/node_directory.ts";
+import { TIMEOUT_MS, killAll, machines } from "./machines.ts";
+import type { Machine } from "./machines.ts";
+import { Writer } from "./writer.ts";
 
-const TIMEOUT_MS = 300_000;
-const root = mkdtempSync(join(tmpdir(), "millrace-growing-"));
-const started: Program[] = [];
-afterAll(async () => {
-  await Promise.all(started.map((program) => program.kill()));
-  rmSync(root, { recursive: true, force: true });
-});
+const machine = machines();
+const [a, b, c, d] = [machine(), machine(), machine(), machine()];
+const TWO_DISKS = ["--set", `log.dirs=${c.dir},${c.dir}-2`];
+const ALL = "consume --topic orders --from-beginning --exit-at-end";
+const idOf = ({ dir }: Machine) => metaOf(dir)!.nodeId!;
 
-/** A broker goes when it has said so, and heard that it may. */
-const SOON = ["--set", "broker.heartbeat.interval.ms=200"];
+test("a start that is refused changes neither node", async () => {
+  await a.start();
+  await a.says("produce --topic orders", "one\ntwo\n");
+  expect(await a.says("consume --topic orders --group g --from-beginning --max-messages 2")).toBe("one\ntwo\n");
+  expect(await b.refusal("--join", "nowhere")).toContain("1: millrace: --join nowhere: write it as HOST:PORT");
+  expect(await b.refusal(...a.join, "--set", "process.roles=broker,controller")).toContain("process.roles is set: leave out --join");
+  expect(await b.refusal(...a.join, "--set", `log.dirs=${a.dir}`)).toContain("is of node 1, which runs");
+  expect(await b.refusal(...a.join, "--set", "node.id=1")).toContain("has a node 1 already");
+  expect(await b.refusal(...a.join, "--replace", "1")).toContain("that node is in service");
+  expect([b.dir, `${a.dir}/cluster.properties`].filter(existsSync)).toEqual([]);
+}, TIMEOUT_MS);
 
-async function serve(name: string, port: number | null, ...flags: string[]): Promise<Program> {
-  const at = flags.some((flag) => flag.startsWith("log.dirs=")) ? [] : ["--dir", join(root, name)];
-  const listening = port === null ? [] : ["--port", String(port)];
-  const program = Program.start([process.execPath, MAIN, "serve", ...at, ...listening, ...SOON, ...flags]);
-  started.push(program);
-  await program.waitFor(/^millrace ready/m, TIMEOUT_MS);
-  return program;
-}
+test("two nodes join at one time, while the first goes on taking records", async () => {
+  await a.says("topics --create --topic load");
+  const writer = new Writer([a.port], "load", 0);
+  await writer.goesOn();
+  await Promise.all([b.start(...a.join), c.start(...a.join, ...TWO_DISKS)]);
+  await writer.goesOn();
+  await writer.stop();
+  expect(await writer.lost()).toEqual([]);
+  expect([idOf(b), idOf(c)].toSorted()).toEqual([2, 3]);
+  expect(await d.refusal("--join", `127.0.0.1:${a.port + 1}`)).toContain("is the port of a controller");
+  for (const topic of ["orders", "load"]) await c.says(`topics --alter --topic ${topic} --replication-factor 3`);
+  expect((await b.untilWell()).match(/ (active|standby) /g)).toHaveLength(3);
+  await b.until("topics --describe --topic __consumer_offsets", /min\.insync\.replicas=2/);
+}, TIMEOUT_MS);
 
-test("a node takes others in, which hold its records from then on", async () => {
-  const [first, second, third, controller] = [freePort(), freePort(), freePort(), freePort()];
-  const at = (port: number) => ["--bootstrap-server", `127.0.0.1:${port}`];
-  const refused = (...flags: string[]) =>
-    millrace(["serve", "--dir", join(root, "refused"), "--port", String(second), ...flags]).then(({ code, error }) => `${code}: ${error.trim()}`);
+test("the first may die, and all come back with their old commands, or without --join", async () => {
+  await killAll(a);
+  await b.until("cluster", /^1 .* not there/m);
+  await b.says("produce --topic orders", "three\n");
+  expect(await b.says("consume --topic orders --group g --max-messages 1")).toBe("three\n");
+  await killAll(b, c);
+  await Promise.all([a.start(), b.start(...a.join), c.start(...TWO_DISKS)]);
+  await a.untilWell();
+}, TIMEOUT_MS);
 
-  const alone = await serve("a", first);
-  await printed(["produce", ...at(first), "--topic", "orders"], "one\ntwo\n");
-  // The group's offsets are on this node alone until others join.
-  expect(await printed(["consume", ...at(first), "--topic", "orders", "--group", "g", "--from-beginning", "--max-messages", "2"])).toBe("one\ntwo\n");
-  expect(await refused("--join", `127.0.0.1:${first}`)).toContain("that node is alone: start it again with --controller-port 9093");
-  expect(await refused("--join", "nowhere")).toContain("1: millrace: --join nowhere: write it as HOST:PORT");
-  expect(await refused("--join", "10.0.0.1:9092")).toContain("--host is missing");
-  expect(await refused("--join", "10.0.0.1:9092", "--host", "0.0.0.0")).toContain("--host 0.0.0.0: give the address");
-  expect(await refused("--join", `127.0.0.1:${first}`, "--set", "process.roles=broker,controller")).toContain("process.roles is set: leave out --join");
-  await alone.stop();
+test("an empty directory replaces a lost disk, and gets its vote", async () => {
+  await a.loseDisk();
+  await b.until("cluster", /^1 .* not there/m);
+  expect(await a.refusal(...b.join)).toContain("if its disk is lost, add --replace 1");
+  await a.start(...b.join, "--replace", "1");
+  const { voters } = await b.untilVoters(1, 2, 3);
+  expect(voters.map(({ directoryId }) => directoryId)).toContain(metaOf(a.dir)!.directoryId!);
+  await b.untilWell();
+}, TIMEOUT_MS);
 
-  const grows = ["--controller-port", String(controller)];
-  await (await serve("a", first, ...grows)).kill();
-  await serve("a", first, ...grows); // at once, be the last process still registered
-  expect(await refused("--join", `127.0.0.1:${controller}`)).toContain("is the port of a controller: give the one for clients");
-  await serve("b", second, "--join", `127.0.0.1:${first}`);
-  await serve("c", third, "--join", `127.0.0.1:${second}`, "--set", `log.dirs=${join(root, "c")},${join(root, "c2")}`);
+test("the active controller is removed, and a fourth node has its replicas and its vote", async () => {
+  expect((await a.run("cluster remove 3")).error).toContain("let another node join first, or add --fewer-replicas");
+  await d.start(...a.join);
+  const { leaderId } = await d.untilVoters(1, 2, 3);
+  const leaving = [a, b, c].find((each) => idOf(each) === leaderId)!;
+  expect(await leaving.says(`cluster remove ${leaderId}`)).toBe(`removed node ${leaderId}; partitions that were moved: 5\n`);
+  expect(await leaving.program!.exited).toBe(0);
+  await d.untilVoters(...[1, 2, 3, 4].filter((id) => id !== leaderId));
+  expect(await d.untilWell()).toMatch(/^4 .* 5 of 5$/m);
+}, TIMEOUT_MS);
 
-  await printed(["topics", ...at(third), "--alter", "--topic", "orders", "--replication-factor", "3"]);
-  const told = await eventually(() => millrace(["cluster", ...at(second)]), ({ out }) => !out.includes("orders-0"));
-  expect(told.out).toMatch(/^1 .* active .*\n2 .* - .*\n3 .* - .*$/m);
-  const consumed = () => printed(["consume", ...at(third), "--topic", "orders", "--from-beginning", "--exit-at-end"]);
-  expect(await consumed()).toBe("one\ntwo\n");
-
-  // They come back as controllers, too. Who was there before needs only the controllers: be the one that it joined away.
-  const [last, another] = [started.pop()!, started.pop()!];
-  await another.stop();
-  await last.stop();
-  const controls = () => ["--controller-port", String(freePort())];
-  const [ofSecond, ofThird] = [controls(), controls()];
-  const twoDirectories = ["--set", `log.dirs=${join(root, "c")},${join(root, "c2")}`];
-  const startSecond = () => serve("b", second, "--join", `127.0.0.1:${third}`, ...ofSecond);
-  await startSecond();
-  const newest = await serve("c", third, "--join", `127.0.0.1:${second}`, ...ofThird, ...twoDirectories);
-  const isWell = (port: number) => eventually(() => millrace(["cluster", ...at(port)]), ({ out }) => out.includes("Nothing is at risk."));
-  expect((await isWell(second)).out.match(/ (active|standby) /g)).toHaveLength(3);
-
-  // The first one may die now.
-  await started.find((program) => !program.hasExited)!.kill();
-  await eventually(() => printed(["topics", ...at(second), "--create", "--if-not-exists", "--topic", "later", "--replication-factor", "2"]));
-  await printed(["produce", ...at(second), "--topic", "orders"], "three\n");
-  const goesOn = ["consume", ...at(second), "--topic", "orders", "--group", "g", "--max-messages", "1"];
-  expect(await printed(goesOn)).toBe("three\n");
-  await serve("a", first, ...grows);
-  await isWell(first);
-  await newest.kill();
-  await serve("c", third, "--join", `127.0.0.1:${second}`, ...ofThird, ...twoDirectories);
-  await isWell(third);
-  expect(await consumed()).toBe("one\ntwo\nthree\n");
+test("the others leave, one dead and one alive, and the last has all records", async () => {
+  const [dead, alive] = [a, b, c].filter(({ program }) => !program!.hasExited) as [Machine, Machine];
+  await killAll(dead);
+  await d.until("cluster", /not there/);
+  await d.says(`cluster remove ${idOf(alive)} ${idOf(dead)} --fewer-replicas`);
+  expect(await alive.program!.exited).toBe(0);
+  expect(await d.says(ALL)).toBe("one\ntwo\nthree\n");
 }, TIMEOUT_MS);

@@ -11,6 +11,7 @@
  *   finalized features of level 0 are left out always. So are those that a Kafka finalized in this
  *   directory and that are not served here: a client that sees them uses them.
  */
+import { QUORUM_FEATURE } from "../../metadata/known_features.ts";
 import { SERVED_FEATURES } from "../../metadata/record_versions.ts";
 import { ErrorCode } from "../../model/error_code.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../wire/api/18_api_versions.ts";
@@ -35,9 +36,11 @@ export function answerUnsupportedVersion(call: Call): void {
   }));
 }
 
+/** `kraftVersion`: the level of the quorum's own feature; a node that is alone does not offer it. */
 export function answerVersions(
   request: ValueOf<typeof apiVersionsRequest>,
   call: Call,
+  kraftVersion = call.services.store.controller?.kraftVersion,
 ): AnswerOf<typeof apiVersionsResponse> {
   const { clientSoftwareName: name, clientSoftwareVersion: version } = request;
   const isNamed = SOFTWARE_WORD.test(name) && SOFTWARE_WORD.test(version);
@@ -49,16 +52,22 @@ export function answerVersions(
     .map(({ api: { advertisedVersions, key } }) =>
       ({ apiKey: key, minVersion: advertisedVersions.first, maxVersion: advertisedVersions.last }))
     .sort((one, other) => one.apiKey - other.apiKey);
-  return { errorCode: ErrorCode.NONE, apiKeys, ...features(call) };
+  return { errorCode: ErrorCode.NONE, apiKeys, ...features(call, kraftVersion) };
 }
 
-function features(call: Call) {
+function features(call: Call, kraftVersion: number | undefined) {
   const { image } = call.services.store;
-  const supported = [...SERVED_FEATURES]
+  const [served, levels] = [new Map(SERVED_FEATURES), new Map(image.features)];
+  if (kraftVersion !== undefined) {
+    const { maxSupportedVersion: max, minSupportedVersion: min, name } = QUORUM_FEATURE;
+    served.set(name, { min, max });
+    levels.set(name, kraftVersion);
+  }
+  const supported = [...served]
     .filter(([, { min }]) => min > 0 || call.version >= ZERO_LEVELS_SINCE_VERSION)
     .map(([name, { min, max }]) => ({ name, minVersion: min, maxVersion: max }));
-  const finalized = [...image.features]
-    .filter(([name, level]) => level > 0 && SERVED_FEATURES.has(name))
+  const finalized = [...levels]
+    .filter(([name, level]) => level > 0 && served.has(name))
     .map(([name, level]) => ({ name, maxVersionLevel: level, minVersionLevel: level }));
   return {
     supportedFeatures: supported,

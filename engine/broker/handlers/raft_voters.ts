@@ -1,10 +1,13 @@
 /**
  * AddRaftVoter (80), versions 0-1; RemoveRaftVoter (81), version 0: the quorum is fixed (kraft.version 0),
- * which is UNSUPPORTED_VERSION once the request itself is in order (KIP-853).
+ * which is UNSUPPORTED_VERSION once the request itself is in order (KIP-853). A node that wants to join this
+ * one asks by AddRaftVoter, too (model/opening.ts).
  */
 import { ZERO_UUID } from "../../base/uuid.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../model/error_code.ts";
+import { UsageError } from "../../model/errors.ts";
+import { OPENING_LISTENER } from "../../model/opening.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../wire/api/80_add_raft_voter.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../wire/api/81_remove_raft_voter.ts";
 import { findApi } from "../../wire/apis.ts";
@@ -24,7 +27,13 @@ export const addRaftVoter = servedApi(
   (request, call) => {
     const refusal = voterRefusal(request, call);
     if (refusal !== null) return refusal;
-    const [listener = "CONTROLLER"] = call.services.store.config.list("controller.listener.names");
+    const { openToOthers, store } = call.services;
+    const wish = request.listeners.find(({ name }) => name === OPENING_LISTENER);
+    if (wish !== undefined && openToOthers !== undefined && request.voterId === store.nodeId) {
+      const reachedHost = call.caller.endpoint.host;
+      return answerOpening(openToOthers({ askedHost: wish.host, reachedHost, sparedPort: wish.port }));
+    }
+    const [listener = "CONTROLLER"] = store.config.list("controller.listener.names");
     if (!request.listeners.some(({ name }) => name === listener)) {
       return refused(ErrorCode.INVALID_REQUEST, `The voter has no listener ${listener}`);
     }
@@ -40,6 +49,16 @@ export const removeRaftVoter = servedApi(
 );
 
 const FIXED_QUORUM = refused(ErrorCode.UNSUPPORTED_VERSION, "The voters are fixed: kraft.version is 0");
+
+async function answerOpening(opened: Promise<void>) {
+  try {
+    await opened;
+    return { errorCode: ErrorCode.NONE, errorMessage: null };
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    return refused(ErrorCode.INVALID_CONFIG, error.message);
+  }
+}
 
 function voterRefusal({ clusterId, voterId, voterDirectoryId }: VoterRequest, { services: { store } }: Call) {
   if (clusterId !== null && clusterId !== store.clusterId) {

@@ -1,0 +1,55 @@
+import { Broker } from "../broker/broker.ts";
+import type { Logger } from "../io/logger.ts";
+import type { Net } from "../io/net.ts";
+import type { SystemNet } from "../io/net_system.ts";
+import { parseBrokerConfig } from "../model/broker_config.ts";
+import type { BrokerConfig } from "../model/broker_config.ts";
+import { UsageError } from "../model/errors.ts";
+import { formatHostAndPort } from "../model/listener.ts";
+import type { HostAndPort } from "../model/member_config.ts";
+import type { Flags } from "./command.ts";
+import { isFree, namedHost, nodeListener } from "./seat.ts";
+import type { Properties } from "./seat.ts";
+
+/** What `serve` was told, for those who find the node's place in a cluster. */
+export interface NodeStart {
+  readonly flags: Flags;
+  readonly config: BrokerConfig;
+  readonly logger: Logger;
+  readonly net: SystemNet;
+}
+
+/** With more properties, which win. The file is not read again: it may have changed. Throws UsageError. */
+export function configWith(given: BrokerConfig, more: Properties): BrokerConfig {
+  const own = new Map(Array.from(given.setNames, (name) => [name, given.effectiveText(name)!]));
+  const { config, problems } = parseBrokerConfig(own, more);
+  if (config === null) throw new UsageError(problems.join("; "));
+  return config;
+}
+
+/** Null: the node is to be a broker only. */
+export function controllerPortFlag(flags: Flags): number | null | undefined {
+  return flags.text("controller-port") === "none" ? null : flags.port("controller-port");
+}
+
+/** What the node was told; where that is nothing, or every address, `otherwise`. */
+export function ownAddress(config: BrokerConfig, otherwise: Partial<HostAndPort>): HostAndPort {
+  const listener = nodeListener(config);
+  const { host, port } = config.isSet("listeners")
+    ? { host: namedHost(config) ?? otherwise.host, port: listener.port || otherwise.port }
+    : { ...listener, ...otherwise };
+  if (port === undefined) throw new UsageError("--port 0: in a cluster others must know the port");
+  if (host === undefined) {
+    throw new UsageError(`--host ${listener.host}: give the address by which other nodes reach this machine`);
+  }
+  return { host, port };
+}
+
+/** Before anything is made or asked for: a port in use should leave no trace. Throws UsageError. */
+export function checkPorts(net: Net, { listeners }: BrokerConfig): void {
+  Broker.checkAddresses(net, listeners);
+  const taken = listeners.controllers.find((listener) => !isFree(net, listener));
+  if (taken === undefined) return;
+  const advice = "stop what listens there, or choose another port for the controller";
+  throw new UsageError(`${formatHostAndPort(taken.host, taken.port)} is in use: ${advice}`);
+}

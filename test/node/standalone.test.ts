@@ -1,0 +1,37 @@
+/** Nodes that are brokers and controllers, configured as Kafka's with voters that can change: none names the voters. */
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { metaOf } from "../../engine/cli/node_directory.ts";
+import { formatProperties } from "../../engine/model/properties.ts";
+import { printed } from "../cli/harness.ts";
+import { TIMEOUT_MS, killAll, machines } from "./machines.ts";
+import type { Machine } from "./machines.ts";
+import { CLUSTER_ID } from "./nodes.ts";
+
+const machine = machines();
+const all = [machine(), machine(), machine()] as const;
+const [first, second, third] = all;
+
+function flagsOf(node: Machine): string[] {
+  const listeners = `PLAINTEXT://${node.address},CONTROLLER://127.0.0.1:${node.port + 1}`;
+  writeFileSync(`${node.dir}.properties`, formatProperties(Object.entries({
+    "process.roles": "broker,controller", "node.id": String(all.indexOf(node) + 1), listeners, "log.dirs": node.dir,
+    "controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": `127.0.0.1:${first.port + 1}`,
+    "controller.quorum.auto.join.enable": String(node !== first), "controller.quorum.fetch.timeout.ms": "1000",
+  })));
+  return ["--config", `${node.dir}.properties`, "--set", `listeners=${listeners}`];
+}
+
+test("others join a standalone node by themselves, and one command replaces its disk", async () => {
+  await Promise.all(all.map((node) =>
+    printed(["format", node === first ? "--standalone" : "-N", "-t", CLUSTER_ID, ...flagsOf(node).slice(0, 2)])));
+  await Promise.all(all.map((node) => node.start(...flagsOf(node))));
+  await third.untilVoters(1, 2, 3);
+  await killAll(first);
+  await first.start(...flagsOf(first));
+  await first.loseDisk();
+  await second.until("cluster", /^1 +- /m);
+  await first.start(...flagsOf(first), ...second.join, "--replace", "1");
+  const { voters } = await first.untilVoters(1, 2, 3);
+  expect(voters.map(({ directoryId }) => directoryId)).toContain(metaOf(first.dir)!.directoryId!);
+}, TIMEOUT_MS);
