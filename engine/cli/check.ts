@@ -59,6 +59,7 @@ function checkOne(
   const problems = checkDirectory(disk, dir, {
     codecs: new NativeCodecs(),
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
+    isOfCluster: topics.areOfCluster,
     ...(topics.areKnown ? { topicIdOf: (topic: string) => topics.of(topic) } : {}),
   });
   progress.end();
@@ -105,6 +106,11 @@ class TopicIds {
   /** False where the metadata cannot be read: the check of its log says why. */
   get areKnown(): boolean {
     return this.#image !== null && this.#image.topicCount > 0;
+  }
+
+  /** Also where nothing tells: the metadata may be in another directory. */
+  get areOfCluster(): boolean {
+    return !this.areKnown || this.#image!.brokers.size > 1;
   }
 
   /** Looks again for one that is not there: a broker may have created it since. */

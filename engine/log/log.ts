@@ -113,6 +113,8 @@ export class Log {
   #tidyChanges = 0;
   /** Retention moved the log start past epochs that the checkpoint file still names. */
   #epochsFileLags = false;
+  /** The file lacks the last epochs. A recovery finds them, until a snapshot lets it start later. */
+  #hasUnstoredEpochs = false;
   #hasListener = false;
   readonly #isScannedWhole: boolean;
 
@@ -152,6 +154,7 @@ export class Log {
       producers: this.#producers,
       epochs: this.#epochs,
       endOffset,
+      beforeSnapshot: () => this.#storeNewEpochs(),
     });
   }
 
@@ -516,6 +519,7 @@ export class Log {
     const fault = this.#tail.writeForRoll();
     if (fault !== null) throw fault;
     this.#changes++;
+    this.#storeNewEpochs();
     this.#segments.roll(baseOffset, this.#config, this.#producers);
     // Nobody may be waiting, but the recovery point should move on.
     if (this.#config.flushMode === "os") this.#commit.flush().catch(ignore);
@@ -526,6 +530,11 @@ export class Log {
     if (!this.#epochs.assign(epoch, startOffset)) return;
     if (this.#isScannedWhole && before.length > 0) {
       this.#epochsFileLags = true;
+      return;
+    }
+    // A failover begins an epoch in thousands of logs at once, and each file takes two syncs.
+    if (this.#tail.sharesCommits && before.length > 0) {
+      this.#epochsFileLags = this.#hasUnstoredEpochs = true;
       return;
     }
     try {
@@ -652,7 +661,11 @@ export class Log {
 
   #storeEpochs(): void {
     this.#files.storeEpochs(this.#epochs.entries);
-    this.#epochsFileLags = false;
+    this.#epochsFileLags = this.#hasUnstoredEpochs = false;
+  }
+
+  #storeNewEpochs(): void {
+    if (this.#hasUnstoredEpochs) this.#storeEpochs();
   }
 
   // Compaction
@@ -707,6 +720,7 @@ export class Log {
   checkpoint(): void {
     if (this.#state !== "open") return;
     this.writeStaged();
+    this.#storeNewEpochs();
     this.#segments.checkpoint(this.#producers, this.#logStartOffset);
   }
 

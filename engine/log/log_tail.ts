@@ -29,6 +29,8 @@ export interface LogTailOptions {
   readonly producers: ProducerState;
   readonly epochs: EpochHistory;
   readonly endOffset: Offset;
+  /** A scan after a crash is about to be let start at the end. Throws DiskFault. */
+  readonly beforeSnapshot: () => void;
 }
 
 /** A batch that was accepted, with its offsets decided. */
@@ -61,6 +63,7 @@ export class LogTail implements StagedTail {
   readonly #commit: GroupCommit;
   readonly #producers: ProducerState;
   readonly #epochs: EpochHistory;
+  readonly #beforeSnapshot: () => void;
   #config: LogConfig;
   #endOffset: Offset;
   /** Epochs as of the last write. */
@@ -93,6 +96,7 @@ export class LogTail implements StagedTail {
     this.#commit = options.commit;
     this.#producers = options.producers;
     this.#epochs = options.epochs;
+    this.#beforeSnapshot = options.beforeSnapshot;
     this.#writtenEpochs = options.epochs.entries;
     this.#endOffset = options.endOffset;
     this.#stableFloor = options.commit.syncedOffset;
@@ -115,6 +119,10 @@ export class LogTail implements StagedTail {
    */
   shareCommits(): void {
     this.#sharesCommits = true;
+  }
+
+  get sharesCommits(): boolean {
+    return this.#sharesCommits;
   }
 
   /** This replica is the only one again. */
@@ -263,6 +271,7 @@ export class LogTail implements StagedTail {
   #remember(): void {
     this.#unrememberedBytes = 0;
     try {
+      this.#beforeSnapshot();
       this.#segments.remember(this.#producers);
     } catch (error) {
       // The batches are written. Without room for more the next start scans them.

@@ -47,6 +47,8 @@ export interface CheckOptions {
   readonly onProgress?: (progress: CheckProgress) => void;
   /** A topic's id by the metadata, if it is known there. Absent: ids are compared among themselves. */
   readonly topicIdOf?: (topic: string) => Uuid | undefined;
+  /** The directory is of one of several brokers: high watermarks and files of epochs may lag behind logs. */
+  readonly isOfCluster?: boolean;
   /** What meta.properties must say. Absent: whatever parses. */
   readonly identity?: Pick<MetaProperties, "clusterId" | "nodeId" | "directoryId">;
 }
@@ -214,8 +216,8 @@ class DirectoryChecker {
       logStart: checkpoints.logStarts.get(topic, partition) ?? null,
       mayLoseSegments: true,
       mayHaveGaps: checkpoints.cleaned.get(topic, partition) !== undefined,
+      epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
-      epochsMayLag: false,
       checkSequences: !topic.startsWith("__"),
       isKnownFile: (file) => file === PARTITION_METADATA_FILE,
     });
@@ -283,6 +285,7 @@ class DirectoryChecker {
     this.#eachLine(REPLICATION_FILE, checkpoints.highWatermarks, (where, offset, extent) => {
       // A follower, or a power cut without commits, may leave less or more; not a clean single node.
       if (!this.#isClean || offset === extent.logEnd) return null;
+      if (this.#options.isOfCluster === true && offset < extent.logEnd) return null;
       return `high watermark of ${where} is ${offset}, its log ends at ${extent.logEnd}`;
     });
     this.#eachLine(CLEANER_FILE, checkpoints.cleaned, (where, offset, extent) =>
