@@ -18,6 +18,8 @@ export interface FollowedPartition extends FollowerLog {
   readonly index: number;
   readonly leaderEpoch: LeaderEpoch;
   readonly logStartOffset: Offset;
+  /** Not in sync, and short of what the leader has called committed: no producer waits for this replica. */
+  readonly isBehind: boolean;
   /** Still of this leader, in this epoch. */
   isFollowing(leaderEpoch: LeaderEpoch): boolean;
   /**

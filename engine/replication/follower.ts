@@ -79,6 +79,10 @@ export class Follower implements FollowedPartition {
     return this.#partition.highWatermark;
   }
 
+  get isBehind(): boolean {
+    return this.logEndOffset < this.#leaderHighWatermark && !this.#options.isInSync();
+  }
+
   isFollowing(leaderEpoch: LeaderEpoch): boolean {
     const partition = this.#partition;
     return partition.isFollowing && !partition.isGone && partition.leaderEpoch === leaderEpoch;
@@ -105,7 +109,7 @@ export class Follower implements FollowedPartition {
     }
     this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
     if (settled === null) return null;
-    const counts = this.#options.isInSync() || this.logEndOffset >= this.#leaderHighWatermark;
+    const counts = !this.isBehind;
     if (!counts) {
       settled.catch(ignore); // the disk has latched, and the next append says so
       return this.#options.rate.msAhead(this) > 0 ? this.#holdBack() : null;

@@ -33,6 +33,8 @@ export interface FetcherOptions {
   readonly leaderId: number;
   /** Where the leader listens by now. Rejects when it cannot be reached. */
   readonly connect: () => Promise<Client>;
+  /** What came for the partition is dealt with: another fetcher may take it over now. */
+  readonly took?: (partition: FollowedPartition) => void;
 }
 
 type PartitionAnswer = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
@@ -45,6 +47,8 @@ interface Followed {
   position: FetchPosition | null;
   /** Not asked for before then: something failed. */
   notBeforeMs: MonotonicMs;
+  /** How long it was left alone last; 0: the last answer was good. */
+  backoffMs: number;
   /** A cut or a sync is under way. */
   isBusy: boolean;
 }
@@ -58,10 +62,16 @@ const LATEST = -1;
  * over.
  */
 const SYNC_WAIT_MS_MAX = 50;
+/**
+ * Doubled after each failure, up to replica.fetch.backoff.ms. Mostly the leader has only heard of its
+ * election a moment later than this node, and producers wait meanwhile.
+ */
+const BACKOFF_MS_FIRST = 5;
+const FETCH = { request: fetchRequest, response: fetchResponse };
 export const CUT_MESSAGE = "records that the leader does not have were cut off";
 
 /**
- * ReplicaFetcher: follows one leader in all partitions that it leads, with one request at a time.
+ * ReplicaFetcher: follows one leader in some of its partitions, with one request at a time.
  *
  *   wanted positions -> Fetch (session) -> records: append, and sync where the leader is to count them
  *                                      `-> divergence, out of range: cut or begin anew, then ask again
@@ -81,8 +91,8 @@ export class ReplicaFetcher {
   #wake: (() => void) | null = null;
   #isStopped = false;
   #isRunning = false;
-  /** Told once for each time that the leader goes away. */
-  #isLost = false;
+  /** How long the leader was left alone last; 0: it answers. */
+  #backoffMs = 0;
 
   constructor(options: FetcherOptions) {
     this.#options = options;
@@ -92,11 +102,17 @@ export class ReplicaFetcher {
     return this.#followed.size === 0;
   }
 
+  has(partition: FollowedPartition): boolean {
+    return this.#followed.has(partition);
+  }
+
   follow(partition: FollowedPartition): void {
     const notBeforeMs = -Infinity as MonotonicMs;
     const { leaderEpoch } = partition;
     const key = keyOf(partition.topicId, partition.index);
-    const followed: Followed = { partition, leaderEpoch, key, position: null, notBeforeMs, isBusy: false };
+    const followed: Followed = {
+      partition, leaderEpoch, key, position: null, notBeforeMs, backoffMs: 0, isBusy: false,
+    };
     this.#followed.set(partition, followed);
     this.#byKey.set(key, followed);
     this.#goOn();
@@ -122,48 +138,43 @@ export class ReplicaFetcher {
     this.#wake?.();
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
-    void this.#run().finally(() => {
-      this.#isRunning = false;
-    });
+    void this.#run();
   }
 
   async #run(): Promise<void> {
     while (!this.#isStopped && this.#followed.size > 0) {
-      const ready = this.#ready();
+      const { dueMs, ready } = this.#ready();
       if (ready.length === 0) {
-        await this.#pause(this.#nextReadyMs());
+        await this.#pause(dueMs);
         continue;
       }
       try {
-        await this.#fetch(ready);
-        this.#isLost = false;
+        // More partitions may be ready when there is a connection.
+        if (this.#client?.isLost !== false) await this.#connect();
+        else await this.#fetch(this.#client, ready, dueMs);
       } catch (error) {
         if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
         this.#lost(error);
-        await this.#pause(this.#options.settings.backoffMs);
+        await this.#pause(this.#backoffMs);
       }
     }
+    this.#isRunning = false;
   }
 
-  #ready(): Followed[] {
+  /** `dueMs`: from now until the first of the others is to be tried again. */
+  #ready(): { readonly ready: readonly Followed[]; readonly dueMs: number } {
     const nowMs = this.#options.clock.monotonicMs();
     const ready: Followed[] = [];
-    for (const [partition, followed] of this.#followed) {
-      if (followed.isBusy || followed.notBeforeMs > nowMs) continue;
+    let dueMs = Infinity;
+    for (const followed of this.#followed.values()) {
+      if (followed.isBusy) continue;
+      const { leaderEpoch, notBeforeMs, partition } = followed;
       // Its log is closed while it is cut, be it for the leader before: that is no end.
-      if (partition.isFollowing(followed.leaderEpoch)) ready.push(followed);
-      else this.#postpone(followed);
+      if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
+      if (followed.notBeforeMs <= nowMs) ready.push(followed);
+      else dueMs = Math.min(dueMs, followed.notBeforeMs - nowMs);
     }
-    return ready;
-  }
-
-  #nextReadyMs(): number {
-    const nowMs = this.#options.clock.monotonicMs();
-    let waitMs = Infinity;
-    for (const { isBusy, notBeforeMs } of this.#followed.values()) {
-      if (!isBusy) waitMs = Math.min(waitMs, notBeforeMs - nowMs);
-    }
-    return waitMs;
+    return { ready, dueMs };
   }
 
   /** Until then, or until something has changed. */
@@ -182,30 +193,32 @@ export class ReplicaFetcher {
 
   #lost(error: Error): void {
     const { leaderId, logger } = this.#options;
-    if (!this.#isLost && !this.#isStopped) {
+    if (this.#backoffMs === 0 && !this.#isStopped) {
       logger.warn("a leader cannot be followed", { leaderId, reason: error.message });
     }
-    this.#isLost = true;
+    this.#backoffMs = this.#longer(this.#backoffMs);
     this.#client?.close();
     this.#client = null;
     this.#session.reset();
   }
 
-  async #fetch(ready: readonly Followed[]): Promise<void> {
-    if (this.#client === null || this.#client.isLost) {
-      this.#session.reset();
-      const client = await this.#options.connect();
-      if (this.#isStopped) return client.close();
-      this.#client = client;
-    }
+  async #connect(): Promise<void> {
+    this.#session.reset();
+    const client = await this.#options.connect();
+    if (this.#isStopped) client.close();
+    else this.#client = client;
+  }
+
+  async #fetch(client: Client, ready: readonly Followed[], dueMs: number): Promise<void> {
     const positions = ready.map((followed) => this.#position(followed));
     const { asked, forgotten, sessionEpoch, sessionId } = this.#session.next(positions);
-    const { nodeId, brokerEpoch, settings } = this.#options;
-    const version = this.#client.versionOf(fetchRequest);
-    const answer = await this.#client.call({ request: fetchRequest, response: fetchResponse }, {
-      ...(version < EPOCH_SINCE ? { replicaId: nodeId } : {}),
-      ...(version >= EPOCH_SINCE ? { replicaState: { replicaId: nodeId, replicaEpoch: brokerEpoch() } } : {}),
-      maxWaitMs: settings.waitMsMax,
+    const { settings } = this.#options;
+    const { replicaId, replicaState } = this.#identity(client);
+    this.#wake = this.#nudge;
+    const answer = await client.call(FETCH, {
+      replicaId,
+      replicaState,
+      maxWaitMs: Math.min(settings.waitMsMax, Math.ceil(dueMs)),
       minBytes: settings.minBytes,
       maxBytes: settings.answerBytesMax,
       sessionId,
@@ -213,6 +226,8 @@ export class ReplicaFetcher {
       topics: byTopic(asked, (position) => position),
       forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
     });
+    this.#wake = null;
+    this.#backoffMs = 0;
     // It knows no such session: the next request begins a new one.
     if (answer.errorCode !== ErrorCode.NONE) return this.#session.reset();
     this.#session.answered(answer.sessionId);
@@ -223,10 +238,29 @@ export class ReplicaFetcher {
         if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
         const sync = this.#take(followed, part);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
+        else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
       }
     }
     if (syncs.length > 0) await this.#atMost(Promise.all(syncs), SYNC_WAIT_MS_MAX);
   }
+
+  #identity(client: Client) {
+    const { brokerEpoch, nodeId } = this.#options;
+    return client.versionOf(fetchRequest) < EPOCH_SINCE
+      ? { replicaId: nodeId, replicaState: undefined }
+      : { replicaId: undefined, replicaState: { replicaId: nodeId, replicaEpoch: brokerEpoch() } };
+  }
+
+  /**
+   * A partition is ready that the request under way does not name. A fetch of nothing behind that has a
+   * Millrace leader answer both at once. Apache Kafka lets the first wait on, as for its own followers.
+   */
+  readonly #nudge = (): void => {
+    this.#wake = null;
+    const nothing = { maxWaitMs: 0, minBytes: 0, topics: [], forgottenTopicsData: [] };
+    // If it fails, so does the request before it.
+    this.#client?.call(FETCH, { ...this.#identity(this.#client), ...nothing }).catch(() => {});
+  };
 
   #position(followed: Followed): FetchPosition {
     const { key, leaderEpoch, partition, position } = followed;
@@ -271,7 +305,9 @@ export class ReplicaFetcher {
         logStartOffset: answer.logStartOffset as Offset,
       };
       const { records } = answer;
-      return partition.take(records === null ? [] : [records as Uint8Array], offsets);
+      const work = partition.take(records === null ? [] : [records as Uint8Array], offsets);
+      followed.backoffMs = 0;
+      return work;
     } catch (error) {
       this.#failed(followed, error);
       return null;
@@ -323,6 +359,7 @@ export class ReplicaFetcher {
     followed.isBusy = true;
     try {
       await work;
+      this.#options.took?.(followed.partition);
     } catch (error) {
       this.#failed(followed, error);
     } finally {
@@ -340,12 +377,17 @@ export class ReplicaFetcher {
     const { leaderId, logger } = this.#options;
     const fields = { topic, partition, leaderId, reason: error.message };
     if (!this.#isStopped) logger.warn("a partition could not be followed", fields);
+    followed.backoffMs = this.#options.settings.backoffMs; // this does not pass in a moment
     this.#postpone(followed);
   }
 
   #postpone(followed: Followed): void {
-    const { clock, settings } = this.#options;
-    followed.notBeforeMs = (clock.monotonicMs() + settings.backoffMs) as MonotonicMs;
+    followed.backoffMs = this.#longer(followed.backoffMs);
+    followed.notBeforeMs = (this.#options.clock.monotonicMs() + followed.backoffMs) as MonotonicMs;
+  }
+
+  #longer(backoffMs: number): number {
+    return Math.max(1, Math.min(this.#options.settings.backoffMs, Math.max(BACKOFF_MS_FIRST, 2 * backoffMs)));
   }
 
   #atMost(work: Promise<unknown>, ms: number): Promise<void> {

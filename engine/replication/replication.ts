@@ -8,7 +8,7 @@ import type { Partition } from "../partition/partition.ts";
 import { Follower } from "./follower.ts";
 import type { LogCutter } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
-import { ReplicaFetcher } from "./replica_fetcher.ts";
+import { FetchLanes } from "./fetch_lanes.ts";
 import type { FetcherSettings } from "./replica_fetcher.ts";
 
 export interface ReplicationOptions {
@@ -36,7 +36,7 @@ export class Replication {
   readonly #isrs: IsrKeeper;
   readonly #rate: CopyRate;
   /** By the broker that leads. */
-  readonly #fetchers = new Map<number, ReplicaFetcher>();
+  readonly #fetchers = new Map<number, FetchLanes>();
   readonly #followed = new Map<Partition, Follower>();
 
   constructor(options: ReplicationOptions) {
@@ -94,11 +94,11 @@ export class Replication {
     this.#fetchers.delete(follower.leaderId);
   }
 
-  #fetcherOf(leaderId: number): ReplicaFetcher {
+  #fetcherOf(leaderId: number): FetchLanes {
     const known = this.#fetchers.get(leaderId);
     if (known !== undefined) return known;
     const { brokerEpoch, clock, connect, logger, node: { nodeId }, settings } = this.#options;
-    const fetcher = new ReplicaFetcher({
+    const fetcher = new FetchLanes({
       brokerEpoch, clock, logger, nodeId, settings, leaderId, connect: () => connect(leaderId),
     });
     this.#fetchers.set(leaderId, fetcher);

@@ -21,6 +21,7 @@
  *   leader sends it to one in its rack, with `preferredReadReplica` in the place of records (KIP-392).
  * - A follower is given what is written, committed or not, and acknowledges by its offset what is below.
  *   One that is no replica of the partition is UNKNOWN_LEADER_EPOCH: its metadata may be newer than ours.
+ *   Its next fetch on the same connection ends the wait of the one before: it has more partitions to name.
  */
 import { ZERO_UUID } from "../../base/uuid.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -39,7 +40,7 @@ import type { InputOf, ValueOf } from "../../wire/schema.ts";
 import type { Writer } from "../../wire/writer.ts";
 import type { Rights } from "../authorizer.ts";
 import { failCall } from "../call.ts";
-import type { Call, Reply, ServedApi } from "../call.ts";
+import type { Call, Caller, Reply, ServedApi } from "../call.ts";
 import { checkLeaderEpoch, checkReplicaEpoch, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
 import type { AskedPartition, FetchContext, FetchPartition } from "../fetch_session.ts";
@@ -66,6 +67,8 @@ const OPENED_AT_ONCE = 32;
 const WARMED_AT_ONCE = 4;
 const NO_RECORDS = new Uint8Array(0);
 const NOWHERE_ELSE: readonly NodeAnswer[] = [];
+/** The last fetch on each connection of a follower. */
+const LAST_OF_FOLLOWER = new WeakMap<Caller, Call>();
 
 export const fetch: ServedApi = {
   api: findApi(fetchRequest.apiKey)!,
@@ -127,6 +130,7 @@ class FetchCall implements Reply {
     this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
     call.isOfConsumer = this.#replicaId < 0;
     this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
+    if (this.#replicaId >= 0) hurryFetchBefore(call);
     this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
     this.#rack = this.#isNearReader ? request.rackId : "";
     this.#isolation = this.#replicaId >= 0
@@ -440,6 +444,11 @@ class FetchCall implements Reply {
     if (currentLeader === undefined && diverging === null) return answer;
     return { ...answer, currentLeader, divergingEpoch: diverging ?? undefined };
   }
+}
+
+function hurryFetchBefore(call: Call): void {
+  LAST_OF_FOLLOWER.get(call.caller)?.onHurry?.();
+  LAST_OF_FOLLOWER.set(call.caller, call);
 }
 
 function failed(
