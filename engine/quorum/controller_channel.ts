@@ -15,6 +15,13 @@ export interface ChannelOptions {
   readonly answerMsMax: number;
 }
 
+interface Line {
+  readonly address: ServerAddress;
+  readonly client: Promise<Client>;
+  /** Who waits for the connection, or for an answer on it, gets ConnectionLost. */
+  end(): void;
+}
+
 /** Before a controller is asked again that is not there, or not the active one any more. */
 const ASK_AGAIN_MS = 50;
 
@@ -28,11 +35,15 @@ const ASK_AGAIN_MS = 50;
  */
 export class ControllerChannel {
   readonly #options: ChannelOptions;
-  #connecting: { readonly address: ServerAddress; readonly client: Promise<Client> } | null = null;
+  #line: Line | null = null;
   #isStopped = false;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
+    // One that is frozen or cut off closes nothing.
+    options.leader.onConfirmed((address) => {
+      if (this.#line !== null && !isSame(this.#line.address, address)) this.#hangUp();
+    });
   }
 
   async call<Q extends Fields, S extends Fields>(
@@ -73,25 +84,43 @@ export class ControllerChannel {
 
   stop(): void {
     this.#isStopped = true;
-    this.#connecting?.client.then((client) => client.close(), ignore);
-    this.#connecting = null;
+    this.#hangUp();
+  }
+
+  #hangUp(): void {
+    this.#line?.end();
+    this.#line = null;
+  }
+
+  #dial(address: ServerAddress): Line {
+    const connecting = this.#options.connect(address);
+    const { promise: client, reject, resolve } = Promise.withResolvers<Client>();
+    connecting.then(resolve, reject);
+    const end = (): void => {
+      reject(new ConnectionLost(`${address.host}:${address.port} is not asked any more`));
+      connecting.then((connected) => connected.close(), ignore);
+    };
+    return { address, client, end };
   }
 
   async #client(): Promise<Client> {
     const address = await this.#options.leader.found();
     if (this.#isStopped) throw new ConnectionLost("this broker stops");
-    const known = this.#connecting;
-    if (known?.address === address) {
+    const known = this.#line;
+    if (known !== null && isSame(known.address, address)) {
       const client = await known.client.catch(ignore);
       if (client?.isLost === false) return client;
+      // Another may have connected meanwhile, or hung up.
+      if (this.#line !== known) return this.#client();
     }
-    // Another may have connected meanwhile.
-    if (this.#connecting === known) {
-      known?.client.then((client) => client.close(), ignore);
-      this.#connecting = { address, client: this.#options.connect(address) };
-    }
-    return this.#connecting!.client;
+    this.#hangUp();
+    this.#line = this.#dial(address);
+    return this.#line.client;
   }
+}
+
+function isSame(one: ServerAddress, other: ServerAddress): boolean {
+  return one.host === other.host && one.port === other.port;
 }
 
 function codeOf(answer: object): unknown {

@@ -33,6 +33,7 @@ export class QuorumLeader {
   #known: ServerAddress | null = null;
   #whyUnknown = "none was asked yet";
   #waiting: ((address: ServerAddress) => void)[] = [];
+  readonly #listeners: ((address: ServerAddress) => void)[] = [];
 
   /** `voters` where they are fixed, `servers` for all whom one may ask. */
   constructor(servers: readonly ServerAddress[], voters: ReadonlyMap<number, ServerAddress>) {
@@ -90,6 +91,12 @@ export class QuorumLeader {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const resolve of waiting) resolve(address);
+    for (const listener of this.#listeners) listener(address);
+  }
+
+  /** Called whenever one answers as the leader, be it the same as before. */
+  onConfirmed(listener: (address: ServerAddress) => void): void {
+    this.#listeners.push(listener);
   }
 
   /** Who was taken for the leader says that it is not. */

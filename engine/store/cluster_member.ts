@@ -71,6 +71,7 @@ const REGISTER_AGAIN_MS = 500;
  */
 export class ClusterMember {
   readonly #options: MemberOptions;
+  readonly #peers: Peers;
   #epoch = -1;
   #metadata: FollowedMetadata | null = null;
   #wantsFence = true;
@@ -90,6 +91,7 @@ export class ClusterMember {
 
   constructor(options: MemberOptions) {
     this.#options = options;
+    this.#peers = new Peers(options.connect);
   }
 
   get epoch(): number {
@@ -135,7 +137,7 @@ export class ClusterMember {
       const image = () => node.image;
       return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, image, checkpointedHighWatermark });
     };
-    return { metadata, roles, peers: new Peers(connect) };
+    return { metadata, roles, peers: this.#peers };
   }
 
   /** The logs are open: the broker may serve. Resolves when the controller has taken it into service. */
@@ -176,6 +178,8 @@ export class ClusterMember {
     this.#isBeating = true;
     this.#cancelBeat();
     const { clock, controller, nodeId, settings } = this.#options;
+    // A frozen broker closes nothing, and transactions would wait for it long after others have taken over.
+    this.#peers.hangUp((id) => this.#metadata!.image.brokers.get(id)?.fenced !== false);
     this.#heardMs ??= clock.monotonicMs();
     try {
       const answer = await controller.heartbeat({

@@ -38,8 +38,16 @@ export class Peers {
 
   stop(): void {
     this.#isStopped = true;
-    for (const connecting of this.#clients.values()) connecting.then((client) => client.close(), ignore);
-    this.#clients.clear();
+    this.hangUp(() => true);
+  }
+
+  /** What these were asked fails now, and can be asked of others. */
+  hangUp(isGone: (brokerId: number) => boolean): void {
+    for (const [brokerId, connecting] of this.#clients) {
+      if (!isGone(brokerId)) continue;
+      connecting.then((client) => client.close(), ignore);
+      this.#clients.delete(brokerId);
+    }
   }
 
   async #clientOf(brokerId: number): Promise<Client> {

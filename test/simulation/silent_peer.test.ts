@@ -1,0 +1,19 @@
+import { expect, test } from "bun:test";
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../engine/wire/api/27_write_txn_markers.ts";
+import { ClusterHarness } from "./cluster_harness.ts";
+
+/** More than from one heartbeat to the next. */
+const SOON_MS = 600;
+
+test("nobody waits for the answer of a broker that was fenced for its silence", () => {
+  const harness = new ClusterHarness(43, 2);
+  const { store } = harness.node(1);
+  const ask = () => store!.peers!.call(2, { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse }, { markers: [] });
+  harness.world.wait(ask());
+  for (const other of ["controller", harness.node(1).name]) harness.world.network.cut(harness.node(2).name, other);
+  let reason = "";
+  ask().catch(({ message }: Error) => (reason = message));
+  harness.until(() => store!.image.brokers.get(2)!.fenced);
+  harness.until(() => reason !== "", SOON_MS);
+  expect(reason).toStartWith("broker 2 does not answer");
+});
