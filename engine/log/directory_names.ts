@@ -33,6 +33,9 @@ export const REMOTE_INDEX_DIRECTORY = "remote-log-index-cache";
  */
 export const JOURNAL_DIRECTORY = "millrace.journal";
 
+/** Marks a directory that `millrace restore` has not finished. Kafka, too, refuses to start beside it. */
+export const RESTORING_DIRECTORY = "millrace.restoring";
+
 export const LOCK_FILE = ".lock";
 
 /** What file systems allow. */

@@ -7,6 +7,7 @@ import {
   LOCK_FILE,
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
+  RESTORING_DIRECTORY,
   parsePartitionDirectory,
 } from "./directory_names.ts";
 import type { PartitionDirectoryName } from "./directory_names.ts";
@@ -60,10 +61,17 @@ export function inspectDirectory(
   expected: ExpectedIdentity,
 ): DirectoryState {
   const entries = listEntries(disk, dir);
+  refuseRestoring(dir, entries);
   const meta = readMeta(disk, dir);
   if (meta === null) refuseForeignFiles(disk, dir, entries, expected.mayAdopt === true);
   else checkIdentity(dir, meta, expected);
   return { meta, partitions: foundPartitions(dir, entries) };
+}
+
+/** Throws DataDirectoryError where a restore has not come to its end. */
+function refuseRestoring(dir: string, entries: readonly DirectoryEntry[]): void {
+  if (!entries.some(({ name }) => name === RESTORING_DIRECTORY)) return;
+  throw new DataDirectoryError("DAMAGED", `${dir} is restored in part only: run \`millrace restore\` again`);
 }
 
 function listEntries(disk: Disk, dir: string): DirectoryEntry[] {

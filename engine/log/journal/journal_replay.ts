@@ -43,6 +43,19 @@ export function replayJournal(
   return replay.report;
 }
 
+/** Whether the journal has bytes that the files of logs lack, as after a power loss. Changes nothing. */
+export function isJournalAhead(disk: Disk, dir: string): boolean {
+  const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
+  if (!disk.isDirectory(journalDir)) return false;
+  const replay = new Replay(disk, dir);
+  const uses = disk.list(journalDir).map((name) => new JournalReader(disk, `${journalDir}/${name}`));
+  try {
+    return uses.some((use) => use.entries().some((entry) => replay.lacks(entry)));
+  } finally {
+    for (const each of [...uses, replay]) each.close();
+  }
+}
+
 /** Reads the blocks of one use of a journal file, up to the first that is not whole or not of that use. */
 class JournalReader {
   readonly #disk: Disk;
@@ -117,12 +130,21 @@ class Replay {
       this.#skippedEntries++;
       return;
     }
-    if (this.#found.length < bytes.length) this.#found = new Uint8Array(bytes.length);
-    const count = file.read(this.#found, 0, bytes.length, position);
+    if (this.lacks(entry)) this.#restoredBytes += bytes.length;
     // Also what is there: after a failed write-back the page cache has what the device lacks, and no sync
     // would write it again.
     file.write([bytes], position);
-    if (Buffer.compare(this.#found.subarray(0, count), bytes) !== 0) this.#restoredBytes += bytes.length;
+  }
+
+  lacks(entry: Entry): boolean {
+    const { bytes, position } = entry;
+    if (this.#found.length < bytes.length) this.#found = new Uint8Array(bytes.length);
+    const count = this.#fileOf(entry)?.read(this.#found, 0, bytes.length, position);
+    return count !== undefined && Buffer.compare(this.#found.subarray(0, count), bytes) !== 0;
+  }
+
+  close(): void {
+    for (const file of this.#files.values()) file?.close();
   }
 
   /**
