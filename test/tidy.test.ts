@@ -38,7 +38,12 @@ const FLOORS: Record<string, readonly string[]> = {
     "base", "model", "wire", "io", "log", "metadata", "client", "quorum", "controller", "store", "broker",
   ],
   embed: ["base", "model", "wire", "io", "log", "partition", "metadata", "store", "broker"],
+  backup: [
+    "base", "model", "io", "native", "log", "metadata", "store", "coordinator", "group", "transaction", "share",
+  ],
+  testing: ["model", "wire", "io", "log", "partition", "metadata", "store", "broker", "node", "client", "embed"],
   cli: [
+    "backup", "testing",
     "base", "model", "wire", "io", "log", "metadata", "store", "broker", "node", "client", "bench", "embed",
     "native",
   ],
@@ -51,6 +56,7 @@ const ENTRIES = [
   "engine/cli/launcher.mjs",
   "engine/cli/bundle.ts",
   "engine/embed/entry.ts",
+  "engine/testing/index.ts",
 ];
 
 /** Token, where it may stand, and what to write instead. */

@@ -60,6 +60,8 @@ export interface BrokerOptions {
   readonly listeners?: ListenerSettings;
   /** Bytes of requests held over all connections; absent: TOTAL_REQUEST_BYTES_MAX. */
   readonly requestBytesMax?: number;
+  /** Who handles requests; absent: SERVED_APIS. */
+  readonly apis?: readonly ServedApi[];
 }
 
 /** One address that the broker serves. */
@@ -94,7 +96,7 @@ export class Broker implements ConnectionHost, Services {
   readonly replicationThrottle: ReplicationThrottle;
   readonly settlements = new Settlements();
   readonly deletedTopics: DeletedTopics;
-  readonly apis: readonly ServedApi[] = SERVED_APIS;
+  readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
   readonly access: Access | null;
   quotas: Quotas | null = null;
@@ -127,6 +129,7 @@ export class Broker implements ConnectionHost, Services {
 
   private constructor(store: Store, options: BrokerOptions) {
     this.store = store;
+    this.apis = options.apis ?? SERVED_APIS;
     this.clock = options.clock;
     this.random = options.random;
     this.codecs = options.codecs;

@@ -24,6 +24,9 @@ const COMMANDS: Commands = {
   dump: async () => (await import("./dump.ts")).dumpCommand,
   check: async () => (await import("./check.ts")).checkCommand,
   recover: async () => (await import("./recover.ts")).recoverCommand,
+  backup: async () => (await import("./backup.ts")).backupCommand,
+  restore: async () => (await import("./restore.ts")).restoreCommand,
+  "test-broker": async () => (await import("./test_broker.ts")).testBrokerCommand,
   bench: async () => (await import("./bench.ts")).benchCommand,
 };
 

@@ -3,16 +3,16 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DECLARATIONS, makeDeclarations } from "./declarations.ts";
+import { MODULES, makeDeclarations } from "./declarations.ts";
 
-test("millrace.d.ts is what the sources declare: else run `bun test/packaging/declarations.ts`", () => {
-  expect(readFileSync(DECLARATIONS, "utf8")).toBe(makeDeclarations());
+test("the .d.ts files are what the sources declare: else run `bun test/packaging/declarations.ts`", () => {
+  expect(MODULES.map(({ path }) => readFileSync(path, "utf8"))).toEqual(makeDeclarations());
 });
 
 test("they need no other types than those of a browser", () => {
   const tsc = join(import.meta.dir, "../../node_modules/typescript/bin/tsc");
   const options = ["--ignoreConfig", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "--types", ""];
-  const ran = Bun.spawnSync([process.execPath, tsc, ...options, DECLARATIONS], { cwd: tmpdir() });
+  const ran = Bun.spawnSync([process.execPath, tsc, ...options, ...MODULES.map(({ path }) => path)], { cwd: tmpdir() });
   expect(ran.stdout.toString()).toBe("");
   expect(ran.exitCode).toBe(0);
 });

@@ -1,6 +1,6 @@
 /**
  * Writes engine/embed/millrace.d.ts: the types of `import "millrace"`, in one file that needs no source and
- * none of our compiler options. Run it after a change of the public API:
+ * none of our compiler options; the same for "millrace/testing". Run it after a change of the public API:
  *
  *   bun test/packaging/declarations.ts
  *
@@ -14,19 +14,24 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 
 const ROOT = join(import.meta.dir, "../..");
-const ENTRY = "engine/embed/index";
-export const DECLARATIONS = join(ROOT, "engine/embed/millrace.d.ts");
 
-const OPENING = `/// <reference lib="esnext.disposable" />
+/** What programs import, its source, and the file with its types. */
+export const MODULES = [
+  { name: "millrace", entry: "engine/embed/index", path: join(ROOT, "engine/embed/millrace.d.ts") },
+  { name: "millrace/testing", entry: "engine/testing/index", path: join(ROOT, "engine/testing/testing.d.ts") },
+];
+type Module = (typeof MODULES)[number];
+
+const opening = (name: string) => `/// <reference lib="esnext.disposable" />
 /* eslint-disable */
-// The types of \`import "millrace"\`, made from the sources by test/packaging/declarations.ts.`;
+// The types of \`import "${name}"\`, made from the sources by test/packaging/declarations.ts.`;
 
-/** What millrace.d.ts has to hold for the sources as they are. */
-export function makeDeclarations(): string {
+/** What the file of each module has to hold for the sources as they are. */
+export function makeDeclarations(): string[] {
   const folder = mkdtempSync(join(tmpdir(), "millrace-types-"));
   try {
     emit(folder);
-    return new Gathering(folder).text();
+    return MODULES.map((module) => new Gathering(folder).text(module));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -46,7 +51,7 @@ function emit(folder: string): void {
       types: [join(ROOT, "node_modules/bun-types")],
     },
     include: [],
-    files: [join(ROOT, `${ENTRY}.ts`), join(ROOT, "native/c_sources.d.ts")],
+    files: [...MODULES.map(({ entry }) => join(ROOT, `${entry}.ts`)), join(ROOT, "native/c_sources.d.ts")],
   }));
   const compiler = join(ROOT, "node_modules/typescript/bin/tsc");
   const { exitCode, stdout } = Bun.spawnSync([process.execPath, compiler, "--project", project]);
@@ -74,8 +79,8 @@ class Gathering {
     this.#folder = folder;
   }
 
-  text(): string {
-    const entry = join(this.#folder, `${ENTRY}.d.ts`);
+  text(module: Module): string {
+    const entry = join(this.#folder, `${module.entry}.d.ts`);
     const exported = this.#passedOn(entry);
     for (const [name, path] of exported) this.#take(name, path);
     const names = [...this.#taken].map(({ text }) => nameOf(text));
@@ -84,7 +89,7 @@ class Gathering {
     const declarations = [...this.#taken].map(({ text }) =>
       exported.has(nameOf(text)) ? text : text.replace(/^export /m, ""));
     // Without the last line all of them would be exported.
-    return [OPENING, ...declarations, "export {};\n"].join("\n\n");
+    return [opening(module.name), ...declarations, "export {};\n"].join("\n\n");
   }
 
   #take(name: string, path: string): void {
@@ -135,4 +140,4 @@ function asOutput(path: string): string {
   return path.replace(/\.ts$/, ".d.ts");
 }
 
-if (import.meta.main) writeFileSync(DECLARATIONS, makeDeclarations());
+if (import.meta.main) makeDeclarations().forEach((text, at) => writeFileSync(MODULES[at]!.path, text));

@@ -1,0 +1,15 @@
+/** What `import "millrace/testing"` gives. */
+export type {
+  ErrorName,
+  FaultOptions,
+  LostAnswerOptions,
+  ReadRecord,
+  RecordsOptions,
+  TestBroker,
+  TestBrokerOptions,
+  TestClock,
+  TestRecord,
+  TestTopic,
+  TestTopics,
+} from "./api.ts";
+export { testBroker } from "./test_broker.ts";
