@@ -17,17 +17,20 @@ import { homedir, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { cc, dlopen } from "bun:ffi";
 import { assert } from "../engine/base/assert.ts";
+// No C library is linked: the shim calls the kernel, and Debian without libc6-dev could not link one.
+import COMPILER_FLAGS from "./compiler_flags.json" with { type: "json" };
 import { SOURCES } from "./source_names.ts";
 import type { SourceName } from "./source_names.ts";
 import { ABI_VERSION, SHIM_SYMBOLS, type ShimSymbols } from "./symbols.ts";
 
 /**
- * From C sources to loaded functions: by the system's compiler, once, into a cache; or by Bun's embedded
- * TinyCC, in memory, at each start. A cached library costs no process: read the sources, hash, dlopen.
+ * From C sources to loaded functions: as the package brings them (prebuild.mjs); by the system's compiler,
+ * once, into a cache; or by Bun's embedded TinyCC, in memory, at each start. A library that is there costs no
+ * process: read the sources, hash, dlopen.
  *
  * A cached file's name holds the hash of everything it depends on, so that it is never stale:
  *
- *   shim-<hash of sources, flags and processor>-<hash of the compiler>.so
+ *   shim-<hash of sources>-<processor>-<hash of the compiler and its flags>.so
  */
 
 /** Why a build could not be had: the machine's fault, not the program's. */
@@ -36,26 +39,19 @@ export class ShimUnavailable extends Error {
 }
 
 const COMPILERS = ["cc", "gcc", "clang"] as const;
-/** No C library is linked: the shim calls the kernel, and Debian without libc6-dev could not link one. */
-const COMPILER_FLAGS = [
-  "-O3",
-  "-shared",
-  "-fPIC",
-  "-nostdlib",
-  "-fvisibility=hidden",
-  "-fno-stack-protector",
-  "-fno-strict-aliasing",
-] as const;
 /** A compiler takes a few seconds; one that hangs must not hang the start. */
 const COMPILE_MS_MAX = 20_000;
 /** `-nostdlib` likewise: TinyCC fails on a missing libc even where nothing is needed from it. */
 const TINYCC_FLAGS = ["-nostdlib"];
 
-/** Loads the library built by the system's compiler, building it if it is not cached. */
+/** Loads the package's library, or that of the system's compiler, building it if it is not cached. */
 export function loadCompiledShim(): ShimSymbols {
   assertLinux();
   const sources = findSources();
   const sourceHash = hashSources(sources);
+  const brought = prebuiltPath(sources, sourceHash);
+  const prebuilt = existsSync(brought) ? tryOpen(brought) : null;
+  if (prebuilt !== null) return prebuilt;
   const compiler = findCompiler();
   const directories = cacheDirectories(sources);
   for (const cached of findCached(directories, sourceHash, compiler)) {
@@ -76,6 +72,12 @@ export function loadCompiledShim(): ShimSymbols {
     failures.push(`${path} does not load`); // a file system that may not execute
   }
   throw new ShimUnavailable(`no place for the compiled library: ${failures.join("; ")}`);
+}
+
+/** Where a package, or a program in one file, has the library of these sources for this processor. */
+export function prebuiltPath(sources = findSources(), sourceHash = hashSources(sources)): string {
+  const folder = typeof sources === "string" ? join(sources, "../prebuilt") : `${COMPILED}root`;
+  return join(folder, `shim-${sourceHash}.so`);
 }
 
 /** Compiles with Bun's embedded TinyCC: 5 ms, nothing written. */
@@ -103,7 +105,7 @@ type Sources = string | Readonly<Record<SourceName, string>>;
  * that the same user put both there; or within the bundle.
  */
 function findSources(): Sources {
-  if (import.meta.dir.startsWith(COMPILED)) return embeddedSources();
+  if (Bun.main.startsWith(COMPILED)) return embeddedSources();
   if (existsSync(join(import.meta.dir, "shim.c"))) return import.meta.dir;
   const owner = statSync(import.meta.path).uid;
   let directory = import.meta.dir;
@@ -172,14 +174,13 @@ function tryOpen(path: string): ShimSymbols | null {
 function hashSources(sources: Sources): string {
   const hasher = new Bun.CryptoHasher("sha256");
   try {
-    for (const name of SOURCES) {
+    for (const name of SOURCES.toSorted()) {
       hasher.update(typeof sources === "string" ? readFileSync(join(sources, name)) : sources[name]);
     }
   } catch (cause) {
     throw new ShimUnavailable(`sources: ${messageOf(cause)}`, { cause });
   }
-  hasher.update(`${COMPILER_FLAGS.join(" ")} ${process.arch} ${ABI_VERSION}`);
-  return hasher.digest("hex").slice(0, 24);
+  return `${hasher.digest("hex").slice(0, 24)}-${process.arch}`;
 }
 
 interface Compiler {
@@ -193,7 +194,7 @@ function findCompiler(): Compiler | null {
     const path = Bun.which(name);
     if (path === null) continue;
     const { size, mtimeMs } = statSync(path);
-    return { path, hash: Bun.hash(`${path} ${size} ${mtimeMs}`).toString(16) };
+    return { path, hash: Bun.hash(`${path} ${size} ${mtimeMs} ${COMPILER_FLAGS.join(" ")}`).toString(16) };
   }
   return null;
 }

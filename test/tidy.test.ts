@@ -55,6 +55,8 @@ const ENTRIES = [
   "engine/cli/serve_main.ts",
   "engine/cli/launcher.mjs",
   "engine/cli/bundle.ts",
+  "engine/cli/compile.ts",
+  "native/prebuild.mjs",
   "engine/embed/entry.ts",
   "engine/testing/index.ts",
 ];

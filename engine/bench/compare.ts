@@ -197,5 +197,6 @@ export async function touchMemory(host: ProcessHost, machine: MachineWatch): Pro
   if (steps === 0) return;
   const script = `const kept = []; for (let step = 0; step < ${steps}; step++) ` +
     `kept.push(new Uint8Array(${TOUCH_STEP}).fill(1));`;
-  await host.start([host.runtime, "-e", script]).exited;
+  // The variable makes plain Bun of a program in one file.
+  await host.start(["/usr/bin/env", "BUN_BE_BUN=1", host.runtime, "-e", script]).exited;
 }

@@ -18,6 +18,7 @@ import { UsageError } from "../model/errors.ts";
 import { kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
 import type { Flag, Flags, Terminal } from "./command.ts";
+import { isOneFile } from "./version.ts";
 
 export const COMPARE_FLAGS: Record<string, Flag> = {
   "load": { kind: "text", value: "LOAD", help: "compare: what is compared (default produce)" },
@@ -69,7 +70,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
   const starting: StartOptions = {
     host,
     clock: world.clock,
-    millrace: [process.execPath, process.argv[1]!],
+    millrace: isOneFile() ? [process.execPath] : [process.execPath, process.argv[1]!],
     kafkaLibs: flags.text("kafka-libs") ?? null,
     flush: plan.flush === "commit" ? "commit" : "os",
     tell: (line) => terminal.error(`${line}\n`),

@@ -1,6 +1,5 @@
 /** What the loads of `millrace bench` need of this process, and what their reports say of it. */
-import { closeSync, existsSync, openSync, readFileSync, unlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, existsSync, openSync, unlinkSync, writeFileSync } from "node:fs";
 import type { SessionOptions } from "../bench/bench_session.ts";
 import type { RunFacts } from "../bench/load_result.ts";
 import { securedLoad } from "../bench/secured_load.ts";
@@ -17,6 +16,7 @@ import type { Flags } from "./command.ts";
 import { securityOf } from "./connection_flags.ts";
 import { Signals } from "./signals.ts";
 import { systemReason } from "./system_reason.ts";
+import { releaseVersion } from "./version.ts";
 
 export function benchWorld(flags: Flags): Omit<SessionOptions, "onSample" | "topicConfigs"> {
   const clock = new SystemClock();
@@ -43,9 +43,8 @@ function interruption(clock: Clock): AbortSignal {
 
 /** To be asked for before the load, which changes them. */
 export function runFacts(): RunFacts {
-  const manifest = readFileSync(join(import.meta.dir, "../../package.json"), "utf8");
   return {
-    version: (JSON.parse(manifest) as { version: string }).version,
+    version: releaseVersion(),
     commandLine: ["millrace", ...process.argv.slice(2)].join(" "),
     startedAt: new Date(new SystemClock().wallMs()).toISOString(),
     machine: new SystemMachineWatch().facts(),

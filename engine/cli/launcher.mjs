@@ -5,6 +5,7 @@
  *
  *   node engine/cli/launcher.mjs <millrace arguments>
  *   node engine/cli/launcher.mjs --run-tests <arguments of bun test>
+ *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/compile.ts>
  *   node engine/cli/launcher.mjs --run-conformance <arguments of test/conformance/run.ts>
  *   node engine/cli/launcher.mjs --run-lint <arguments of test/lint/run.ts>
  *   node engine/cli/launcher.mjs --run-simulation <arguments of test/simulation/run.ts>
@@ -348,6 +349,8 @@ async function main() {
   }
   if (runsTests) {
     handOver(bun, ["test", `--timeout=${TEST_TIMEOUT_MS}`, ...args.slice(1)], ROOT);
+  } else if (args[0] === "--run-compile") {
+    handOver(bun, [join(ROOT, "engine/cli/compile.ts"), ...args.slice(1)], undefined);
   } else if (program !== null) {
     handOver(bun, [program, ...args.slice(1)], ROOT);
   } else {

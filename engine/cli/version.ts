@@ -1,8 +1,11 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
 
 /** Of this release, as `package.json` has it. */
 export function releaseVersion(): string {
-  const manifest = readFileSync(join(import.meta.dir, "../../package.json"), "utf8");
-  return (JSON.parse(manifest) as { version: string }).version;
+  return manifest.version;
+}
+
+/** Whether this program is the one file that compile.ts makes: then nothing lies beside it. */
+export function isOneFile(): boolean {
+  return Bun.main.startsWith("/$bunfs/");
 }

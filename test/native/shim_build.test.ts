@@ -108,6 +108,22 @@ describe.skipIf(!ON_LINUX_X64)("choice of the native build", () => {
     expect(installation.libraries.length).toBe(1);
   });
 
+  test.skipIf(COMPILER === null)("a library that the package brings is taken, unless it is damaged or of other sources", async () => {
+    const installation = new Installation().addCompiler();
+    const { env, path, root } = installation;
+    const packed = Bun.spawnSync([process.execPath, join(root, "native/prebuild.mjs"), "--all"], { env });
+    expect([packed.exitCode, packed.stderr.toString()]).toEqual([1, expect.stringContaining("no library is built for arm64")]);
+    rmSync(join(path, "cc"));
+    expect(await installation.pick()).toBe("cc true");
+    const source = join(root, "native/files.c");
+    const text = readFileSync(source, "utf8");
+    writeFileSync(source, `${text}\n`);
+    expect(await installation.pick()).toStartWith("tcc true");
+    writeFileSync(source, text);
+    for (const name of readdirSync(join(root, "prebuilt"))) writeFileSync(join(root, "prebuilt", name), "damaged");
+    expect(await installation.pick()).toStartWith("tcc true");
+  });
+
   test.skipIf(COMPILER === null)("a changed source or compiler builds anew", async () => {
     const installation = new Installation().addCompiler();
     await installation.pick();
