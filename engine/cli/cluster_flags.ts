@@ -7,7 +7,9 @@ import { isMember, parseAddress, quorumPlace } from "../model/member_config.ts";
 import { controllerEndpoints } from "../node/controller_endpoints.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
 import { directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat } from "./node_directory.ts";
-import { checkPorts, configWith, controllerPortFlag, ownAddress } from "./node_start.ts";
+import {
+  checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
+} from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { OPENED, seatProperties } from "./seat.ts";
 import type { Properties } from "./seat.ts";
@@ -51,7 +53,9 @@ function seatedPlace({ config, flags, net }: NodeStart): Properties | null {
   const properties = seatProperties(config, nodeId, isFirst
     ? seat
     : { ...seat, servers: [...controllers, ...servers] });
-  checkPorts(net, configWith(config, properties));
+  const member = configWith(config, properties);
+  checkPorts(net, member);
+  checkControllerLogin(member);
   if (before === null) takePlace(dirs, { clusterId: null, nodeId });
   if (!Bun.deepEquals(seat, before)) writeSeat(dirs[0], seat);
   return properties;

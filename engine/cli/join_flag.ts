@@ -21,7 +21,9 @@ import { hasFixedVoters } from "../client/described_quorum.ts";
 import { JoinTarget } from "./join_target.ts";
 import type { FoundCluster } from "./join_target.ts";
 import { directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat } from "./node_directory.ts";
-import { checkPorts, configWith, controllerPortFlag, ownAddress } from "./node_start.ts";
+import {
+  checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
+} from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { checkReplaceable, inheritVote } from "./replace_node.ts";
 import { OPENED, bootstrapProperty, freeControllerPort, nodeListener, seatProperties } from "./seat.ts";
@@ -109,6 +111,7 @@ async function enter(start: NodeStart, target: JoinTarget, draft: Seat) {
   const seat = { ...draft, controllerPort, servers: found.controllers };
   const directoryId = newDirectoryId(new SystemRandom());
   const member = configWith(config, seatProperties(config, nodeId, seat));
+  checkControllerLogin(member);
   if (replaced === undefined) await reserveId(found, member, directoryId);
   takePlace(directoriesOf(config), { clusterId: found.clusterId, nodeId, directoryId });
   return { nodeId, seat };

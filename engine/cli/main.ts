@@ -19,6 +19,7 @@ const COMMANDS: Commands = {
   reassign: async () => (await import("./reassign.ts")).reassignCommand,
   "elect-leaders": async () => (await import("./elect_leaders.ts")).electLeadersCommand,
   cluster: async () => (await import("./cluster.ts")).clusterCommand,
+  features: async () => (await import("./features.ts")).featuresCommand,
   quorum: async () => (await import("./quorum.ts")).quorumCommand,
   "broker-api-versions": async () => (await import("./broker_api_versions.ts")).brokerApiVersionsCommand,
   dump: async () => (await import("./dump.ts")).dumpCommand,

@@ -1,7 +1,9 @@
 import { Broker } from "../broker/broker.ts";
+import { securityTowardsControllers } from "../client/peer_security.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Net } from "../io/net.ts";
 import type { SystemNet } from "../io/net_system.ts";
+import { authorizerSettings } from "../model/authorizer_settings.ts";
 import { parseBrokerConfig } from "../model/broker_config.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
@@ -52,4 +54,19 @@ export function checkPorts(net: Net, { listeners }: BrokerConfig): void {
   if (taken === undefined) return;
   const advice = "stop what listens there, or choose another port for the controller";
   throw new UsageError(`${formatHostAndPort(taken.host, taken.port)} is in use: ${advice}`);
+}
+
+/**
+ * SCRAM's users and ACLs are in the metadata, which controllers read only after an election. If they needed
+ * them to vote, the cluster would work until all its nodes are down at one time. Throws UsageError.
+ */
+export function checkControllerLogin(member: BrokerConfig): void {
+  const { login } = securityTowardsControllers(member);
+  if (login === undefined || !("user" in login) || member.listeners.controllers.length === 0) return;
+  if (login.mechanism !== "PLAIN") {
+    const advice = "set sasl.mechanism.inter.broker.protocol=PLAIN";
+    throw new UsageError(`controllers cannot elect each other with ${login.mechanism}: ${advice}`);
+  }
+  if (authorizerSettings(member)?.superUsers.has(`User:${login.user}`) !== false) return;
+  throw new UsageError(`controllers vote before ACLs count: add User:${login.user} to super.users`);
 }

@@ -1,6 +1,6 @@
 import type { Broker } from "../broker/broker.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import { securityTowardsBrokers, securityTowardsControllers } from "../client/peer_security.ts";
+import { securityTowardsBrokers } from "../client/peer_security.ts";
 import { NetError, SYSTEM_BUFFERS } from "../io/net.ts";
 import type { Listener, Socket, SocketHandler } from "../io/net.ts";
 import { authorizerSettings } from "../model/authorizer_settings.ts";
@@ -8,9 +8,11 @@ import type { BrokerConfig } from "../model/broker_config.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
 import { isLoopback } from "../model/listener.ts";
 import type { OpeningWish } from "../model/opening.ts";
+import { apiVersionsRequest } from "../wire/api/18_api_versions.ts";
+import { FRAME_PREFIX_BYTES } from "../wire/wire_limits.ts";
 import { JoinTarget } from "./join_target.ts";
 import { writeSeat } from "./node_directory.ts";
-import { configWith } from "./node_start.ts";
+import { checkControllerLogin, configWith } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { OPENED, freeControllerPort, namedHost, nodeListener, seatProperties } from "./seat.ts";
 import type { Properties } from "./seat.ts";
@@ -100,24 +102,28 @@ export class Opening {
     if (this.#start.flags.switch("adopt")) throw new UsageError("start it without --adopt first");
     const member = configWith(this.#start.config, properties);
     securityTowardsBrokers(member);
-    securityTowardsControllers(member);
+    checkControllerLogin(member);
     if (!isEasierToEnter(member)) return member;
     const advice = "set controller.listener.enable=true if that is meant";
     throw new UsageError(`its controller's listener would let in whom those for clients keep out: ${advice}`);
   }
 
-  /** Who only looks whether the port is open sends nothing. A node tries again by itself. */
+  /** A node asks for the versions first, and tries again by itself. A port scanner does something else. */
   #receive(socket: Socket, member: BrokerConfig): SocketHandler {
     this.#visitors.add(socket);
     return {
       isReceiving: true,
       missingBytes: 0,
-      onData: () => this.#opened(member),
+      onData: (bytes) => (asksVersions(bytes) ? this.#opened(member) : socket.close()),
       onWritable() {},
       onEnd: () => socket.close(),
       onClose: () => void this.#visitors.delete(socket),
     };
   }
+}
+
+function asksVersions(bytes: Uint8Array): boolean {
+  return bytes[FRAME_PREFIX_BYTES] === 0 && bytes[FRAME_PREFIX_BYTES + 1] === apiVersionsRequest.apiKey;
 }
 
 function isEasierToEnter(config: BrokerConfig): boolean {

@@ -88,6 +88,7 @@ export class QuorumLeader {
   /** It answers as the leader does. */
   confirm(address: ServerAddress): void {
     this.#known = address;
+    this.#whyUnknown = `the one at ${address.host}:${address.port} takes too long`;
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const resolve of waiting) resolve(address);

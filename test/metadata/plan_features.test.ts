@@ -19,3 +19,12 @@ test.each([
   const { results: [outcome] } = planUpdateFeatures({ image, config } as PlanContext, [update]);
   expect(outcome!.errorMessage?.split("possible. ")[1] ?? null).toBe(reason);
 });
+
+test("a feature is judged by the metadata.version that comes with it, which is written first", () => {
+  const ELR = "eligible.leader.replicas.version";
+  const image = clusterImage({ brokers: [broker(1)], features: { "metadata.version": 21, [ELR]: 0 } });
+  const updates = Object.entries({ [ELR]: 1, "metadata.version": 30 })
+    .map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType: 1 }));
+  const { records } = planUpdateFeatures({ image, config: BrokerConfig.defaults() } as PlanContext, updates);
+  expect(records.flatMap((record) => (record.kind === "featureLevel" ? record.value.name : []))).toEqual(["metadata.version", ELR]);
+});

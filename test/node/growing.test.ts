@@ -39,6 +39,15 @@ test("two nodes join at one time, while the first goes on taking records", async
   await b.until("topics --describe --topic __consumer_offsets", /min\.insync\.replicas=2/);
 }, TIMEOUT_MS);
 
+test("features are told, changed and refused by any broker", async () => {
+  await b.until("features describe", /^kraft\.version +1 /m);
+  expect(await b.says("features downgrade --feature share.version=0")).toBe("share.version was downgraded to 0.\n");
+  await b.says("features upgrade --feature share.version=1 --dry-run");
+  await c.until("features describe", /^share\.version +0 /m);
+  expect((await b.run("features downgrade --feature kraft.version=0")).error).toContain("never goes back");
+  expect((await b.run("features downgrade --feature metadata.version=21")).error).toContain("might lose");
+}, TIMEOUT_MS);
+
 test("the first may die, and all come back with their old commands, or without --join", async () => {
   await killAll(a);
   await b.until("cluster", /^1 .* not there/m);

@@ -3,16 +3,41 @@ import { afterAll } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { aclsCommand } from "../../engine/cli/acls.ts";
+import { clusterCommand } from "../../engine/cli/cluster.ts";
+import { parseCommand } from "../../engine/cli/command.ts";
+import { configsCommand } from "../../engine/cli/configs.ts";
+import { featuresCommand } from "../../engine/cli/features.ts";
+import { quorumCommand } from "../../engine/cli/quorum.ts";
+import { topicsCommand } from "../../engine/cli/topics.ts";
 import type { DescribedQuorum } from "../../engine/client/described_quorum.ts";
-import { MAIN, millrace, printed } from "../cli/harness.ts";
+import { MAIN, millrace } from "../cli/harness.ts";
+import type { Outcome } from "../cli/harness.ts";
 import { Program, freePort } from "../foreign/support/process.ts";
 import { eventually } from "./nodes.ts";
 
 export const TIMEOUT_MS = 300_000;
 
 /** A broker goes when it has said so, and heard that it may. */
-const SOON = ["broker.heartbeat.interval.ms=200", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
+const SOON = ["broker.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
   .flatMap((property) => ["--set", property]);
+
+/** Asked again and again: a process for each time would starve the nodes. */
+const IN_PROCESS = [aclsCommand, clusterCommand, configsCommand, featuresCommand, quorumCommand, topicsCommand];
+
+async function runCommand(args: readonly string[], input: string): Promise<Outcome> {
+  const command = IN_PROCESS.find(({ name }) => name === args[0]);
+  if (command === undefined) return millrace(args, input);
+  const told = { out: "", error: "" };
+  const to = (stream: keyof typeof told) => (text: string | Uint8Array) => void (told[stream] += String(text));
+  const terminal = { out: to("out"), error: to("error"), drained: () => Promise.resolve(), interactive: false };
+  try {
+    const { flags, positionals } = parseCommand(command, args.slice(1));
+    return { code: await command.run(flags, positionals, terminal), ...told };
+  } catch (error) {
+    return { ...told, code: 1, error: String(error) };
+  }
+}
 
 /** The port above it is free, too: a controller takes that. */
 export function freePair(): number {
@@ -63,11 +88,13 @@ export class Machine {
   }
 
   run(line: string, input = "") {
-    return millrace([...line.split(" "), "-b", this.address, ...this.login], input);
+    return runCommand([...line.split(" "), "-b", this.address, ...this.login], input);
   }
 
-  says(line: string, input = ""): Promise<string> {
-    return printed([...line.split(" "), "-b", this.address, ...this.login], input);
+  async says(line: string, input = ""): Promise<string> {
+    const { code, error, out } = await this.run(line, input);
+    if (code !== 0) throw new Error(`millrace ${line}: exit ${code}\n${error}`);
+    return out;
   }
 
   /** Resolves to what the command prints, when that fits. */

@@ -33,6 +33,7 @@ test("joining needs a login and rights on both sides", async () => {
 
   await killAll(first);
   await first.start(...CONFIG);
+  expect(await second.refusal(...CONFIG, ...first.join, "--set", "super.users=")).toContain("add User:admin to super.users");
   await second.start(...CONFIG, ...first.join);
   await second.says("topics --create --topic copied --replication-factor 2");
   await second.says("produce --topic copied", "one\n");
