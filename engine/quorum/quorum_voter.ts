@@ -73,8 +73,8 @@ interface Part {
 /** A leader gives up when no majority has fetched for so many times what its followers would wait for it. */
 const QUORUM_TIMES = 1.5;
 
-/** Of the time that an election may take: after that a follower stands whose leader is dead. */
-const DESERTED_SHARE = 4;
+/** Where it is certain that nobody leads, the first tries of an election are so many times shorter. */
+const HASTE = 4;
 
 /** How long a leader that stops waits until others know of it. */
 const GOODBYE_MS_MAX = 1000;
@@ -118,6 +118,8 @@ export class QuorumVoter implements MetadataQuorum {
   /** The others know that this node leads no more. */
   #goodbye: Promise<void> = Promise.resolve();
   #logWork: Promise<void> = Promise.resolve();
+  /** For the time of one election: after that a slow network or disk gets all that it is allowed. */
+  #hastyUntilMs = -Infinity;
   #timer: Cancel = () => {};
   #state: "new" | "running" | "stopped" = "new";
 
@@ -208,6 +210,7 @@ export class QuorumVoter implements MetadataQuorum {
 
   start(): void {
     this.#state = "running";
+    if (this.#election.epoch === 0) this.#hasten();
     this.#enter(null);
     // Nobody else could lead.
     if (this.#isAlone) {
@@ -285,12 +288,23 @@ export class QuorumVoter implements MetadataQuorum {
     if (goesOn) this.#waitFor(this.#patienceMs());
   }
 
-  /** The others notice it, too: not all at one time, or they take each other's votes. */
+  /** The others notice it, too: they stand in the order of their ids, or they take each other's votes. */
   #deserted(): void {
     if (this.#options.waitsForSilence === true) return;
     if (!this.#election.isServed) return; // it may not be there yet
     this.#take({ kind: "deserted" });
-    this.#waitFor(this.#options.random.below(Math.max(1, this.#options.quorum.electionMs / DESERTED_SHARE)));
+    this.#hasten();
+    const { nodeId, quorum: { electionMs, retryMs } } = this.#options;
+    const before = this.#electorate.voters.filter(({ id }) => id < nodeId && id !== this.leaderId).length;
+    this.#waitFor(retryMs + before * electionMs / HASTE);
+  }
+
+  #hasten(): void {
+    this.#hastyUntilMs = this.#options.clock.monotonicMs() + this.#options.quorum.electionMs;
+  }
+
+  get #isHasty(): boolean {
+    return this.#options.clock.monotonicMs() < this.#hastyUntilMs;
   }
 
   #vote(request: VoteRequest): boolean {
@@ -318,6 +332,7 @@ export class QuorumVoter implements MetadataQuorum {
       const { version, voters } = this.#voters;
       this.#ballots.keep(next, { version, voterIds: voters.map(({ key }) => key.id) });
     }
+    if (next.isServed || !isSameEpoch && next.leaderId !== NOBODY) this.#hastyUntilMs = -Infinity;
     if (!isSameEpoch) this.#tellLeader(next);
     if (!isSameEpoch || next.role !== before.role) this.#enter(before);
     // Who got the vote is to have the time to win.
@@ -353,7 +368,7 @@ export class QuorumVoter implements MetadataQuorum {
 
   #patienceMs(): number {
     const { fetchMs } = this.#options.quorum;
-    if (this.#election.role === "follower") return fetchMs;
+    if (this.#election.role === "follower" && !this.#isHasty) return fetchMs;
     if (this.#election.role !== "leader") return this.#electionMs();
     return this.#isAlone ? Infinity : fetchMs * QUORUM_TIMES;
   }
@@ -361,7 +376,7 @@ export class QuorumVoter implements MetadataQuorum {
   /** Not two at one time, or they take each other's votes. */
   #electionMs(): number {
     const { quorum: { electionMs }, random } = this.#options;
-    return electionMs + random.below(Math.max(1, electionMs));
+    return (electionMs + random.below(Math.max(1, electionMs))) / (this.#isHasty ? HASTE : 1);
   }
 
   #waitFor(ms: number): void {

@@ -44,6 +44,17 @@ test("misses a leader that was killed much sooner than one that is silent", () =
   expect(after((node) => node.powerOff())).toBeGreaterThan(1500);
 });
 
+test("has its first leader, and the next after a kill, within the time of one election", () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const quorum = new Quorum({ seed }).start();
+    const first = quorum.leader(1000);
+    quorum.until(() => quorum.nodes.every(({ image }) => image.position.offset >= 0), "all follow");
+    const { epoch } = first;
+    first.kill();
+    expect(quorum.leader(150).epoch).toBe(epoch + 1);
+  }
+});
+
 test("gives its snapshot to a voter that was away for too long", () => {
   const settings = { snapshotBytes: 2000, retentionBytes: 4000, segmentBytes: 2000 };
   const quorum = new Quorum({ settings }).start();
