@@ -7,6 +7,7 @@ import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
 import type { Flag, Flags } from "./command.ts";
 import { readPropertiesFile } from "./properties_file.ts";
+import { securedSettings } from "./secure_folder.ts";
 
 const DEFAULT_SERVER = "127.0.0.1:9092";
 
@@ -30,8 +31,11 @@ export async function withCluster<Result>(
   flags: Flags,
   work: (cluster: Cluster) => Promise<Result>,
 ): Promise<Result> {
-  const servers = flags.text("bootstrap-server") ?? DEFAULT_SERVER;
-  const cluster = await Cluster.connect(servers, "millrace-cli", new SystemClock(), securityOf(flags));
+  const named = flags.text("bootstrap-server");
+  // The administrator's password goes to no other broker than the one that it was made for.
+  const path = flags.text("command-config") ?? (named === undefined ? securedSettings("client") : undefined);
+  const { security, servers = DEFAULT_SERVER } = readClientFile(path);
+  const cluster = await Cluster.connect(named ?? servers, "millrace-cli", new SystemClock(), security);
   try {
     return await work(cluster);
   } finally {
@@ -41,11 +45,20 @@ export async function withCluster<Result>(
 
 /** What `--command-config` says of the way to a broker. */
 export function securityOf(flags: Flags): ClientSecurity {
-  const path = flags.text("command-config");
-  if (path === undefined) return {};
+  return readClientFile(flags.text("command-config")).security;
+}
+
+interface ClientFile {
+  readonly security: ClientSecurity;
+  readonly servers?: string | undefined;
+}
+
+function readClientFile(path: string | undefined): ClientFile {
+  if (path === undefined) return { security: {} };
   const { properties } = readPropertiesFile("command-config", path);
   try {
-    return readClientSecurity((name) => properties.get(name) ?? null);
+    const security = readClientSecurity((name) => properties.get(name) ?? null);
+    return { security, servers: properties.get("bootstrap.servers")?.trim() };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(`--command-config ${path}: ${error.message}`, { cause: error });

@@ -7,6 +7,7 @@ import { UsageError } from "../model/errors.ts";
 import { formatProperties } from "../model/properties.ts";
 import { endOf, hostsOf, makeIdentity } from "./certificates.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
+import { SECURE_FOLDER } from "./secure_folder.ts";
 import { systemReason } from "./system_reason.ts";
 
 /** `millrace secure`: everything that a broker needs which strangers can reach. */
@@ -34,11 +35,11 @@ Makes the folder DIR (default ./secure) with:
   server.pem, ca-key.pem
                        private keys; keep ca-key.pem elsewhere, it is needed for new certificates only
 
+./secure needs no flag: \`npm start\` and \`millrace serve\` find it, and so do commands that name no broker.
+
 Other users get a password and rights while the broker runs:
-  millrace configs --command-config secure/client.properties --alter --entity-type users --entity-name alice
-    --add-config 'SCRAM-SHA-512=[password=...]'
-  millrace acls --command-config secure/client.properties --add --allow-principal User:alice
-    --producer --topic events`,
+  millrace configs --alter --entity-type users --entity-name alice --add-config 'SCRAM-SHA-512=[password=...]'
+  millrace acls --add --allow-principal User:alice --producer --topic events`,
   run: secure,
 };
 
@@ -55,7 +56,7 @@ const PRIVATE = 0o600;
 
 async function secure(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   if (positionals.length > 1) throw new UsageError("give one folder for the files");
-  const given = positionals[0] ?? "secure";
+  const given = positionals[0] ?? SECURE_FOLDER;
   const files = new Files(resolve(given));
   const days = flags.number("days", 1) ?? DAYS;
   const hosts = flags.list("host");
@@ -65,6 +66,7 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
 
   const user = flags.text("user") ?? "admin";
   if (!PLAIN_NAME.test(user)) throw new UsageError(`--user ${user}: use letters, digits, ".", "_" and "-"`);
+  const port = flags.port("port") ?? PORT;
   files.make(given);
   const nowMs = new SystemClock().wallMs();
   const authority = await makeIdentity({
@@ -72,13 +74,13 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
   });
   const names = [...new Set([...hosts.length > 0 ? hosts : [hostname()], ...LOCAL_HOSTS])];
   const server = await makeIdentity({ commonName: names[0]!, hosts: names, days, nowMs, authority });
-  const password = randomBytes(PASSWORD_BYTES).toString("base64url");
+  const password = newSecret();
   const login = `${PLAIN_LOGIN} required username="${user}" password="${password}"`;
   files.write("ca-key.pem", authority.key, PRIVATE);
   files.write("ca.pem", authority.certificate);
   files.write("server.pem", server.key + server.certificate, PRIVATE);
   files.write("server.properties", formatProperties([
-    ["listeners", `SASL_SSL://0.0.0.0:${flags.port("port") ?? PORT}`],
+    ["listeners", `SASL_SSL://0.0.0.0:${port}`],
     ["log.dirs", resolve(flags.text("dir") ?? "data")],
     ["ssl.keystore.type", "PEM"],
     ["ssl.keystore.location", files.path("server.pem")],
@@ -90,17 +92,21 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
     ["ssl.truststore.location", files.path("ca.pem")],
     ["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
     ["super.users", `User:${user}`],
+    ["delegation.token.secret.key", newSecret()],
   ]), PRIVATE);
   files.write("client.properties", formatProperties([
+    ["bootstrap.servers", `127.0.0.1:${port}`],
     ["security.protocol", "SASL_SSL"],
     ["sasl.mechanism", "PLAIN"],
     ["sasl.jaas.config", `${login};`],
     ["ssl.truststore.type", "PEM"],
     ["ssl.truststore.location", files.path("ca.pem")],
   ]), PRIVATE);
+  const isFound = resolve(given) === resolve(SECURE_FOLDER);
+  const naming = (flag: string, file: string) => isFound ? "" : ` --${flag} ${join(given, file)}`;
   terminal.out(`${given} is ready: for ${names.join(", ")}, until ${dayOf(server.certificate)}
-start:  npx millrace serve --config ${join(given, "server.properties")}
-then:   npx millrace topics --list --command-config ${join(given, "client.properties")}
+start:  npx millrace serve${naming("config", "server.properties")}
+then:   npx millrace topics --list${naming("command-config", "client.properties")}
 `);
   return 0;
 }
@@ -119,6 +125,10 @@ async function renew(
   const validity = `for ${names.join(", ")}, until ${dayOf(server.certificate)}`;
   terminal.out(`${files.path("server.pem")} is new: ${validity}\n`);
   return 0;
+}
+
+function newSecret(): string {
+  return randomBytes(PASSWORD_BYTES).toString("base64url");
 }
 
 function certificateIn(text: string): string {

@@ -34,6 +34,7 @@ import type { NodeStart } from "./node_start.ts";
 import type * as Openings from "./opening.ts";
 import type * as LoneController from "./serve_controller.ts";
 import type * as Membership from "./serve_member.ts";
+import { securedSettings } from "./secure_folder.ts";
 import { Signals } from "./signals.ts";
 import { tellUnheard } from "./unheard.ts";
 import type * as EnvironmentProperties from "./environment_properties.ts";
@@ -100,6 +101,7 @@ export const serveCommand: Command = {
     "metrics-port": { kind: "text", value: "PORT", help: "a port for Prometheus alone; or HOST:PORT" },
   },
   notes: `
+Without --config, secure/server.properties is read if \`millrace secure\` has made it here.
 process.roles in the properties makes it a broker or a controller of a cluster: see \`millrace format\`.
 
 Stops cleanly on SIGTERM, SIGINT and SIGHUP: what is in flight is answered, everything is synced. A second
@@ -116,6 +118,8 @@ async function serve(flags: Flags, _positionals: readonly string[], terminal: Te
     write: (line) => terminal.error(line),
   });
   const settings = new KeptWarnings(logger);
+  const secured = settingsOfSecure(flags);
+  if (secured !== undefined) logger.info("using the settings of `millrace secure`", { config: secured });
   const given = readConfig(flags, settings);
   const start = { flags, config: given, logger, net: new SystemNet(systemDisk({ readOnly: true }).native) };
   if (flags.switch("from-environment") && !flags.has("join")) {
@@ -271,7 +275,7 @@ function readConfig(
   logger: Logger,
   ofCluster: ReadonlyMap<string, string> = NOTHING,
 ): BrokerConfig {
-  const path = flags.text("config");
+  const path = flags.text("config") ?? settingsOfSecure(flags);
   const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
   const isFromEnvironment = flags.switch("from-environment");
   const properties = isFromEnvironment
@@ -297,6 +301,11 @@ function readConfig(
   for (const name of parsed.unknown) logger.warn("unknown property", { name });
   for (const name of parsed.withoutEffect) logger.debug("property without effect here", { name });
   return parsed.config;
+}
+
+/** What `millrace secure` has made here holds, unless other settings are named. */
+function settingsOfSecure(flags: Flags): string | undefined {
+  return flags.has("config") || flags.switch("from-environment") ? undefined : securedSettings("server");
 }
 
 const NOTHING: ReadonlyMap<string, string> = new Map();
@@ -376,7 +385,7 @@ function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
     : "acknowledged records survive a crash and a power cut";
   const program = Bun.which("npx") === null ? "bun run millrace" : "npx millrace";
   const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
-  const login = open < 0 ? " --command-config client.properties" : "";
+  const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";
   const address = addresses[Math.max(open, 0)];
   return `millrace ready on ${addresses.join(", ")}, data in ${dir}, flush.mode ${mode}: ${promise}\n` +
     `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`;

@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Program, freePort } from "../foreign/support/process.ts";
+import { Program, freePort, mustRun, run } from "../foreign/support/process.ts";
 import { MAIN, millrace, printed } from "./harness.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-secure-"));
@@ -54,6 +54,17 @@ test("the files that it makes fit together, also after --renew while the broker 
     expect(certificate.checkHost("elsewhere.example")).toBeUndefined();
   }
   expect(await printed(["topics", "--list", ...admin])).toContain("t");
+  expect(await broker.stop()).toBe(0);
+}, 180_000);
+
+test("the next start in the same folder uses them, and so do commands that name no broker", async () => {
+  const here = { cwd: mkdtempSync(join(root, "here-")) };
+  const [command, port] = [[process.execPath, MAIN], String(freePort())];
+  await mustRun([...command, "secure", "--port", port], here);
+  const broker = Program.start([...command, "serve", "--port", port], here);
+  await broker.waitFor(/--command-config secure\/client.properties/, 60_000);
+  await mustRun([...command, "topics", "--create", "--topic", "t"], here);
+  expect((await run([...command, "topics", "--list", "-b", `127.0.0.1:${port}`], here)).code).toBe(1);
   expect(await broker.stop()).toBe(0);
 }, 180_000);
 
