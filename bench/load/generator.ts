@@ -1,9 +1,12 @@
 import type { Measured } from "./measurement.ts";
-import { buildProgram } from "./native_build.ts";
+import { buildProgram, type Program } from "./native_build.ts";
 
-export function generatorCommand(settings: Readonly<Record<string, string | number>>): string[] {
+export function generatorCommand(
+  settings: Readonly<Record<string, string | number>>,
+  program: Program = "generator",
+): string[] {
   const options = Object.entries(settings).flatMap(([key, value]) => [`--${key}`, String(value)]);
-  return [buildProgram("generator"), ...options];
+  return [buildProgram(program), ...options];
 }
 
 /** Runs a measuring program to its end; what it prints is its result. */

@@ -11,7 +11,9 @@ const BENCH_DIR = join(import.meta.dir, "..");
 const SOURCE_DIRS = ["floors", "load"] as const;
 const FLAGS = ["-O3", "-march=native", "-pthread", "-Wall", "-Wno-unused-function"] as const;
 
-export type Program = "produce" | "fetch" | "fdatasync" | "pwrite" | "touch_memory" | "evict" | "generator";
+export type Program =
+  | "produce" | "fetch" | "fdatasync" | "pwrite" | "touch_memory" | "evict" | "generator"
+  | "tls_generator" | "tls_handshakes";
 
 export function cacheDir(): string {
   const root = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
@@ -46,7 +48,8 @@ export function buildProgram(program: Program): string {
   const source = SOURCE_DIRS.map((name) => join(BENCH_DIR, name, `${program}.c`)).find(existsSync);
   if (source === undefined) throw new Error(`no source of ${program}`);
   const unfinished = `${executable}.${process.pid}`;
-  const result = Bun.spawnSync([cc, ...FLAGS, "-o", unfinished, source]);
+  const libraries = program.startsWith("tls_") ? ["-lssl", "-lcrypto"] : [];
+  const result = Bun.spawnSync([cc, ...FLAGS, "-o", unfinished, source, ...libraries]);
   if (!result.success) throw new Error(`${basename(source)}:\n${result.stderr.toString()}`);
   renameSync(unfinished, executable);
   return executable;

@@ -169,7 +169,8 @@ export async function startMillrace(options: BrokerOptions): Promise<Target> {
     ...options.bunArguments,
     options.entry ?? millraceEntry(),
     "serve",
-    ...["--port", "0", "--dir", dir, "--flush", options.flush],
+    ...("listeners" in options.properties ? [] : ["--port", "0"]),
+    ...["--dir", dir, "--flush", options.flush],
     ...sets,
   ];
   const started = await startUntil(command, /127\.0\.0\.1:(\d+)/, options.environment);
