@@ -48,6 +48,8 @@ export interface BrokerOptions {
   readonly dir?: string;
   /** What Bun runs; absent: `millraceEntry`. */
   readonly entry?: string;
+  /** More flags of `serve`. */
+  readonly flags?: readonly string[];
 }
 
 const dirs = new Set<string>();
@@ -172,6 +174,7 @@ export async function startMillrace(options: BrokerOptions): Promise<Target> {
     ...("listeners" in options.properties ? [] : ["--port", "0"]),
     ...["--dir", dir, "--flush", options.flush],
     ...sets,
+    ...options.flags ?? [],
   ];
   const started = await startUntil(command, /127\.0\.0\.1:(\d+)/, options.environment);
   return asTarget(started, {

@@ -1,0 +1,120 @@
+/**
+ * What metrics cost.
+ *
+ *   bun bench/metrics.ts page [--topics 100]   a page of 10,000 partitions, and of 1,000 groups with ten offsets each
+ *   bun bench/metrics.ts cost [--rounds 20]    small produce and fetch requests, scraped each second and without metrics
+ */
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { Client } from "../engine/client/client.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../engine/wire/api/08_offset_commit.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../engine/wire/api/10_find_coordinator.ts";
+import { freePort } from "../test/foreign/support/process.ts";
+import { createTopic } from "./load/admin.ts";
+import { askProbe } from "./load/ask_probe.ts";
+import { generatorCommand, measureWith } from "./load/generator.ts";
+import { processMemory } from "./load/machine.ts";
+import { figuresOf } from "./load/measurement.ts";
+import type { Figures } from "./load/measurement.ts";
+import type { Stalls } from "./load/stall_probe.ts";
+import { bootstrapMedian } from "./load/statistics.ts";
+import { newDir, startMillrace } from "./load/targets.ts";
+import type { BrokerOptions, Target } from "./load/targets.ts";
+
+const PARTITIONS = 10_000;
+const GROUPS = 1_000;
+const SCRAPES = 30;
+const STORED_BATCHES = 2_000;
+
+const { positionals: [what], values } = parseArgs({
+  allowPositionals: true,
+  options: { topics: { type: "string", default: "100" }, rounds: { type: "string", default: "20" } },
+});
+const metricsPort = freePort();
+const PLAIN: BrokerOptions = { flush: "os", dirRoot: null, properties: {}, environment: {}, bunArguments: [] };
+const MEASURED: BrokerOptions = { ...PLAIN, flags: ["--metrics-port", String(metricsPort)] };
+
+async function scrape(): Promise<{ tookMs: number; bytes: number }> {
+  const startMs = performance.now();
+  const { byteLength } = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).arrayBuffer();
+  return { tookMs: performance.now() - startMs, bytes: byteLength };
+}
+
+function spread(figures: readonly number[]): string {
+  const sorted = figures.toSorted((one, other) => one - other).map((figure) => figure.toFixed(1));
+  return `${sorted[sorted.length >> 1]} ms (least ${sorted[0]}, most ${sorted.at(-1)})`;
+}
+
+async function fill(port: number, topicCount: number): Promise<void> {
+  const partitions = PARTITIONS / topicCount;
+  for (let index = 0; index < topicCount; index++) await createTopic(port, { name: `orders-${index}`, partitions, configs: {} });
+  const client = await Client.connect({ host: "127.0.0.1", port, clientId: "bench" });
+  await client.call({ request: findCoordinatorRequest, response: findCoordinatorResponse }, { coordinatorKeys: ["any"] });
+  for (let group = 0; group < GROUPS; group++) {
+    const topics = Array.from({ length: PARTITIONS / GROUPS }, (_, index) => group * PARTITIONS / GROUPS + index).map((at) => ({
+      name: `orders-${Math.floor(at / partitions)}`,
+      partitions: [{ partitionIndex: at % partitions, committedOffset: 1_000_000 + at, committedMetadata: "" }],
+    }));
+    const call = { request: offsetCommitRequest, response: offsetCommitResponse };
+    const answer = await client.call(call, { groupId: `service-${group}`, memberId: "", topics }, 9);
+    if (answer.topics[0]!.partitions[0]!.errorCode !== 0) throw new Error(`not committed: ${JSON.stringify(answer)}`);
+  }
+  client.close();
+}
+
+async function page(): Promise<void> {
+  const probe = join(newDir(null, "probe"), "socket");
+  const bunArguments = ["--preload", join(import.meta.dir, "load/stall_probe.ts")];
+  const broker = await startMillrace({ ...MEASURED, bunArguments, environment: { MILLRACE_STALL_PROBE: probe } });
+  await fill(broker.port, Number(values.topics));
+  const first = await scrape();
+  console.log(`${(first.bytes / 1e6).toFixed(1)} MB; the first scrape, which opens the logs: ${first.tookMs.toFixed(0)} ms`);
+  const [times, turns]: [number[], number[]] = [[], []];
+  for (let index = 0; index < SCRAPES; index++) {
+    await Bun.sleep(200);
+    await askProbe(probe);
+    times.push((await scrape()).tookMs);
+    // The probe tells by how much a timer of 1 ms came late.
+    turns.push(((await askProbe(probe) as Stalls).own?.maxMs ?? NaN) + 1);
+  }
+  console.log(`a scrape: ${spread(times)}; goal 50\nits longest turn of the loop: ${spread(turns)}; goal 5`);
+  console.log(`memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`);
+  await broker.stop();
+}
+
+async function slice({ pid, port }: Target, settings: Record<string, string | number>): Promise<Figures> {
+  const small = { "batch-bytes": 170, "value-bytes": 100, "warmup-ms": 100, "duration-ms": 1_000 };
+  return figuresOf(await measureWith(generatorCommand({ pid, port, topic: "t", ...small, ...settings })));
+}
+
+async function cost(): Promise<void> {
+  const [plain, measured] = [await startMillrace(PLAIN), await startMillrace(MEASURED)];
+  for (const broker of [plain, measured]) {
+    await createTopic(broker.port, { name: "t", partitions: 1, configs: {} });
+    await slice(broker, { mode: "produce", count: STORED_BATCHES });
+  }
+  const scraping = setInterval(() => void scrape(), 1_000);
+  for (const settings of [
+    { "mode": "fetch", "connections": 10, "batches": STORED_BATCHES },
+    { "mode": "produce", "connections": 10, "in-flight": 10, "coalesce": 10 },
+  ] as Record<string, string | number>[]) {
+    const rounds: Map<Target, Figures>[] = [];
+    for (let round = 0; round <= Number(values.rounds); round++) {
+      const pair = new Map<Target, Figures>();
+      for (const broker of round % 2 === 0 ? [plain, measured] : [measured, plain]) pair.set(broker, await slice(broker, settings));
+      if (round > 0) rounds.push(pair); // the first one warms up
+    }
+    for (const figure of ["requestsPerSecond", "cpuUsPerRequest"] as const) {
+      const { high, low, median } = bootstrapMedian(rounds.map((pair) => pair.get(measured)![figure] / pair.get(plain)![figure]), 1);
+      console.log(`${settings["mode"]}, ${figure}, with / without: ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`);
+    }
+  }
+  clearInterval(scraping);
+  const times: number[] = [];
+  for (let index = 0; index < SCRAPES; index++) times.push((await scrape()).tookMs);
+  console.log(`a scrape: ${spread(times)}`);
+  await Promise.all([plain.stop(), measured.stop()]);
+}
+
+if (what !== "page" && what !== "cost") throw new Error("usage: bun bench/metrics.ts page|cost");
+await (what === "page" ? page : cost)();

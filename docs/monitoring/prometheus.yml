@@ -1,0 +1,10 @@
+# prometheus --config.file=docs/monitoring/prometheus.yml
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files: [alerts.yml]
+scrape_configs:
+  # One job a cluster, with every node of it. The rules look at jobs whose names begin with "millrace".
+  - job_name: millrace
+    static_configs:
+      - targets: ["127.0.0.1:9644"]
