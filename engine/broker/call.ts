@@ -25,6 +25,7 @@ import type { Writer } from "../wire/writer.ts";
 import type { Rights } from "./authorizer.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
+import { refusalIn } from "./refusal_lines.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { Settlements } from "./settlements.ts";
 
@@ -316,16 +317,21 @@ export function servedApi<Q extends Fields, R extends Fields>(
       const asked = decode(request, call.version, whole.bytes, at, whole.end);
       const { access } = call.services;
       const answer = access === null ? handle(asked, call) : access.serve(asked, call, handle);
-      if (!(answer instanceof Promise)) {
-        call.answer(reply(answer));
-        return;
-      }
-      answer.then(
-        (value) => call.answer(reply(value)),
-        (error: unknown) => failCall(call, error),
-      );
+      const send = (value: AnswerOf<Message<R>>) => {
+        tellRefusal(call, value, asked);
+        call.answer(reply(value));
+      };
+      if (answer instanceof Promise) answer.then(send, (error: unknown) => failCall(call, error));
+      else send(answer);
     },
   };
+}
+
+function tellRefusal({ api, caller, clientId, services }: Call, answer: object, request: object): void {
+  const refusal = refusalIn(answer, request);
+  if (refusal === null) return;
+  const from = { client: clientId, peer: caller.remoteAddress };
+  services.logger.info(`${api.name} was refused`, { ...refusal, ...from });
 }
 
 /** For what no handler foresaw: the client learns nothing but the end of its connection. */

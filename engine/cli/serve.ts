@@ -25,6 +25,7 @@ import type { PropertiesFile } from "../model/properties_file.ts";
 import { Store } from "../store/store.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
+import { tellOfStore, withoutFloods } from "./node_log.ts";
 import { readPropertiesFile } from "./properties_file.ts";
 import {
   DEFAULT_DIRECTORY, DEFAULT_HOST, DEFAULT_PORT, SEAT_FILE, applyListenerFlags,
@@ -36,10 +37,11 @@ import type * as LoneController from "./serve_controller.ts";
 import type * as Membership from "./serve_member.ts";
 import { securedSettings } from "./secure_folder.ts";
 import { Signals } from "./signals.ts";
+import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
 import type * as EnvironmentProperties from "./environment_properties.ts";
 import type * as Metrics from "./node_metrics.ts";
-import { releaseVersion } from "./version.ts";
+import { isOneFile, releaseVersion } from "./version.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
 const LONG_STOP_MS = 5_000;
@@ -111,13 +113,14 @@ signal exits at once.`,
 
 async function serve(flags: Flags, _positionals: readonly string[], terminal: Terminal): Promise<number> {
   const clock = new SystemClock();
-  const logger = new LineLogger({
+  const lines = new LineLogger({
     clock,
     level: logLevel(flags),
     json: flags.switch("json-log"),
     write: (line) => terminal.error(line),
   });
-  const settings = new KeptWarnings(logger);
+  const logger = withoutFloods(lines, clock);
+  const settings = new KeptWarnings(lines);
   const secured = settingsOfSecure(flags);
   if (secured !== undefined) logger.info("using the settings of `millrace secure`", { config: secured });
   const given = readConfig(flags, settings);
@@ -141,7 +144,7 @@ interface Run {
   readonly start: NodeStart;
   readonly terminal: Terminal;
   readonly clock: SystemClock;
-  readonly logger: LineLogger;
+  readonly logger: Logger;
   readonly settings: KeptWarnings;
   readonly signals: Signals;
 }
@@ -173,11 +176,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   }
   const membership = role === "alone" ? null : await loadMembership().join(parts, signals.first, role);
   const store = membership?.store ?? await Store.open({ ...parts, ...adopt });
-  const tookMs = Math.round(clock.monotonicMs() - openedMs);
-  const platform = `${process.platform}-${process.arch}`;
-  const { lastStop } = store;
-  const realDir = store.directories.map((place) => place.dir).join(",");
-  logger.info("millrace starts", { version, bun: Bun.version, platform, dir: realDir, lastStop, tookMs });
+  tellOfStore(store, logger, Math.round(clock.monotonicMs() - openedMs));
   store.problems.add(() => settings.problems);
   let broker: Broker | null = null;
   let health: Pick<Listener, "stop"> | null = null;
@@ -200,7 +199,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   }
   const growth = membership === null ? expectOthers(run.start, broker) : null;
   const stopTelling = tellUnheard(logger);
-  tellSystemd();
+  tellSystemd(`broker ${store.nodeId}`, logger);
   terminal.out(readyLines(broker, config, [dir, ...others.map((other) => other.dir)].join(", ")));
   const end = await (membership?.ended ?? Promise.race([signals.first, growth!.config]));
   if (typeof end === "string") logger.info("stopping", { signal: end });
@@ -279,7 +278,7 @@ function readConfig(
   const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
   const isFromEnvironment = flags.switch("from-environment");
   const properties = isFromEnvironment
-    ? new Map([...file.properties, ...loadEnvironment().environmentProperties(process.env)])
+    ? loadEnvironment().environmentProperties(process.env, file.properties)
     : file.properties;
   const names = [...properties.keys()];
   for (const one of file.misreadings) logger.warn(`${path}: ${misreadingText(one)}`);
@@ -346,7 +345,7 @@ function httpPlace(flags: Flags, flag: string): HttpPlace | null {
 /** Nothing of them is loaded before the first scrape. */
 function metricsPages(make: () => Metrics.NodeMetrics): TextPages {
   let metrics: Metrics.NodeMetrics | null = null;
-  return { "/metrics": async () => Buffer.concat(await (metrics ??= make()).page()).toString() };
+  return { "/metrics": () => (metrics ??= make()).page() };
 }
 
 function startHttp(
@@ -370,12 +369,6 @@ function startHttp(
   return { stop };
 }
 
-/** A unit of `Type=notify` counts as started from now on. */
-function tellSystemd(): void {
-  if (process.env["NOTIFY_SOCKET"] === undefined || Bun.which("systemd-notify") === null) return;
-  Bun.spawn(["systemd-notify", "--ready"], { stdio: ["ignore", "ignore", "ignore"] });
-}
-
 /** What a newcomer needs: where it is, what survives, and a line to copy. */
 function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
   const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
@@ -383,7 +376,8 @@ function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
   const promise = mode === "os"
     ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
     : "acknowledged records survive a crash and a power cut";
-  const program = Bun.which("npx") === null ? "bun run millrace" : "npx millrace";
+  const launched = Bun.which("npx") === null ? "bun run millrace" : "npx millrace";
+  const program = isOneFile() ? process.argv0 : launched;
   const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
   const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";
   const address = addresses[Math.max(open, 0)];

@@ -5,11 +5,13 @@ import type { Listener } from "../io/net.ts";
 import { systemDisk } from "../io/disk_system.ts";
 import { SystemNet } from "../io/net_system.ts";
 import { SYSTEM_DIALER } from "../io/tcp.ts";
+import { tellChanges } from "../metadata/change_lines.ts";
 import { formatHostAndPort } from "../model/listener.ts";
 import { startController } from "../node/lone_controller.ts";
 import type { StoreOptions } from "../store/store.ts";
 import type { Terminal } from "./command.ts";
 import { NodeMetrics } from "./node_metrics.ts";
+import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
 import { releaseVersion } from "./version.ts";
 
@@ -30,6 +32,11 @@ export async function serveController(
   const { nodeId } = config;
   logger.info("a controller of millrace starts", { version, clusterId, nodeId, dir });
   const { quorum } = node;
+  const startedMs = clock.wallMs();
+  quorum.onImage((image, delta) => {
+    // A start replays old changes first. They end with this controller's own registration.
+    if (delta.base.position.timestamp >= startedMs) tellChanges(logger, image, delta);
+  });
   const measured = { clock, nodeId, directories: [{ dir, disk }], requests, broker: null };
   const health = startHealth(net, () => {
     const { epoch, leaderId } = quorum;
@@ -38,6 +45,7 @@ export async function serveController(
   }, () => new NodeMetrics({ ...measured, controller: quorum }));
   const stopTelling = tellUnheard(logger);
   const addresses = config.listeners.controllers.map(({ host, port }) => formatHostAndPort(host, port));
+  tellSystemd(`controller ${nodeId}`, logger);
   terminal.out(`millrace ready as controller ${nodeId} on ${addresses.join(", ")}, data in ${dir}\n`);
   let excluded: Error | null = null;
   const exclusion = node.failed.catch((error: Error) => {

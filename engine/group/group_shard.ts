@@ -17,6 +17,7 @@ import { offsetOfLegacyRecord, offsetOfRecord } from "./committed_offset.ts";
 import type { CommittedOffset } from "./committed_offset.ts";
 import { ConsumerGroups } from "./consumer/consumer_groups.ts";
 import type { Group, GroupContext } from "./group.ts";
+import { replayForLine } from "./group_lines.ts";
 import { isShareRecord, isStreamsRecord, parseGroupRecord } from "./group_records.ts";
 import { OffsetStore } from "./offset_store.ts";
 import { ShareGroups } from "./share/share_groups.ts";
@@ -99,11 +100,16 @@ export class GroupShard implements StateMachine, GroupContext {
         const { key, value } = parsed;
         return this.#replayOffset(key, value && offsetOfLegacyRecord(value, offset), producerId);
       }
-      case "classicGroup":
-        return this.classic.replay(parsed.key, parsed.value);
-      default:
-        if (isShareRecord(parsed)) return this.share.replay(parsed);
-        return isStreamsRecord(parsed) ? this.streams.replay(parsed) : this.consumer.replay(parsed);
+      default: {
+        const replay = () => {
+          if (parsed.kind === "classicGroup") return this.classic.replay(parsed.key, parsed.value);
+          if (isShareRecord(parsed)) return this.share.replay(parsed);
+          return isStreamsRecord(parsed) ? this.streams.replay(parsed) : this.consumer.replay(parsed);
+        };
+        if (!this.#isRunning) return replay();
+        const line = replayForLine(this.groups, parsed, replay);
+        if (line !== null) this.logger.info(line);
+      }
     }
   }
 
@@ -235,6 +241,10 @@ export class GroupShard implements StateMachine, GroupContext {
       const group = this.groups.get(groupId);
       if (group === undefined) continue;
       const expiry = this.offsets.expire(group, this.clock.wallMs(), retentionMs);
+      if (expiry.tombstones.length > 0) {
+        const fields = { group: groupId, count: expiry.tombstones.length };
+        this.logger.info("committed offsets expired: offsets.retention.minutes have passed", fields);
+      }
       // One by one: a group may have more than a call takes arguments.
       for (const tombstone of expiry.tombstones) tombstones.push(tombstone);
       // A share group keeps its place elsewhere, and for ever.

@@ -6,6 +6,14 @@ import { isAdjustable } from "./logger.ts";
 export const LINES_OF_A_KIND_MAX = 5;
 export const GATHERING_MS = 10_000;
 
+export interface GatheringRules {
+  readonly linesMax: number;
+  /** Of a line that says `start` up to its first colon. */
+  kindOf(start: string): string;
+}
+
+const OF_CLIENTS: GatheringRules = { linesMax: LINES_OF_A_KIND_MAX, kindOf: (start) => start };
+
 interface Kind {
   readonly level: LogLevel;
   readonly message: string;
@@ -23,17 +31,19 @@ interface Kind {
 export class GatheringLogger implements Logger {
   readonly #inner: Logger;
   readonly #clock: Clock;
+  readonly #rules: GatheringRules;
   readonly #kinds = new Map<string, Kind>();
 
-  protected constructor(inner: Logger, clock: Clock) {
+  protected constructor(inner: Logger, clock: Clock, rules: GatheringRules) {
+    this.#rules = rules;
     this.#inner = inner;
     this.#clock = clock;
   }
 
   /** Its level can be changed if that of `inner` can. */
-  static over(inner: Logger, clock: Clock): GatheringLogger {
-    if (isAdjustable(inner)) return new AdjustableGatheringLogger(inner, clock);
-    return new GatheringLogger(inner, clock);
+  static over(inner: Logger, clock: Clock, rules = OF_CLIENTS): GatheringLogger {
+    if (isAdjustable(inner)) return new AdjustableGatheringLogger(inner, clock, rules);
+    return new GatheringLogger(inner, clock, rules);
   }
 
   /** Whoever asks for these wants all of them. */
@@ -69,14 +79,17 @@ export class GatheringLogger implements Logger {
   }
 
   #tell(level: LogLevel, message: string, fields: LogFields | undefined): void {
-    const start = message.split(":", 1)[0]!;
+    // Whoever asks for debug lines wants all others, too.
+    const inner = this.#inner;
+    if (isAdjustable(inner) && inner.level === "debug") return inner[level](message, fields);
+    const start = this.#rules.kindOf(message.split(":", 1)[0]!);
     const key = `${level} ${start}`;
     let kind = this.#kinds.get(key);
     if (kind === undefined) {
       kind = { level, message: start, sinceMs: this.#clock.monotonicMs(), told: 0, untold: 0 };
       this.#kinds.set(key, kind);
     }
-    if (kind.told === LINES_OF_A_KIND_MAX) {
+    if (kind.told === this.#rules.linesMax) {
       kind.untold++;
       return;
     }
@@ -92,8 +105,8 @@ export class GatheringLogger implements Logger {
 class AdjustableGatheringLogger extends GatheringLogger implements AdjustableLogger {
   readonly #adjustable: AdjustableLogger;
 
-  constructor(inner: AdjustableLogger, clock: Clock) {
-    super(inner, clock);
+  constructor(inner: AdjustableLogger, clock: Clock, rules: GatheringRules) {
+    super(inner, clock, rules);
     this.#adjustable = inner;
   }
 

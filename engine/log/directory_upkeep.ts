@@ -15,6 +15,7 @@ import { recoverySummary } from "./recovery_summary.ts";
 import { SlicedWork } from "./sliced_work.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
+import { enforceAndTell } from "./told_retention.ts";
 
 /** Kafka's names: log.retention.check.interval.ms and so on. */
 export interface DirectorySettings {
@@ -262,7 +263,7 @@ export class DirectoryUpkeep {
     let due = 0;
     this.#guarded(log, "retention", () => {
       const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
-      due = log.enforceRetention(clock.wallMs(), highWatermark, 1);
+      due = enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1);
     });
     return due > 1;
   }

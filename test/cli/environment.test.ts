@@ -1,10 +1,10 @@
 /** Variables of Apache Kafka's container image make the same node here. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { environmentProperties } from "../../engine/cli/environment_properties.ts";
-import { Program, freePort, hasProgram } from "../foreign/support/process.ts";
+import { Program, freePort, hasProgram, run } from "../foreign/support/process.ts";
 import { MAIN, printed } from "./harness.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -30,6 +30,26 @@ test("names are made as Kafka's image makes them", () => {
     "listener.name.clients_tls.ssl.client.auth": "required",
     "a-b": "hyphen",
   });
+});
+
+test("listeners and secrets are found as Kafka's image finds them", () => {
+  writeFileSync(join(root, "password"), "open sesame\n");
+  const image = { MILLRACE_DEFAULT_LISTENERS: "PLAINTEXT://localhost:9092" };
+  expect(Object.fromEntries(environmentProperties({
+    ...image,
+    KAFKA_ADVERTISED_LISTENERS: "SSL://broker:9093,PLAINTEXT://[::1]:9092",
+    KAFKA_SSL_KEYSTORE_FILENAME: "broker.p12",
+    KAFKA_SSL_KEYSTORE_CREDENTIALS: join(root, "password"),
+  }))).toEqual({
+    "advertised.listeners": "SSL://broker:9093,PLAINTEXT://[::1]:9092",
+    "listeners": "SSL://0.0.0.0:9093,PLAINTEXT://0.0.0.0:9092",
+    "ssl.keystore.location": "/etc/kafka/secrets/broker.p12",
+    "ssl.keystore.password": "open sesame",
+  });
+  expect(environmentProperties(image).get("listeners")).toBe("PLAINTEXT://0.0.0.0:9092");
+  const file = new Map([["listeners", "SSL://:1"]]);
+  expect(environmentProperties(image, file)).toEqual(file);
+  expect(() => environmentProperties({ KAFKA_SSL_KEY_CREDENTIALS: join(root, "sesame") })).toThrow(/^KAFKA_SSL_KEY_CREDENTIALS(?!.*sesame)/);
 });
 
 /** The CMD of the Dockerfile, with ports of this test. */
@@ -64,15 +84,32 @@ test("the nodes of compose.yaml find each other", async () => {
   for (const node of nodes) await node.kill();
 }, 300_000);
 
-test.skipIf(!hasProgram("systemd-notify"))("a unit that waits for its start is told", async () => {
-  // No datagram socket can be made here, so a program of that name notes that it was called.
-  const called = join(root, "called");
-  await Bun.write(join(root, "bin/systemd-notify"), `#!/bin/sh\necho "$@" > '${called}'\n`);
-  Bun.spawnSync(["chmod", "+x", join(root, "bin/systemd-notify")]);
-  const env = { NOTIFY_SOCKET: join(root, "socket"), PATH: `${join(root, "bin")}:${process.env["PATH"]}` };
-  const node = Program.start([process.execPath, MAIN, "serve", "--port", "0", "--dir", join(root, "unit")], { env });
+/** In systemd's place: Bun has no such sockets. */
+const HEARS = `import socket, sys
+heard = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+heard.bind(sys.argv[1])
+print("listens", flush=True)
+while True: print(heard.recv(4096).decode(), flush=True)`;
+
+const CAN_NOTIFY = hasProgram("systemd-notify") && hasProgram("python3");
+
+test.skipIf(!CAN_NOTIFY).each(["broker", "controller"])("systemd is told when a %s is ready", async (role) => {
+  const [socket, address] = [join(root, `${role}.socket`), `127.0.0.1:${freePort()}`];
+  const systemd = Program.start(["python3", "-c", HEARS, socket]);
+  await systemd.waitFor(/listens/, 120_000);
+  const ofRole = role === "broker" ? { KAFKA_LISTENERS: `PLAINTEXT://${address}` } : {
+    KAFKA_LISTENERS: `CONTROLLER://${address}`, KAFKA_PROCESS_ROLES: role, KAFKA_NODE_ID: "1",
+    KAFKA_CONTROLLER_LISTENER_NAMES: "CONTROLLER", KAFKA_CONTROLLER_QUORUM_VOTERS: `1@${address}`,
+  };
+  const env = { NOTIFY_SOCKET: socket, KAFKA_LOG_DIRS: join(root, role), ...ofRole };
+  const node = Program.start([process.execPath, MAIN, "serve", "--from-environment"], { env });
   await node.waitFor(/^millrace ready/m, 120_000);
-  while (!(await Bun.file(called).exists())) await Bun.sleep(5);
+  await systemd.waitFor(new RegExp(`READY=1\nSTATUS=${role} 1`), 120_000);
   expect(await node.stop()).toBe(0);
-  expect(readFileSync(called, "utf8")).toBe("--ready\n");
+}, 300_000);
+
+test.skipIf(!hasProgram("systemd-analyze"))("systemd has no complaint about the unit", async () => {
+  const unit = join(root, "millrace.service");
+  writeFileSync(unit, readFileSync(join(ROOT, "docs/millrace.service"), "utf8").replace("/usr/local/bin/millrace", process.execPath));
+  expect((await run(["systemd-analyze", "verify", unit])).stderr).not.toContain("millrace.service");
 }, 300_000);

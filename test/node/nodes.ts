@@ -107,8 +107,8 @@ export class ClusterNode {
   }
 
   /** Resolves when the cluster has taken it into service. */
-  async start(): Promise<void> {
-    this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.config]);
+  async start(flags: readonly string[] = []): Promise<void> {
+    this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.config, ...flags]);
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 

@@ -93,6 +93,8 @@ function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call:
   try {
     const lowWatermark = partition.deleteRecordsBefore(offset);
     if (lowWatermark === null) return failed(ErrorCode.OFFSET_OUT_OF_RANGE);
+    const fields = { topic, partition: partitionIndex, logStartOffset: lowWatermark, client: call.clientId };
+    call.services.logger.info("records deleted on request", fields);
     return { partitionIndex, lowWatermark, errorCode: ErrorCode.NONE };
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;

@@ -15,6 +15,7 @@ import type { Log } from "../log.ts";
 import type { LogEnvironment } from "../log_environment.ts";
 import type { SealedSegment } from "../sealed_segment.ts";
 import { SlicedWork } from "../sliced_work.ts";
+import { enforceAndTell } from "../told_retention.ts";
 
 /** Kafka's log.cleaner.* configs. */
 export interface CleanerSettings {
@@ -281,7 +282,7 @@ export class LogCleaner {
     const { checkpoints, logger } = this.#options;
     // Deleted meanwhile, its place may be another's by now.
     if (log.isOpen) checkpoints.setCleanedUpTo(log.topic, log.partition, result.endOffset);
-    logger.debug("log compacted", {
+    logger.info("log compacted", {
       topic: log.topic,
       partition: log.partition,
       from: range.firstDirtyOffset,
@@ -320,7 +321,7 @@ export class LogCleaner {
   #deleteExpired(log: Log): void {
     const { environment, highWatermarkOf, logger } = this.#options;
     try {
-      log.enforceRetention(environment.clock.wallMs(), highWatermarkOf(log));
+      enforceAndTell(log, logger, environment.clock.wallMs(), highWatermarkOf(log));
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error;
       const fields = { topic: log.topic, partition: log.partition, reason: error.message };
