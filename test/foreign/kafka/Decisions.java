@@ -32,11 +32,10 @@ public class Decisions {
     public int correlationId() { return 0; }
   }
 
-  static StandardAuthorizer authorizer(Map<Uuid, StandardAcl> acls, String isOpen) {
+  static StandardAuthorizer authorizer(String isOpen) {
     StandardAuthorizer authorizer = new StandardAuthorizer();
     authorizer.configure(Map.of("super.users", "User:root", "allow.everyone.if.no.acl.found", isOpen));
     authorizer.withPluginMetrics(new PluginMetricsImpl(new Metrics(), Map.of()));
-    authorizer.loadSnapshot(acls);
     authorizer.completeInitialLoad();
     return authorizer;
   }
@@ -45,15 +44,17 @@ public class Decisions {
     BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, "UTF-8"));
     StringBuilder answers = new StringBuilder();
     Map<Uuid, StandardAcl> acls = new HashMap<>();
+    Map<String, StandardAuthorizer> byOpenness = new HashMap<>();
     StandardAuthorizer authorizer = null;
     for (String line = lines.readLine(); line != null && !line.isEmpty(); line = lines.readLine()) {
       String[] field = line.split("\\|", -1);
       switch (field[0]) {
-        case "acl" -> acls.put(Uuid.randomUuid(), new StandardAcl(ResourceType.fromCode(Byte.parseByte(field[1])), field[2],
+        case "acl" -> acls.put(new Uuid(1, acls.size()), new StandardAcl(ResourceType.fromCode(Byte.parseByte(field[1])), field[2],
           PatternType.fromCode(Byte.parseByte(field[3])), field[4], field[5],
           AclOperation.fromCode(Byte.parseByte(field[6])), AclPermissionType.fromCode(Byte.parseByte(field[7]))));
         case "load" -> {
-          authorizer = authorizer(acls, field[1]);
+          authorizer = byOpenness.computeIfAbsent(field[1], Decisions::authorizer);
+          authorizer.loadSnapshot(acls);
           acls.clear();
         }
         default -> {

@@ -12,8 +12,12 @@ import { planContext, replayed } from "../../support/images.ts";
 import { seedFromEnvironment } from "../support/seeded_random.ts";
 import { kafkaTool, whyNoKafka } from "./kafka.ts";
 
-const ROUNDS = 1_500;
-const QUESTIONS = 20;
+/** Sets of ACLs. */
+const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 1_500);
+/** For one run of Java. */
+const ROUNDS_AT_ONCE = 50_000;
+/** For each set; a long run spends its time on more sets. */
+const QUESTIONS = ROUNDS > ROUNDS_AT_ONCE ? 3 : 20;
 const TIMEOUT_MS = 600_000;
 const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: decisions of the authorizer beside Kafka: ${WHY_NOT}`);
@@ -23,10 +27,21 @@ if (WHY_NOT !== null) console.error(`skipped: decisions of the authorizer beside
  * that, too.
  */
 test.skipIf(WHY_NOT !== null)("every decision is that of Kafka's authorizer", async () => {
-  const chance = new Chance(seedFromEnvironment());
+  const seed = seedFromEnvironment();
+  const chance = new Chance(seed);
+  for (let sets = 0, decisions = 0; sets < ROUNDS; ) {
+    const rounds = Math.min(ROUNDS - sets, ROUNDS_AT_ONCE);
+    decisions += await compare(chance, rounds);
+    sets += rounds;
+    console.error(`seed ${seed}: ${decisions} decisions about ${sets} sets of ACLs are Kafka's`);
+  }
+}, TIMEOUT_MS * Math.ceil(ROUNDS / ROUNDS_AT_ONCE));
+
+/** Returns how many decisions were compared. */
+async function compare(chance: Chance, rounds: number): Promise<number> {
   const lines: string[] = [];
   const ours: { readonly about: string; readonly answer: string }[] = [];
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < rounds; round++) {
     const isOpen = chance.is(0.3);
     const acls = Array.from({ length: chance.below(12) }, () => randomAcl(chance));
     // What cannot be created is in no metadata.
@@ -57,4 +72,5 @@ test.skipIf(WHY_NOT !== null)("every decision is that of Kafka's authorizer", as
   const different = ours.filter(({ answer }, at) => answer !== theirs[at]);
   expect(different.slice(0, 3)).toEqual([]);
   expect(different.length).toBe(0);
-}, TIMEOUT_MS);
+  return ours.length;
+}

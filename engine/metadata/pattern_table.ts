@@ -1,0 +1,138 @@
+/**
+ * PatternTable: 32 bits for each name of each owner, found by the whole name or the starts of a longer one.
+ * It lies in two flat arrays, because maps of objects and strings cost a lookup twenty misses of the
+ * processor's cache (bench/micro/acl.bench.ts).
+ *
+ *   slots    | hash, place | 0, 0 | hash, place | ...       open addressing, at most half full
+ *   entries  | 0 | owner, bits, length, characters (two in a number) | ...
+ *
+ * An entry whose bits are 0 counts as absent, and is left out when the arrays are made anew.
+ *
+ * Owner: an AclIndex. Concurrency: none. Errors: none.
+ */
+export class PatternTable {
+  #slots = new Int32Array(2 * SLOTS_MIN);
+  #entries = new Int32Array(1);
+  /** The bytes of `#entries`. */
+  #characters = new Uint16Array(this.#entries.buffer);
+  #end = 1;
+  #count = 0;
+
+  get(owner: number, name: string): number {
+    return this.#bitsAt(this.#find(hashOf(owner, name), owner, name, name.length));
+  }
+
+  /** The bits of all names that `name` begins with. `lengths` holds `lengthBit` of each name of the owner. */
+  ofStarts(owner: number, name: string, lengths: number): number {
+    let bits = 0;
+    let hash = firstHash(owner);
+    for (let length = 1; length <= name.length; length++) {
+      hash = nextHash(hash, name.charCodeAt(length - 1));
+      if ((lengths & lengthBit(length)) !== 0) bits |= this.#bitsAt(this.#find(hash, owner, name, length));
+    }
+    return bits;
+  }
+
+  set(owner: number, name: string, bits: number): void {
+    const hash = hashOf(owner, name);
+    let place = this.#find(hash, owner, name, name.length);
+    if (place === 0) {
+      const size = sizeOf(name.length);
+      if (4 * this.#count >= this.#slots.length || this.#end + size > this.#entries.length) this.#renew(size);
+      place = this.#take(hash, size);
+      this.#entries[place + OWNER] = owner;
+      this.#entries[place + LENGTH] = name.length;
+      const first = 2 * (place + NAME);
+      for (let at = 0; at < name.length; at++) this.#characters[first + at] = name.charCodeAt(at);
+    }
+    this.#entries[place + BITS] = bits;
+  }
+
+  #bitsAt(place: number): number {
+    return place === 0 ? 0 : this.#entries[place + BITS]!;
+  }
+
+  /** The place of the entry for the first `length` characters of `name`, or 0. */
+  #find(hash: number, owner: number, name: string, length: number): number {
+    const slots = this.#slots;
+    const mask = slots.length - 2;
+    for (let slot = spread(hash) & mask; ; slot = (slot + 2) & mask) {
+      const place = slots[slot + 1]!;
+      if (place === 0 || (slots[slot] === hash && this.#isOf(place, owner, name, length))) return place;
+    }
+  }
+
+  #isOf(place: number, owner: number, name: string, length: number): boolean {
+    if (this.#entries[place + OWNER] !== owner || this.#entries[place + LENGTH] !== length) return false;
+    const first = 2 * (place + NAME);
+    for (let at = 0; at < length; at++) {
+      if (this.#characters[first + at] !== name.charCodeAt(at)) return false;
+    }
+    return true;
+  }
+
+  /** A slot, and a place for an entry of `size` numbers. */
+  #take(hash: number, size: number): number {
+    const mask = this.#slots.length - 2;
+    let slot = spread(hash) & mask;
+    while (this.#slots[slot + 1] !== 0) slot = (slot + 2) & mask;
+    const place = this.#end;
+    this.#slots[slot] = hash;
+    this.#slots[slot + 1] = place;
+    this.#end += size;
+    this.#count++;
+    return place;
+  }
+
+  /** With room for as much again, and for an entry of `size` numbers. */
+  #renew(size: number): void {
+    const kept: { readonly hash: number; readonly entry: Int32Array }[] = [];
+    for (let slot = 0; slot < this.#slots.length; slot += 2) {
+      const place = this.#slots[slot + 1]!;
+      if (this.#bitsAt(place) === 0) continue;
+      const entry = this.#entries.subarray(place, place + sizeOf(this.#entries[place + LENGTH]!));
+      kept.push({ hash: this.#slots[slot]!, entry });
+    }
+    this.#slots = new Int32Array(2 * 2 ** Math.ceil(Math.log2(Math.max(SLOTS_MIN, 4 * kept.length))));
+    this.#entries = new Int32Array(2 * kept.reduce((sum, { entry }) => sum + entry.length, size));
+    this.#characters = new Uint16Array(this.#entries.buffer);
+    this.#end = 1;
+    this.#count = 0;
+    for (const { entry, hash } of kept) this.#entries.set(entry, this.#take(hash, entry.length));
+  }
+}
+
+const SLOTS_MIN = 8;
+/** The fields of an entry. */
+const OWNER = 0;
+const BITS = 1;
+const LENGTH = 2;
+const NAME = 3;
+
+/** Lengths that differ by 32 share a bit, which costs a lookup in vain. */
+export function lengthBit(length: number): number {
+  return 1 << (length & 31);
+}
+
+function sizeOf(length: number): number {
+  return NAME + Math.ceil(length / 2);
+}
+
+function firstHash(owner: number): number {
+  return Math.imul(owner + 1, 0x9e3779b1);
+}
+
+/** A step of FNV-1a. */
+function nextHash(hash: number, character: number): number {
+  return Math.imul(hash ^ character, 0x01000193);
+}
+
+function hashOf(owner: number, name: string): number {
+  let hash = firstHash(owner);
+  for (let at = 0; at < name.length; at++) hash = nextHash(hash, name.charCodeAt(at));
+  return hash;
+}
+
+function spread(hash: number): number {
+  return hash ^ (hash >>> 15);
+}
