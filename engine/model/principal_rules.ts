@@ -40,7 +40,8 @@ function compile(pattern: string): RegExp | null {
   // Without "u" for expressions that escape more than it allows, as Java's may.
   for (const flags of ["su", "s"]) {
     try {
-      return new RegExp(`^(?:${pattern})$`, flags);
+      // By itself first: "a)|(b" would close the group around it, and fit parts of names.
+      return new RegExp(`^(?:${new RegExp(pattern, flags).source})$`, flags);
     } catch {
       continue;
     }

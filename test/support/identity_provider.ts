@@ -1,0 +1,40 @@
+import { generateKeyPairSync, sign } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+
+export interface IdentityProvider {
+  readonly keysUrl: URL;
+  /** Of a broker whose listeners of these names trust it. */
+  propertiesFor(...listeners: readonly string[]): Record<string, string>;
+  /** Good for a day. */
+  tokenOf(subject: string, algorithm?: "RS256" | "ES256"): string;
+}
+
+const HANDLER = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+
+/** New keys that sign tokens of OAUTHBEARER; the public ones are in a file in `dir`. */
+export function identityProvider(dir: string): IdentityProvider {
+  const pairs = {
+    RS256: generateKeyPairSync("rsa", { modulusLength: 2048 }),
+    ES256: generateKeyPairSync("ec", { namedCurve: "prime256v1" }),
+  };
+  const keysUrl = pathToFileURL(join(dir, "keys.json"));
+  const keys = Object.entries(pairs).map(([kid, { publicKey }]) => ({ ...publicKey.export({ format: "jwk" }), kid }));
+  writeFileSync(keysUrl, JSON.stringify({ keys }));
+  return {
+    keysUrl,
+    propertiesFor: (...listeners) => ({
+      "sasl.oauthbearer.jwks.endpoint.url": keysUrl.href,
+      ...Object.fromEntries(listeners.map((name) =>
+        [`listener.name.${name}.oauthbearer.sasl.server.callback.handler.class`, HANDLER])),
+    }),
+    tokenOf(sub, alg = "RS256") {
+      const iat = Math.floor(Date.now() / 1000);
+      const signed = [{ alg, kid: alg }, { sub, iat, exp: iat + 86_400 }]
+        .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+      const signature = sign("sha256", Buffer.from(signed), { key: pairs[alg].privateKey, dsaEncoding: "ieee-p1363" });
+      return `${signed}.${signature.toString("base64url")}`;
+    },
+  };
+}
