@@ -13,6 +13,7 @@ export class HeldConnection implements SocketHandler {
   constructor(socket: Socket, clock: Clock, heldMs: number, onGone: () => void) {
     this.#socket = socket;
     this.#onGone = onGone;
+    if (socket.identity === null) socket.pause(); // no TLS handshake for it
     this.#cancel = clock.after(heldMs, () => this.close());
   }
 

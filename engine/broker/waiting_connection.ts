@@ -27,6 +27,9 @@ export class WaitingConnection implements SocketHandler {
     this.socket = socket;
     this.listener = listener;
     this.sinceMs = sinceMs;
+    // A TLS handshake waits, too: it is the work that limits are to spare. Its own deadline still holds.
+    this.#isPaused = socket.identity === null;
+    if (this.#isPaused) socket.pause();
   }
 
   /** Its turn has come. */

@@ -177,6 +177,7 @@ class TlsSocket implements Socket {
 
   close(): void {
     if (!this.#isOpen) return;
+    if (this.identity === null) return this.cut(); // before the handshake there is no answer to lose
     this.#isLeaving = true;
     this.#bun.resume();
     this.#bun.shutdown();

@@ -5,9 +5,7 @@ import type { TlsSettings, TlsStore } from "../model/tls_settings.ts";
 import type * as TrustStores from "./trust_store.ts";
 
 /** Keys, certificates and rules of one side, for Bun's `tls` option, whose types do not know it. */
-export interface TlsContext {
-  readonly secureContext: unknown;
-}
+export type TlsContext = { readonly secureContext: unknown } | Bun.TLSOptions;
 
 /** So often at most the files are looked at. */
 const LOOK_MS_MIN = 1_000;
@@ -24,16 +22,19 @@ export class TlsIdentity {
   settingsNow: () => TlsSettings;
   /** What happened to a file that changed; null: it is in use. */
   onChanged: (problem: string | null) => void = () => {};
+  readonly #make: (settings: TlsSettings) => TlsContext;
   #settings: TlsSettings;
   #context: TlsContext;
   #stamp: string;
   #lookedAt = performance.now();
 
-  constructor(settings: TlsSettings) {
+  /** `checksPeers` is false for a listener that asks for no certificates. */
+  constructor(settings: TlsSettings, { checksPeers = true } = {}) {
+    this.#make = checksPeers ? makeContext : makeShowingContext;
     this.settingsNow = () => settings;
     this.#settings = settings;
     this.#stamp = stampOf(settings);
-    this.#context = makeContext(settings);
+    this.#context = this.#make(settings);
   }
 
   get context(): TlsContext {
@@ -52,7 +53,7 @@ export class TlsIdentity {
     this.#stamp = stamp;
     this.#settings = settings;
     try {
-      this.#context = makeContext(settings);
+      this.#context = this.#make(settings);
       this.onChanged(null);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
@@ -68,6 +69,27 @@ function stampOf({ keystore, truststore }: TlsSettings): string {
     const stat = statSync(path, { throwIfNoEntry: false, bigint: true });
     return `${stat?.ino} ${stat?.size} ${stat?.mtimeNs}`;
   }).join(" ");
+}
+
+/**
+ * For a listener that only shows its certificate. Bun takes PEM as it is, and node:tls, which is most of
+ * what TLS adds to a start, is not loaded (bench/security.ts).
+ */
+function makeShowingContext(settings: TlsSettings): TlsContext {
+  const { ciphers, keyPassword, keystore, truststore, versions } = settings;
+  const own = keystore === null ? {} : ownKey(keystore, keyPassword);
+  const isUsual = ciphers.length === 0 && versions.join() === "TLSv1.2,TLSv1.3";
+  if (!isUsual || own.cert === undefined || own.passphrase !== undefined) return makeContext(settings);
+  if (truststore !== null) trustedCertificates(truststore); // one that cannot be read is told all the same
+  // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
+  const tls = { ...own, ca: own.cert } as Bun.TLSOptions;
+  try {
+    // Bun has no other way to try a key.
+    Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);
+    return tls;
+  } catch {
+    return makeContext(settings); // which says what is wrong
+  }
 }
 
 function makeContext(settings: TlsSettings): TlsContext {

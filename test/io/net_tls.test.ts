@@ -28,11 +28,11 @@ const net = new SystemNet(native);
 const SERVER = { "ssl.keystore.type": "PEM", "ssl.keystore.location": certificatePath("server") };
 const TRUST = { "ssl.truststore.type": "PEM", "ssl.truststore.location": certificatePath("authority") };
 
-function identityOf(properties: Readonly<Record<string, string>>): TlsIdentity {
+function identityOf(properties: Readonly<Record<string, string>>, checksPeers = true): TlsIdentity {
   const problems: string[] = [];
   const settings = readTlsSettings((name) => properties[name] ?? null, problems);
   expect(problems).toEqual([]);
-  return new TlsIdentity(settings);
+  return new TlsIdentity(settings, { checksPeers });
 }
 
 const IDLE: SocketHandler = {
@@ -47,7 +47,7 @@ const IDLE: SocketHandler = {
 function listen(
   accept: (socket: Socket) => SocketHandler,
   clientAuth: TlsListening["clientAuth"] = "none",
-  identity = identityOf({ ...SERVER, ...TRUST }),
+  identity = identityOf({ ...SERVER, ...TRUST }, clientAuth !== "none"),
 ): number {
   const tls = { identity, clientAuth };
   const listener = net.listen({ host: "127.0.0.1", port: 0, buffers: SYSTEM_BUFFERS, tls, accept });
@@ -225,7 +225,7 @@ test("a new certificate is shown once its file is there, and a broken one is tol
   expect(changes).toEqual([expect.stringContaining("no private key"), null]);
 }, 30_000);
 
-describe("stores", () => {
+describe.each([true, false])("stores, where peers are checked: %p", (checksPeers) => {
   const one = (text: string) => text.replaceAll("\n", "");
   const key = certificateText("server").replace(/-----BEGIN CERT[\s\S]*/, "");
   const chain = certificateText("server").slice(key.length);
@@ -238,7 +238,7 @@ describe("stores", () => {
     }],
     ["PKCS12", { "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "secret" }],
   ])("%s", async (_, properties) => {
-    expect((await visit(listen(tellSubject, "none", identityOf(properties)))).server).toBe("server");
+    expect((await visit(listen(tellSubject, "none", identityOf(properties, checksPeers)))).server).toBe("server");
   });
 
   const jks = join(folder, "store.jks");
@@ -264,7 +264,7 @@ describe("stores", () => {
       ...SERVER, "ssl.truststore.type": "PEM", "ssl.truststore.certificates": "nonsense",
     }, /no certificate/],
   ])("refuses %s with one line", (_, properties, wanted) => {
-    const refused = () => identityOf(properties as Record<string, string>);
+    const refused = () => identityOf(properties as Record<string, string>, checksPeers);
     expect(refused).toThrow(wanted);
     expect(refused).not.toThrow(/other|\n/);
   });
