@@ -7,7 +7,6 @@ import type { Listener, Net, Socket } from "../io/net.ts";
 import type { Random } from "../io/random.ts";
 import type * as TlsContexts from "../io/tls_context.ts";
 import type { Codecs } from "../model/compression.ts";
-import { preservedScramCredential } from "../metadata/preserved.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { UsageError } from "../model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../model/listener.ts";
@@ -49,6 +48,7 @@ import type { ClientQuotas } from "./quotas/client_quotas.ts";
 import { Router } from "./router.ts";
 import { ReplicationThrottle } from "./replication_throttle.ts";
 import { Settlements } from "./settlements.ts";
+import { sweepTokens } from "./token_sweep.ts";
 
 export interface BrokerOptions {
   readonly net: Net;
@@ -138,10 +138,8 @@ export class Broker implements ConnectionHost, Services {
     this.#requestBytesMax = options.requestBytesMax ?? TOTAL_REQUEST_BYTES_MAX;
     const { config } = store;
     this.#configured = options.listeners ?? config.listeners;
-    const credentials = (mechanism: number, user: string) =>
-      preservedScramCredential(store.image, mechanism, user);
     const { clock, logger } = this;
-    const gate = { clock, credentials, logger, configNow: () => store.config };
+    const gate = { clock, logger, image: () => store.image, configNow: () => store.config };
     this.#gates = gatesOf(this.#configured.security, gate);
     const slots = config.number("max.incremental.fetch.session.cache.slots");
     this.sessions = new FetchSessionCache(slots, this.clock, this.random);
@@ -165,7 +163,9 @@ export class Broker implements ConnectionHost, Services {
     const stopFollowing = store.onImage((image) => this.#followQuotas(image));
     const cancelSweep = this.clock.every(SWEEP_MS, () => this.#sweep());
     const forgetProblems = store.problems.add(() => this.#admission.problems());
+    const cancelTokenSweep = sweepTokens(store, clock);
     this.#cancelSweep = () => {
+      cancelTokenSweep();
       cancelSweep();
       stopFollowing();
       forgetProblems();
@@ -477,7 +477,7 @@ function gatesOf(
 /** Throws UsageError. */
 function checkKeys(settings: TlsSettings): void {
   const { TlsIdentity } = require("../io/tls_context.ts") as typeof TlsContexts;
-  new TlsIdentity(settings);
+  new TlsIdentity(settings, { checksPeers: false });
 }
 
 function explain(error: NetError, wanted: Pick<ListenerConfig, "host" | "port">): string {

@@ -9,6 +9,7 @@ import { REQUEST_HEAP_BYTES_MAX } from "../wire/wire_limits.ts";
 import type { Writer } from "../wire/writer.ts";
 import type { AlteredResource } from "../metadata/plan_configs.ts";
 import { KafkaError } from "../model/errors.ts";
+import { mayAskForTokens } from "../model/principal.ts";
 import type { Principal } from "../model/principal.ts";
 import type { RemoteController } from "../store/remote_controller.ts";
 import type { Call, Reply, ServedApi } from "./call.ts";
@@ -43,9 +44,12 @@ const FORWARDED: ReadonlySet<string> = new Set([
 /** The API as a broker serves it whose controller is another process: most as they are. */
 export function besideController(served: ServedApi, controller: RemoteController): ServedApi {
   if (!FORWARDED.has(served.api.name)) return served;
+  const isOfTokens = served.api.name.endsWith("DelegationToken");
   return {
     ...served,
     serve(call, frame, bodyAt) {
+      // Refused here: Kafka's controller leaves it to the broker to see that the client has logged in.
+      if (isOfTokens && !mayAskForTokens(call.principal)) return served.serve(call, frame, bodyAt);
       const configs = configRequest(call, frame, bodyAt);
       const refused = configs?.refused ?? [];
       if (configs?.isForThisBroker === true) served.serve(call, frame, bodyAt);
@@ -109,7 +113,7 @@ class ForwardedReply implements Reply {
 }
 
 /** The controller's authorizer judges whoever asked this broker. */
-function principalBytes({ name, type }: Principal): Uint8Array {
-  const data = encode(defaultPrincipalData, 0, { type, name, tokenAuthenticated: false });
+function principalBytes({ name, tokenAuthenticated = false, type }: Principal): Uint8Array {
+  const data = encode(defaultPrincipalData, 0, { type, name, tokenAuthenticated });
   return Buffer.concat([new Uint8Array(2), data]); // version i16 first
 }

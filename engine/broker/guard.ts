@@ -3,7 +3,8 @@ import type { Cancel } from "../io/clock.ts";
 import type { Socket } from "../io/net.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
-import { USER } from "../model/principal.ts";
+import { USER, formatPrincipal } from "../model/principal.ts";
+import type { Principal } from "../model/principal.ts";
 import type { saslHandshakeResponse } from "../wire/api/17_sasl_handshake.ts";
 import type { saslAuthenticateResponse } from "../wire/api/36_sasl_authenticate.ts";
 import { findApi } from "../wire/apis.ts";
@@ -19,6 +20,8 @@ import type { SaslExchange, SaslStep } from "./sasl_exchange.ts";
 
 /** How long a stranger may take to say who he is, from the connection on. */
 const LOGIN_MS_MAX = 30_000;
+/** A client asks again when its version is too new. Each answer is fifty times as long as its question. */
+const GREETINGS_MAX = 4;
 /** The shortest time between two logins on one connection. */
 const LOGIN_AGAIN_MS_MIN = 1_000;
 /**
@@ -26,6 +29,10 @@ const LOGIN_AGAIN_MS_MIN = 1_000;
  * to the handshake comes with that of the request before, it waits until its request times out.
  */
 const LOGIN_AGAIN_PAUSE_MS = 100;
+/** A longer session is told as one without end: clients count nanoseconds, in 64 bits. */
+const SESSION_MS_TOLD_MAX = 100 * 365 * 24 * 3_600_000;
+/** A credential that was made so far in the future shows a wrong clock, by which none would end in time. */
+const CLOCK_OFF_MS_MAX = 10 * 60_000;
 
 const API_VERSIONS = 18;
 const SASL_HANDSHAKE = 17;
@@ -79,6 +86,7 @@ export class Guard implements ConnectionHost, Login {
   #sessionMs = 0;
   #sessionEndsAt = Infinity;
   #hasLoggedIn = false;
+  #greetings = 0;
   #heldBytes = 0;
 
   constructor(broker: ConnectionHost, gate: Gate, socket: Socket) {
@@ -105,9 +113,8 @@ export class Guard implements ConnectionHost, Login {
     if (this.#state === "bareTokens") return this.#takeBareToken(connection, frame);
     const key = apiKeyOf(frame);
     const expected = this.#state === "tokens" ? SASL_AUTHENTICATE : SASL_HANDSHAKE;
-    if (key === expected || (key === API_VERSIONS && !this.#hasLoggedIn)) {
-      return this.#broker.dispatch(connection, frame);
-    }
+    const isGreeting = key === API_VERSIONS && !this.#hasLoggedIn && ++this.#greetings <= GREETINGS_MAX;
+    if (key === expected || isGreeting) return this.#broker.dispatch(connection, frame);
     const name = findApi(key)?.name ?? `a request with API key ${key}`;
     return this.#refuse(`${name} before the client has logged in: is its security.protocol SASL_*?`);
   }
@@ -168,17 +175,26 @@ export class Guard implements ConnectionHost, Login {
   }
 
   async #take(token: Uint8Array): Promise<SaslStep> {
-    let step = await this.#exchange!.take(token);
-    const { principal } = this.#connection!;
-    if (step.kind === "done" && this.#hasLoggedIn && step.user !== principal.name) {
-      step = { kind: "failed", reason: "Cannot change principals during re-authentication" };
-    }
-    if (step.kind === "done" && !this.#beginSession(step.expiresAtMs ?? Infinity)) {
-      step = { kind: "failed", reason: "Authentication failed: the credential has expired" };
-    }
+    const taken = await this.#exchange!.take(token);
+    const reason = taken.kind === "done" ? this.#logIn(taken) : null;
+    const step: SaslStep = reason === null ? taken : { kind: "failed", reason };
     if (step.kind === "failed") this.#tellFailure(step.detail ?? step.reason);
-    if (step.kind === "done") this.#open(step.user);
     return step;
+  }
+
+  /** The credential is right. Returns why it is not taken all the same, or null. */
+  #logIn({ expiresAtMs, issuedAtMs, owner, user }: SaslStep & { readonly kind: "done" }): string | null {
+    const principal = owner ?? { type: USER, name: user };
+    if (this.#hasLoggedIn && !isSameLogin(principal, this.#connection!.principal)) {
+      return "Cannot change principals during re-authentication";
+    }
+    if ((issuedAtMs ?? 0) > this.services.clock.wallMs() + CLOCK_OFF_MS_MAX) {
+      return "Authentication failed: the credential was made in the future: a clock is far off";
+    }
+    const holds = this.#beginSession(expiresAtMs ?? Infinity);
+    if (!holds) return "Authentication failed: the credential has expired";
+    this.#open(principal);
+    return null;
   }
 
   /** False: it would be over already. */
@@ -186,14 +202,14 @@ export class Guard implements ConnectionHost, Login {
     const { sessionMsMax } = this.#mechanism!;
     const leftMs = Math.floor(expiresAtMs - this.services.clock.wallMs());
     const lifetimeMs = Math.min(sessionMsMax > 0 ? sessionMsMax : Infinity, leftMs);
-    this.#sessionMs = lifetimeMs === Infinity ? 0 : lifetimeMs;
+    this.#sessionMs = lifetimeMs > SESSION_MS_TOLD_MAX ? 0 : lifetimeMs;
     this.#sessionEndsAt = this.#now + lifetimeMs;
     return lifetimeMs > 0;
   }
 
-  #open(user: string): void {
+  #open(principal: Principal): void {
     this.#exchange = null;
-    if (!this.#hasLoggedIn) this.#connection!.principal = { type: USER, name: user };
+    if (!this.#hasLoggedIn) this.#connection!.principal = principal;
     this.#hasLoggedIn = true;
     this.#letIn();
   }
@@ -305,6 +321,11 @@ const ILLEGAL_TOKEN = {
   errorMessage: "SaslAuthenticate request received after successful authentication",
   authBytes: NOTHING,
 };
+
+function isSameLogin(one: Principal, other: Principal): boolean {
+  const isSameWay = one.tokenAuthenticated === other.tokenAuthenticated;
+  return isSameWay && formatPrincipal(one) === formatPrincipal(other);
+}
 
 /** -1: there is none. */
 function apiKeyOf({ bytes, end, start }: Frame): number {

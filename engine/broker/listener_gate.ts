@@ -3,7 +3,10 @@ import { Jwks } from "../io/jwks.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Socket, TlsListening } from "../io/net.ts";
 import { TlsIdentity } from "../io/tls_context.ts";
-import { SCRAM_NUMBERS } from "../io/scram_keys.ts";
+import { SCRAM_HASHES, SCRAM_NUMBERS } from "../io/scram_keys.ts";
+import { tokenSettings } from "../metadata/delegation_tokens.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import { preservedScramCredential, storedToken } from "../metadata/preserved.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { plainUsers, readListenerSecurity } from "../model/listener_security.ts";
 import type {
@@ -11,22 +14,23 @@ import type {
   ListenerTls,
   OfferedMechanism,
   SecurityProtocol,
+  TokenRules,
 } from "../model/listener_security.ts";
 import type { ConnectionHost } from "./connection.ts";
 import { Guard } from "./guard.ts";
 import type { Gate, Mechanism, SaslRules } from "./guard.ts";
-import { OauthExchange } from "./oauth_exchange.ts";
+import { OauthExchange, UNSIGNED } from "./oauth_exchange.ts";
+import type { Signers } from "./oauth_exchange.ts";
 import { PlainUsers, ScramExchange } from "./sasl_exchange.ts";
-import type { ScramCredential } from "./sasl_exchange.ts";
-
-/** A user's credential for the SCRAM mechanism of this number. */
-export type ScramCredentials = (mechanism: number, user: string) => ScramCredential | null;
+import type { CredentialOf } from "./sasl_exchange.ts";
+import { tokenCredentials } from "./token_credentials.ts";
 
 export type GateConfig = Pick<BrokerConfig, "effectiveText">;
 
 export interface GateOptions {
   readonly clock: Clock;
-  readonly credentials: ScramCredentials;
+  /** With the users of SCRAM, and delegation tokens. */
+  readonly image: () => MetadataImage;
   readonly logger: Logger;
   /** Another object whenever a value was set while running. */
   readonly configNow: () => GateConfig;
@@ -77,7 +81,7 @@ function tlsListening(
   { protocol, tls }: ListenerSecurity & { readonly tls: ListenerTls },
   { configNow, logger }: GateOptions,
 ): TlsListening {
-  const identity = new TlsIdentity(tls.settings);
+  const identity = new TlsIdentity(tls.settings, { checksPeers: tls.clientAuth !== "none" });
   let [config, settings] = [configNow(), tls.settings];
   identity.settingsNow = () => {
     if (configNow() === config) return settings;
@@ -107,22 +111,38 @@ function securityNow(
   return problems.length === 0 ? security : null;
 }
 
-function mechanismOf(
-  { jaas, name, sessionMsMax, tokens }: OfferedMechanism,
-  { clock, credentials, logger }: GateOptions,
-): Mechanism {
+function mechanismOf(offered: OfferedMechanism, options: GateOptions): Mechanism {
+  const { jaas, name, sessionMsMax, tokens } = offered;
   if (tokens !== null) {
-    if (tokens.issuer === null || tokens.audiences.length === 0) {
-      const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
-      logger.warn(`every token of these keys is taken, for whatever it was made: set ${settings}`);
-    }
-    const keys = new Jwks(new URL(tokens.keysUrl), tokens.keysRefreshMs, (text) => logger.warn(text));
-    return { sessionMsMax, begin: () => new OauthExchange(keys, tokens, clock) };
+    const signers = signersOf(tokens, options.logger);
+    return { sessionMsMax, begin: () => new OauthExchange(signers, tokens, options.clock) };
   }
   if (name === "PLAIN") {
     const users = new PlainUsers(plainUsers(jaas!));
     return { sessionMsMax, begin: () => users.begin() };
   }
-  const number = SCRAM_NUMBERS.get(name)!;
-  return { sessionMsMax, begin: () => new ScramExchange(name, (user) => credentials(number, user)) };
+  const credentialOf = scramCredentials(name, options);
+  return { sessionMsMax, begin: () => new ScramExchange(name, credentialOf) };
+}
+
+function signersOf({ audiences, issuer, keysRefreshMs, keysUrl }: TokenRules, logger: Logger): Signers {
+  if (keysUrl === null) {
+    logger.warn("tokens without a signature are taken: anybody can log in as anybody; this is for tests");
+    return UNSIGNED;
+  }
+  if (issuer === null || audiences.length === 0) {
+    const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
+    logger.warn(`every token of these keys is taken, for whatever it was made: set ${settings}`);
+  }
+  return new Jwks(new URL(keysUrl), keysRefreshMs, (text) => logger.warn(text));
+}
+
+function scramCredentials(mechanism: string, { configNow, image }: GateOptions): CredentialOf {
+  const settings = tokenSettings(configNow());
+  const ofToken = settings === null ? () => null : tokenCredentials(SCRAM_HASHES.get(mechanism)!, settings);
+  return (name, isToken) => {
+    if (!isToken) return preservedScramCredential(image(), SCRAM_NUMBERS.get(mechanism)!, name);
+    const token = storedToken(image(), name);
+    return token === null ? null : ofToken(token);
+  };
 }

@@ -6,17 +6,12 @@ import type { Need } from "./authorizer.ts";
 const need =
   (type: ResourceType) =>
   (operation: Operation): Need => ({ type, operation });
-const [topic, group, cluster, id] = [
-  ResourceType.TOPIC,
-  ResourceType.GROUP,
-  ResourceType.CLUSTER,
-  ResourceType.TRANSACTIONAL_ID,
-].map(need) as [
-  ReturnType<typeof need>,
-  ReturnType<typeof need>,
-  ReturnType<typeof need>,
-  ReturnType<typeof need>,
-];
+const topic = need(ResourceType.TOPIC);
+const group = need(ResourceType.GROUP);
+const cluster = need(ResourceType.CLUSTER);
+const id = need(ResourceType.TRANSACTIONAL_ID);
+const token = need(ResourceType.DELEGATION_TOKEN);
+const user = need(ResourceType.USER);
 
 export const READ_TOPIC = topic(Operation.READ);
 export const WRITE_TOPIC = topic(Operation.WRITE);
@@ -42,3 +37,6 @@ export const ACT_IN_CLUSTER = cluster(Operation.CLUSTER_ACTION);
 export const DESCRIBE_CLUSTER_CONFIGS = cluster(Operation.DESCRIBE_CONFIGS);
 export const ALTER_CLUSTER_CONFIGS = cluster(Operation.ALTER_CONFIGS);
 export const IDEMPOTENT_WRITE = cluster(Operation.IDEMPOTENT_WRITE);
+export const DESCRIBE_TOKEN = token(Operation.DESCRIBE);
+export const CREATE_TOKENS_OF_USER = user(Operation.CREATE_TOKENS);
+export const DESCRIBE_TOKENS_OF_USER = user(Operation.DESCRIBE_TOKENS);

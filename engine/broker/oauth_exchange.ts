@@ -9,14 +9,21 @@ const INVALID_TOKEN = Buffer.from('{"status":"invalid_token"}');
 const REASON =
   "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
 
+export type Signers = Pick<Jwks, "hasSigned">;
+
+/** For tests: takes exactly the tokens that say that nobody has signed them. */
+export const UNSIGNED: Signers = {
+  hasSigned: ({ algorithm, signature }) => Promise.resolve(algorithm === "none" && signature.length === 0),
+};
+
 /** OAUTHBEARER (RFC 7628): a token that an identity provider has signed says who comes, and until when. */
 export class OauthExchange implements SaslExchange {
-  readonly #keys: Jwks;
+  readonly #keys: Signers;
   readonly #rules: JwtRules;
   readonly #clock: Clock;
   #problem: string | null = null;
 
-  constructor(keys: Jwks, rules: JwtRules, clock: Clock) {
+  constructor(keys: Signers, rules: JwtRules, clock: Clock) {
     this.#keys = keys;
     this.#rules = rules;
     this.#clock = clock;
@@ -26,8 +33,8 @@ export class OauthExchange implements SaslExchange {
     if (this.#problem !== null) return { kind: "failed", reason: REASON, detail: this.#problem };
     const holder = await this.#judge(Buffer.from(message).toString());
     if (typeof holder !== "string") {
-      const { expiresAtMs, subject: user } = holder;
-      return { kind: "done", token: new Uint8Array(0), user, expiresAtMs };
+      const { expiresAtMs, issuedAtMs, subject: user } = holder;
+      return { kind: "done", token: new Uint8Array(0), user, issuedAtMs, expiresAtMs };
     }
     this.#problem = holder;
     return { kind: "goesOn", token: INVALID_TOKEN };
@@ -38,7 +45,8 @@ export class OauthExchange implements SaslExchange {
     const match = /^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[^\x01]*\x01)+)\x01$/.exec(message);
     const [, token] = /(?:^|\x01)auth=bearer +([^\x01]+)\x01/i.exec(match?.[2] ?? "") ?? [];
     const jwt = token === undefined ? null : parseJwt(token.trim());
-    if (jwt === null) return "there is no signed token in the login";
+    const isUnsigned = jwt?.signature.length === 0 && this.#keys !== UNSIGNED;
+    if (jwt === null || isUnsigned) return "there is no signed token in the login";
     // First of all: nothing that a token says is worth anything before.
     if (!(await this.#keys.hasSigned(jwt))) return "the token is signed by none of the keys that are trusted";
     const holder = judgeClaims(jwt.claims, this.#rules, this.#clock.wallMs());

@@ -2,6 +2,7 @@ import { isSameSecret } from "../base/constant_time.ts";
 import { hash, hmac, secretBytes } from "../io/hmac.ts";
 import type { HashName } from "../io/hmac.ts";
 import { SCRAM_HASHES, SCRAM_ITERATIONS_MIN, maskedKey, storedKeyOf } from "../io/scram_keys.ts";
+import type { Principal } from "../model/principal.ts";
 import type { ClientFirst } from "../model/scram_message.ts";
 import { readClientFinal, readClientFirst } from "../model/scram_message.ts";
 
@@ -12,6 +13,10 @@ export type SaslStep =
     readonly kind: "done";
     readonly token: Uint8Array;
     readonly user: string;
+    /** Whom the connection speaks for, where `user` is the id of a delegation token. */
+    readonly owner?: Principal;
+    /** When the credential was made, by the clock of its maker. */
+    readonly issuedAtMs?: number;
     /** By the wall clock. Absent: for as long as the listener allows. */
     readonly expiresAtMs?: number;
   }
@@ -73,11 +78,20 @@ export interface ScramCredential {
   readonly storedKey: Uint8Array;
   readonly serverKey: Uint8Array;
   readonly iterations: number;
+  /** Of a delegation token alone. */
+  readonly delegation?: {
+    readonly owner: Principal;
+    readonly issuedAtMs: number;
+    readonly expiresAtMs: number;
+  };
 }
+
+/** `isToken`: the name is the id of a delegation token. */
+export type CredentialOf = (name: string, isToken: boolean) => ScramCredential | null;
 
 const OLD_CLIENT = ": the client repeats its nonce, as librdkafka did before 2.6.1";
 const NONCE_BYTES = 24;
-const SALT_BYTES = 24;
+export const SALT_BYTES = 24;
 
 /**
  * SCRAM (RFC 5802). A user who does not exist is asked for his proof like any other, with a salt that stays
@@ -86,13 +100,13 @@ const SALT_BYTES = 24;
 export class ScramExchange implements SaslExchange {
   readonly #name: string;
   readonly #hash: HashName;
-  readonly #credentialOf: (user: string) => ScramCredential | null;
+  readonly #credentialOf: CredentialOf;
   #first: ClientFirst | null = null;
   #credential: ScramCredential | null = null;
   #serverFirst = "";
   #nonce = "";
 
-  constructor(mechanism: string, credentialOf: (user: string) => ScramCredential | null) {
+  constructor(mechanism: string, credentialOf: CredentialOf) {
     this.#name = mechanism;
     this.#hash = SCRAM_HASHES.get(mechanism)!;
     this.#credentialOf = credentialOf;
@@ -104,11 +118,10 @@ export class ScramExchange implements SaslExchange {
 
   #begin(token: Uint8Array): SaslStep {
     const first = readClientFirst(token);
-    // A delegation token would stand in the place of a password, and there are none.
-    const isUnderstood = first !== null && first.extensions.get("tokenauth") !== "true";
-    if (!isUnderstood || (first.actsFor !== "" && first.actsFor !== first.user)) return this.#failed();
+    if (first === null || (first.actsFor !== "" && first.actsFor !== first.user)) return this.#failed();
     this.#first = first;
-    this.#credential = this.#credentialOf(first.user);
+    const isToken = first.extensions.get("tokenauth")?.toLowerCase() === "true";
+    this.#credential = this.#credentialOf(first.user, isToken);
     const { iterations, salt } = this.#credential ?? this.#nobody(first.user);
     this.#nonce = first.nonce + base64(secretBytes(NONCE_BYTES));
     this.#serverFirst = `r=${this.#nonce},s=${base64(salt)},i=${iterations}`;
@@ -130,7 +143,7 @@ export class ScramExchange implements SaslExchange {
     const isRight = isSameSecret(storedKeyOf(this.#hash, clientKey), storedKey);
     if (!isRight || this.#credential === null) return this.#failed();
     const signature = hmac(this.#hash, serverKey, exchange);
-    return { kind: "done", token: Buffer.from(`v=${base64(signature)}`), user };
+    return { kind: "done", token: Buffer.from(`v=${base64(signature)}`), user, ...credential.delegation };
   }
 
   #nobody(user: string): ScramCredential {

@@ -12,6 +12,7 @@ const COMMANDS: Commands = {
   groups: async () => (await import("./groups.ts")).groupsCommand,
   configs: async () => (await import("./configs.ts")).configsCommand,
   acls: async () => (await import("./acls.ts")).aclsCommand,
+  "delegation-tokens": async () => (await import("./delegation_tokens.ts")).delegationTokensCommand,
   "get-offsets": async () => (await import("./get_offsets.ts")).getOffsetsCommand,
   "delete-records": async () => (await import("./delete_records.ts")).deleteRecordsCommand,
   transactions: async () => (await import("./transactions.ts")).transactionsCommand,

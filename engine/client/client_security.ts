@@ -59,5 +59,6 @@ function readCredentials(textOf: SettingText): Credentials {
     const advice = 'write username="..." and password="..." behind the word required';
     throw new UsageError(`sasl.jaas.config: ${advice}`);
   }
-  return { mechanism, user, password };
+  const isToken = entry.options.get("tokenauth")?.toLowerCase() === "true";
+  return { mechanism, user, password, ...(isToken && { isToken }) };
 }

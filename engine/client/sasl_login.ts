@@ -20,6 +20,8 @@ interface PasswordCredentials {
   readonly mechanism: MechanismName;
   readonly user: string;
   readonly password: string;
+  /** User and password are id and HMAC of a delegation token. */
+  readonly isToken?: boolean;
 }
 
 interface TokenCredentials {
@@ -33,14 +35,14 @@ type SendToken = (token: Uint8Array) => Promise<Uint8Array>;
 /** Throws when the server cannot prove that it knows the password, too. */
 export async function logIn(credentials: Credentials, send: SendToken): Promise<void> {
   if (credentials.mechanism === "OAUTHBEARER") return sendToken(await credentials.token(), send);
-  const { mechanism, password, user } = credentials;
+  const { isToken = false, mechanism, password, user } = credentials;
   if (mechanism === "PLAIN") {
     await send(Buffer.from(`\0${user}\0${password}`));
     return;
   }
   const hash = SCRAM_HASHES.get(mechanism)!;
   const nonce = Buffer.from(secretBytes(24)).toString("base64");
-  const bare = `n=${escapedName(user)},r=${nonce}`;
+  const bare = `n=${escapedName(user)},r=${nonce}${isToken ? ",tokenauth=true" : ""}`;
   const serverFirst = Buffer.from(await send(Buffer.from(`n,,${bare}`)));
   const first = readServerFirst(serverFirst);
   const isGood = first !== null && first.nonce.startsWith(nonce) && first.nonce.length > nonce.length &&

@@ -52,3 +52,11 @@ export function maskedKey(
 export function storedKeyOf(name: HashName, clientKey: Uint8Array): Uint8Array {
   return hash(name, clientKey);
 }
+
+/** What a server keeps: the password cannot be had from it. */
+export function keptKeysOf(
+  name: HashName,
+  salted: Uint8Array,
+): { readonly storedKey: Uint8Array; readonly serverKey: Uint8Array } {
+  return { storedKey: storedKeyOf(name, clientKeyOf(name, salted)), serverKey: serverKeyOf(name, salted) };
+}

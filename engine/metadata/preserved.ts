@@ -47,9 +47,9 @@ export function preservedChange(record: PreservedRecord): PreservedChange {
     case "removeUserScramCredential":
       return { key: scramKey(record.value), frame: null };
     case "delegationToken":
-      return { key: `5 token ${record.value.tokenId}`, frame: frame() };
+      return { key: TOKEN_KEY_START + record.value.tokenId, frame: frame() };
     case "removeDelegationToken":
-      return { key: `5 token ${record.value.tokenId}`, frame: null };
+      return { key: TOKEN_KEY_START + record.value.tokenId, frame: null };
   }
 }
 
@@ -87,19 +87,22 @@ export type StoredAcl = ValueOfRecord<"accessControlEntry">;
 
 const ACL_KEY_START = "3 acl ";
 /** There may be ten thousand, asked for again and again. */
-const DECODED_ACLS = new WeakMap<Uint8Array, StoredAcl>();
+const DECODED = new WeakMap<Uint8Array, MetadataRecord>();
+
+/** The same object for the same frame. */
+function decoded<Kind extends PreservedRecord["kind"]>(frame: Uint8Array, kind: Kind): ValueOfRecord<Kind> {
+  let record = DECODED.get(frame);
+  if (record === undefined) DECODED.set(frame, (record = decodeMetadataRecord(frame)));
+  assert(record.kind === kind, "a record kept under another kind's key", record.kind);
+  return record.value as ValueOfRecord<Kind>;
+}
 
 export function isAclKey(key: string): boolean {
   return key.startsWith(ACL_KEY_START);
 }
 
 export function aclOfFrame(frame: Uint8Array): StoredAcl {
-  const known = DECODED_ACLS.get(frame);
-  if (known !== undefined) return known;
-  const record = decodeMetadataRecord(frame);
-  assert(record.kind === "accessControlEntry", "an ACL's key over another record", record.kind);
-  DECODED_ACLS.set(frame, record.value);
-  return record.value;
+  return decoded(frame, "accessControlEntry");
 }
 
 /** In no particular order. */
@@ -114,10 +117,23 @@ export function preservedScramCredential(
   name: string,
 ): ValueOfRecord<"userScramCredential"> | null {
   const frame = image.parts.preserved.get(scramKey({ name, mechanism }));
-  if (frame === undefined) return null;
-  const record = decodeMetadataRecord(frame);
-  assert(record.kind === "userScramCredential", "a record kept under another kind's key", name);
-  return record.value;
+  return frame === undefined ? null : decoded(frame, "userScramCredential");
+}
+
+export type StoredToken = ValueOfRecord<"delegationToken">;
+
+const TOKEN_KEY_START = "5 token ";
+
+export function storedToken(image: MetadataImage, tokenId: string): StoredToken | null {
+  const frame = image.parts.preserved.get(TOKEN_KEY_START + tokenId);
+  return frame === undefined ? null : decoded(frame, "delegationToken");
+}
+
+/** In no particular order. */
+export function storedTokens(image: MetadataImage): StoredToken[] {
+  return [...image.parts.preserved.entries()]
+    .filter(([key]) => key.startsWith(TOKEN_KEY_START))
+    .map(([, frame]) => decoded(frame, "delegationToken"));
 }
 
 function scramKey({ name, mechanism }: { name: string; mechanism: number }): string {

@@ -1,5 +1,5 @@
 import type { HashName } from "../io/hmac.ts";
-import { hash, hmac } from "../io/hmac.ts";
+import { keptKeysOf } from "../io/scram_keys.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import type { MetadataImage } from "./image.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
@@ -124,8 +124,7 @@ function credentialOf({ name, mechanism, iterations, salt, saltedPassword }: Scr
     name,
     mechanism,
     salt: salt.slice(),
-    storedKey: hash(algorithm, hmac(algorithm, saltedPassword, "Client Key")),
-    serverKey: hmac(algorithm, saltedPassword, "Server Key"),
+    ...keptKeysOf(algorithm, saltedPassword),
     iterations,
   };
 }

@@ -10,6 +10,10 @@ import { atLeast, oneOf } from "./config_definition.ts";
 const definitions = (): readonly BrokerConfigDefinition[] => [
   define("connection.failed.authentication.delay.ms", "int", "100", "How long a connection stays open after its authentication failed.", { check: atLeast(0) }),
   define("connections.max.reauth.ms", "long", "0", "The longest life of an authenticated session; 0 is without end."),
+  define("delegation.token.expiry.check.interval.ms", "long", "3600000", "How often expired delegation tokens are looked for.", { check: atLeast(1) }),
+  define("delegation.token.expiry.time.ms", "long", "86400000", "How long a delegation token is valid before it is renewed.", { check: atLeast(1) }),
+  define("delegation.token.max.lifetime.ms", "long", "604800000", "How long a delegation token may be renewed.", { check: atLeast(1) }),
+  define("delegation.token.secret.key", "password", null, "The key that signs delegation tokens; without it there are none."),
   define("principal.builder.class", "class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", "The Java class that tells who a connection belongs to.", { update: "per-broker" }),
   define("sasl.enabled.mechanisms", "list", "GSSAPI", "SASL mechanisms that are offered.", { update: "per-broker" }),
   define("sasl.jaas.config", "password", null, "Login settings of SASL.", { update: "per-broker" }),

@@ -22,12 +22,13 @@ export interface JwtRules {
 
 export interface TokenHolder {
   readonly subject: string;
+  readonly issuedAtMs: number;
   readonly expiresAtMs: number;
 }
 
-const PART = /^[A-Za-z0-9_-]+$/;
+const PART = /^[A-Za-z0-9_-]*$/;
 
-/** Null: it is no signed token. `crit` names rules that nobody here knows. */
+/** Null: it is no token. `crit` names rules that nobody here knows. */
 export function parseJwt(token: string): Jwt | null {
   const parts = token.split(".");
   if (parts.length !== 3 || !parts.every((part) => PART.test(part))) return null;
@@ -80,7 +81,7 @@ export function judgeClaims(
   }
   const subject = claims[subjectClaim];
   if (typeof subject !== "string" || subject.trim() === "") return `its ${subjectClaim} names nobody`;
-  return { subject, expiresAtMs: exp * 1000 };
+  return { subject, issuedAtMs: iat * 1000, expiresAtMs: exp * 1000 };
 }
 
 function isTime(value: unknown): value is number {

@@ -43,7 +43,8 @@ export interface OfferedMechanism {
 
 /** Which tokens are taken, and where the keys are that sign them. */
 export interface TokenRules extends JwtRules {
-  readonly keysUrl: string;
+  /** Null: tokens are not signed. */
+  readonly keysUrl: string | null;
   readonly keysRefreshMs: number;
 }
 
@@ -53,8 +54,8 @@ export type MechanismName = (typeof MECHANISMS)[number];
 const OAUTHBEARER = "OAUTHBEARER";
 const OFFERED = [...MECHANISMS, OAUTHBEARER] as const;
 
-/** A stranger's request has to be small whatever else is allowed. */
-const REQUEST_BYTES_MAX = 64 * 1024;
+/** A stranger's request has to be small whatever else is allowed: with TLS he then holds under 64 KiB. */
+const REQUEST_BYTES_MAX = 32 * 1024;
 const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule";
 const PRINCIPAL_BUILDER = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
@@ -174,22 +175,25 @@ const TOKEN_HANDLERS: ReadonlySet<string | null> = new Set([
   TOKEN_HANDLER,
   "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
 ]);
+const UNSIGNED_HANDLER = "org.apache.kafka.common.security.oauthbearer.internals.unsecured." +
+  "OAuthBearerUnsecuredValidatorCallbackHandler";
 const VALIDATORS = /^org\.apache\.kafka\.common\.security\.oauthbearer\.(Default|Broker)JwtValidator$/;
 
-/** Kafka's own default takes tokens that nobody has signed: that is refused. */
+/** Kafka's own default takes tokens that nobody has signed: here that has to be asked for by name. */
 function readTokens(prefix: string, textOf: SettingText, problems: string[]): OfferedMechanism {
   const ofMechanism = `${prefix}oauthbearer.`;
   const own = (setting: string) =>
     textOf(ofMechanism + setting) ?? textOf(prefix + setting) ?? textOf(setting);
   const handler = "sasl.server.callback.handler.class";
-  if (!TOKEN_HANDLERS.has(own(handler))) {
+  const isSigned = own(handler) !== UNSIGNED_HANDLER;
+  if (isSigned && !TOKEN_HANDLERS.has(own(handler))) {
     problems.push(`${ofMechanism}${handler}: set it to ${TOKEN_HANDLER}: only signed tokens are taken`);
   }
   if (!VALIDATORS.test(own("sasl.oauthbearer.jwt.validator.class")!)) {
     problems.push("sasl.oauthbearer.jwt.validator.class: Java classes cannot be loaded; leave it out");
   }
-  const keysUrl = own("sasl.oauthbearer.jwks.endpoint.url") ?? "";
-  if (!/^(https?|file):\/\/./.test(keysUrl) || !URL.canParse(keysUrl)) {
+  const keysUrl = isSigned ? own("sasl.oauthbearer.jwks.endpoint.url") ?? "" : null;
+  if (keysUrl !== null && (!/^(https?|file):\/\/./.test(keysUrl) || !URL.canParse(keysUrl))) {
     const text = "set it to where the keys of your identity provider are: https://..., or file:///...";
     problems.push(`sasl.oauthbearer.jwks.endpoint.url: ${text}`);
   }

@@ -8,12 +8,12 @@ import type { ConnectionHost } from "../broker/connection.ts";
 import { ListenerGate } from "../broker/listener_gate.ts";
 import { MutationQuotas } from "../broker/quotas/mutation_quotas.ts";
 import { Router } from "../broker/router.ts";
+import { sweepTokens } from "../broker/token_sweep.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import { NetError, SYSTEM_BUFFERS } from "../io/net.ts";
 import type { Listener, Net, Socket } from "../io/net.ts";
 import type { Random } from "../io/random.ts";
-import { preservedScramCredential } from "../metadata/preserved.ts";
 import { UsageError } from "../model/errors.ts";
 import { formatHostAndPort } from "../model/listener.ts";
 import type { Listener as ListenerConfig } from "../model/listener.ts";
@@ -61,10 +61,8 @@ export class ControllerListener implements ConnectionHost {
   constructor(options: ControllerListenerOptions) {
     const { apis, clock, role, store } = options;
     this.#options = options;
-    const credentials = (mechanism: number, user: string) =>
-      preservedScramCredential(store.image, mechanism, user);
     const { controllers, security } = store.config.listeners;
-    const gate = { clock, credentials, logger: options.logger, configNow: () => store.config };
+    const gate = { clock, logger: options.logger, image: () => store.image, configNow: () => store.config };
     const secured = controllers.filter(({ name }) => security.has(name));
     this.#gates = new Map(secured.map(({ name }) =>
       [name, new ListenerGate(name, security.get(name)!, gate)]));
@@ -76,7 +74,8 @@ export class ControllerListener implements ConnectionHost {
     const all = withLater(ADMINISTRATORS_APIS, [...apis, envelopeApi(role, forwarded)]);
     this.services = servicesFor(options, all, access);
     this.#router = new Router(this.services);
-    this.#cancelSweep = clock.every(SWEEP_MS, () => this.#sweep());
+    const sweeps = [clock.every(SWEEP_MS, () => this.#sweep()), sweepTokens(store, clock)];
+    this.#cancelSweep = () => sweeps.forEach((cancel) => cancel());
   }
 
   /** Returns the port that was taken. */

@@ -49,17 +49,25 @@ export function connectAs(
   properties: Readonly<Record<string, string>>,
   clock: Clock = new SystemClock(),
 ): Promise<Client> {
-  const security = readClientSecurity((name) => properties[name] ?? null);
-  const address = { host: "127.0.0.1", port: portOf(running, listener) };
-  return Client.connect({ ...address, ...security, clientId: "test", clock });
+  return connectAt(portOf(running, listener), properties, clock);
 }
 
-export function credentials(mechanism: string, user: string, password: string): Record<string, string> {
+export function connectAt(
+  port: number,
+  properties: Readonly<Record<string, string>>,
+  clock: Clock = new SystemClock(),
+): Promise<Client> {
+  const security = readClientSecurity((name) => properties[name] ?? null);
+  return Client.connect({ host: "127.0.0.1", port, ...security, clientId: "test", clock });
+}
+
+export function credentials(mechanism: string, user: string, password: string, isToken = false): Record<string, string> {
   const module = mechanism === "PLAIN" ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
+  const more = isToken ? ' tokenauth="true"' : "";
   const quoted = [user, password].map((text) => `"${text.replace(/["\\]/g, "\\$&")}"`);
   return {
     "sasl.mechanism": mechanism,
     "sasl.jaas.config":
-      `org.apache.kafka.common.security.${module} required username=${quoted[0]} password=${quoted[1]};`,
+      `org.apache.kafka.common.security.${module} required username=${quoted[0]} password=${quoted[1]}${more};`,
   };
 }

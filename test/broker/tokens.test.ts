@@ -63,8 +63,8 @@ const rsa = (body: object, header: object = { alg: "RS256", kid: "r" }, key = RS
   token(header, body, (signed) => sign("sha256", signed, key));
 
 /** What SaslAuthenticate answers to the token, and to the byte that a client then sends when it is refused. */
-async function logIn(value: string, user = ""): Promise<{ code: number; text: string; lifetimeMs: number }> {
-  const client = await Client.connect({ host: "127.0.0.1", port: portOf(running, "LOGIN"), clientId: "t" });
+async function logIn(value: string, user = "", at = running): Promise<{ code: number; text: string; lifetimeMs: number }> {
+  const client = await Client.connect({ host: "127.0.0.1", port: portOf(at, "LOGIN"), clientId: "t" });
   const handshake = { request: saslHandshakeRequest, response: saslHandshakeResponse };
   const step = { request: saslAuthenticateRequest, response: saslAuthenticateResponse };
   await client.call(handshake, { mechanism: "OAUTHBEARER" });
@@ -157,6 +157,11 @@ describe("is refused", () => {
     expect(await exchange.take(Buffer.from([1]))).toMatchObject({ detail: expect.stringContaining(reason) });
   });
 
+  test("a token from the future, by which the broker's clock is far behind", async () => {
+    const refusal = await logIn(rsa({ ...claims(), iat: now() + 86_400, exp: now() + 90_000 }));
+    expect(refusal.text).toContain("a clock is far off");
+  });
+
   test("who would act for somebody else", async () => {
     expect(await logIn(rsa(claims()), "a=alice")).toMatchObject({ code: 0 });
     expect(await logIn(rsa(claims()), "a=bob")).toMatchObject({ code: 58 });
@@ -167,4 +172,16 @@ describe("is refused", () => {
     await expect(started).rejects.toThrow("only signed tokens are taken");
     await expect(started).rejects.toThrow("sasl.oauthbearer.jwks.endpoint.url: set it to");
   });
+});
+
+test("unsigned tokens are taken where their handler is named", async () => {
+  const open = await startSecured({
+    "listener.name.login.sasl.enabled.mechanisms": "OAUTHBEARER",
+    "listener.name.login.oauthbearer.sasl.server.callback.handler.class":
+      "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+  });
+  const body = { ...claims(), aud: undefined };
+  expect(await logIn(token({ alg: "none" }, body, () => Buffer.alloc(0)), "", open)).toMatchObject({ code: 0 });
+  expect(await logIn(rsa(body), "", open)).toMatchObject({ code: 58 });
+  await open.stop();
 });

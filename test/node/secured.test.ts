@@ -10,6 +10,7 @@ import { SystemClock } from "../../engine/io/clock.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
 import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
 import { USERS, TRUST, credentials } from "../broker/secured.ts";
+import { WITH_TOKENS, overTls, tellTokenStory } from "../broker/token_story.ts";
 import { certificatePath } from "../support/certificates.ts";
 import { Nodes, eventually } from "./nodes.ts";
 
@@ -18,7 +19,8 @@ const SECURED = {
   "ssl.keystore.type": "PEM",
   "ssl.keystore.location": certificatePath("server"),
   ...TRUST,
-  "sasl.enabled.mechanisms": "PLAIN",
+  ...WITH_TOKENS,
+  "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
   "sasl.mechanism.inter.broker.protocol": "PLAIN",
   "sasl.mechanism.controller.protocol": "PLAIN",
   "listener.name.plaintext.plain.sasl.jaas.config": USERS,
@@ -30,7 +32,7 @@ afterAll(() => nodes.remove());
 
 test("nodes find each other, and replicate", async () => {
   await nodes.startAll();
-  const properties = { "security.protocol": "SASL_SSL", ...TRUST, ...credentials("PLAIN", "alice", "wonder land") };
+  const properties = { "security.protocol": "SASL_SSL", ...TRUST, ...credentials("PLAIN", "node", "n") };
   const security = readClientSecurity((name) => (properties as Record<string, string>)[name] ?? null);
   const cluster = await Cluster.connect(`127.0.0.1:${nodes.node(1).port}`, "test", new SystemClock(), security);
   const create = { request: createTopicsRequest, response: createTopicsResponse };
@@ -51,4 +53,8 @@ test("nodes find each other, and replicate", async () => {
     const refused = Client.connect({ host: "127.0.0.1", port, clientId: "test", ...stranger });
     await expect(refused).rejects.toThrow("Invalid username or password");
   }
+}, 180_000);
+
+test("a delegation token of one node holds at another", async () => {
+  await tellTokenStory(overTls(nodes.node(1).port), overTls(nodes.node(3).port));
 }, 180_000);

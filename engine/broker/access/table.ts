@@ -3,6 +3,7 @@ import { GROUP_ACCESS } from "./groups.ts";
 import type { Guard } from "./guard.ts";
 import { FREE, IN_HANDLER } from "./guard.ts";
 import { NEW_GROUP_ACCESS } from "./new_groups.ts";
+import { TOKEN_ACCESS } from "./tokens.ts";
 import { TOPIC_ACCESS } from "./topics.ts";
 import { TRANSACTION_ACCESS } from "./transactions.ts";
 
@@ -16,6 +17,7 @@ export const ACCESS = {
   ...NEW_GROUP_ACCESS,
   ...TRANSACTION_ACCESS,
   ...CLUSTER_ACCESS,
+  ...TOKEN_ACCESS,
   // WRITE on the topics; with a transactional id WRITE on that.
   Produce: IN_HANDLER,
   // READ on the topics; a follower needs CLUSTER_ACTION instead.
@@ -29,11 +31,6 @@ export const ACCESS = {
   // Of metrics that go nowhere.
   GetTelemetrySubscriptions: FREE,
   PushTelemetry: FREE,
-  // Refused to all who are not authenticated; then owners and renewers decide.
-  CreateDelegationToken: FREE,
-  RenewDelegationToken: FREE,
-  ExpireDelegationToken: FREE,
-  DescribeDelegationToken: FREE,
 } as const satisfies Readonly<Record<string, Guard>>;
 
 export type ApiWithAccess = keyof typeof ACCESS;

@@ -6,8 +6,10 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ErrorCode } from "../../../engine/model/error_code.ts";
 import { formatProperties } from "../../../engine/model/properties.ts";
-import { TRUST, USERS, credentials } from "../../broker/secured.ts";
+import { TRUST, USERS, connectAt, credentials } from "../../broker/secured.ts";
+import { CREATE, OWN_TOKEN, WITH_TOKENS, overTls, tellTokenStory } from "../../broker/token_story.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { Member, brokerProperties, startController, startNode } from "../support/kafka_cluster.ts";
 import { Program, freePorts } from "../support/process.ts";
@@ -25,10 +27,12 @@ afterAll(async () => {
 
 const SECURED = {
   "offsets.topic.replication.factor": "2",
-  "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL",
+  "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL,OPEN:PLAINTEXT",
   "ssl.keystore.type": "PEM",
   "ssl.keystore.location": certificatePath("server"),
   ...TRUST,
+  ...WITH_TOKENS,
+  "super.users": "User:node;User:carol",
   "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
   "sasl.mechanism.inter.broker.protocol": "PLAIN",
   "sasl.mechanism.controller.protocol": "PLAIN",
@@ -47,14 +51,21 @@ function client(name: string, mechanism: string, user: string, password: string)
   return path;
 }
 
-test.skipIf(WHY_NOT !== null)("nodes of both kinds, and clients with passwords", async () => {
+test.skipIf(WHY_NOT !== null)("nodes of both kinds, and clients with passwords and tokens", async () => {
   const controller = await startController(root, SECURED);
-  const [port] = freePorts(1);
+  const [port, ourPort, openPort] = freePorts(3);
   await startNode(join(root, "kafka"), { ...brokerProperties(controller, 1, port!), ...SECURED });
-  const member = await Member.create(root, controller, 2, SECURED);
+  const listeners = `PLAINTEXT://127.0.0.1:${ourPort},OPEN://127.0.0.1:${openPort}`;
+  const member = await Member.create(root, controller, 2, { ...SECURED, listeners, "advertised.listeners": listeners });
   await member.start();
-  const ours = ["--bootstrap-server", `127.0.0.1:${member.port}`];
-  const admin = client("admin", "PLAIN", "alice", "wonder land");
+  // Delegation tokens of each kind of broker hold at the other, and both answer alike.
+  await tellTokenStory(overTls(port!), overTls(ourPort!));
+  await tellTokenStory(overTls(ourPort!), overTls(port!));
+  const nameless = await connectAt(openPort!, {});
+  expect((await nameless.call(CREATE, OWN_TOKEN)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
+  nameless.close();
+  const ours = ["--bootstrap-server", `127.0.0.1:${ourPort}`];
+  const admin = client("admin", "PLAIN", "node", "n");
   const scram = "SCRAM-SHA-512=[password=s3cret]";
   await kafkaTool(TOOLS.configs, [...ours, "--command-config", admin, "--alter", "--entity-type", "users",
     "--entity-name", "carol", "--add-config", scram]);
@@ -64,7 +75,7 @@ test.skipIf(WHY_NOT !== null)("nodes of both kinds, and clients with passwords",
   const lines = Array.from({ length: 200 }, (_, index) => `line ${index}`);
   await kafkaTool(TOOLS.consoleProducer, [...ours, "--command-config", carol, "--topic", "both",
     "--command-property", "acks=all"], { input: `${lines.join("\n")}\n` });
-  for (const server of [member.port, port!]) {
+  for (const server of [ourPort!, port!]) {
     const { stdout } = await kafkaTool(TOOLS.consoleConsumer, ["--bootstrap-server", `127.0.0.1:${server}`,
       "--command-config", carol, "--topic", "both", "--from-beginning", "--max-messages", "200"]);
     expect(stdout.trim().split("\n").sort()).toEqual([...lines].sort());
