@@ -58,7 +58,7 @@ export class LiveNode {
 
   /** Also those that are on their way between two directories. */
   places(): Place[] {
-    return [...new Map(this.#folders("live", "future").map((place) => [nameOf(place), place])).values()];
+    return [...new Map(this.#folders().map((place) => [nameOf(place), place])).values()];
   }
 
   /** Null: it was deleted. Throws Unsteady. */
@@ -89,11 +89,11 @@ export class LiveNode {
     }));
   }
 
-  #folders(...kinds: readonly string[]): Place[] {
+  #folders(): Place[] {
     return this.directories.flatMap(({ path }) => this.disk.listEntries(path)).flatMap((entry) => {
       const isLog = entry.isDirectory && entry.name !== METADATA_LOG_DIRECTORY;
       const name = isLog ? parsePartitionDirectory(entry.name) : null;
-      if (name === null || !kinds.includes(name.kind)) return [];
+      if (name?.kind !== "live" && name?.kind !== "future") return [];
       return { topic: name.topic, partition: name.partition };
     });
   }

@@ -34,7 +34,7 @@ export interface SavedLog {
   readonly startOffset: number;
   /** All below was there before the time of the backup, whatever its timestamps say. */
   readonly settledOffset: number;
-  /** Up to where it was compacted; null: never. */
+  /** Up to where it may have been compacted; null: it never was. */
   readonly cleanedOffset: number | null;
   readonly segments: readonly SavedSegment[];
 }

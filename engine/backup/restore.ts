@@ -110,8 +110,8 @@ class Restore {
     if (this.#plan.transactions !== null) this.#repair(log, planned, written);
     destination.ends.set(topic, partition, log.logEndOffset);
     if (log.logStartOffset > 0) destination.starts.set(topic, partition, log.logStartOffset);
-    if (cleanedOffset === null) return;
-    destination.cleaned.set(topic, partition, Math.min(cleanedOffset, log.activeBaseOffset) as Offset);
+    // Named, so that its gaps are legal. All counts as dirty: it may have been copied in mid-compaction.
+    if (cleanedOffset !== null) destination.cleaned.set(topic, partition, log.logStartOffset);
   }
 
   /** Recovery then checks every batch as it lies there, and makes indexes, epochs and producer state. */

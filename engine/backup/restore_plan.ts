@@ -67,7 +67,8 @@ export function planRestore(tools: Tools, point: RestorePoint): RestorePlan {
       : endAtTime(tools, log, timeMs, isCommitted);
     const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
     if (endOffset !== atTime) losses.push(...lossesOfCut(tools, log, endOffset, atTime));
-    if (endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
+    const goesBack = point.timeMs !== null || endOffset !== atTime;
+    if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
       losses.push(`${nameOf(log)} was compacted later: keys that were written again may be missing`);
     }
     tools.onProgress("searching", done += bytesOf(batchChunksOf(log)), total);

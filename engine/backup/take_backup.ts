@@ -3,6 +3,7 @@ import { pause } from "../io/clock.ts";
 import { METADATA_LOG_DIRECTORY } from "../log/directory_names.ts";
 import { isJournalAhead } from "../log/journal/journal_replay.ts";
 import { META_PROPERTIES_FILE } from "../log/meta_properties.ts";
+import { CLEANED_SUFFIX, SWAP_SUFFIX } from "../log/segment_names.ts";
 import { BOOTSTRAP_FILE } from "../metadata/format.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { QUORUM_STATE_FILE } from "../metadata/quorum_state.ts";
@@ -140,6 +141,11 @@ class Backup {
       });
       if (log !== null) logs.set(nameOf(log), log);
     }
+    const afterwards = this.#node.checkpoints();
+    for (const [name, log] of logs) {
+      const cleaned = afterwards[log.directory]!.cleaned.get(log.topic, log.partition) ?? -1;
+      if (cleaned > (log.cleanedOffset ?? -1)) logs.set(name, { ...log, cleanedOffset: cleaned });
+    }
     return logs;
   }
 
@@ -153,11 +159,14 @@ class Backup {
     if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} is made anew again and again`);
     if (segments.length === 0) return null;
     const { cleaned, starts, synced } = checkpoints[directory]!;
+    // The checkpoint tells how far a compaction went only when it is over.
+    const isBeingCleaned = this.#node.disk.list(path)
+      .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
     const log = {
       topic, partition, topicId, directory, segments,
       startOffset: Math.max(starts.get(topic, partition) ?? 0, segments[0]!.baseOffset),
       settledOffset: before?.topicId === topicId ? endOfLog(before) : 0,
-      cleanedOffset: cleaned.get(topic, partition) ?? null,
+      cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : cleaned.get(topic, partition) ?? null,
     };
     const lost = firstLostOffset(log, synced.get(topic, partition) ?? 0);
     if (lost !== null) throw new Unsteady(`${path} lacks records from offset ${lost} on`);

@@ -20,8 +20,11 @@ export function scratchDisk(sync: (path: string) => Promise<void>): Disk {
   const changes: Partial<Disk> = {
     file(path) {
       const file = fileAt(path);
-      const syncs: Partial<DiskFile> = { sync: () => sync(file.path), syncNow() {} };
-      return Object.assign(file, syncs);
+      return Object.assign(file, {
+        sync: () => sync(file.path),
+        syncNow() {},
+        removeLater: () => Promise.resolve().then(() => file.remove()),
+      } satisfies Partial<DiskFile>);
     },
     replaceFile(path, bytes) {
       disk.remove(`${path}.tmp`);

@@ -32,11 +32,12 @@ export class MovedClock extends LeapingClock {
     super.atEndOfTick(action);
   }
 
-  async settled(): Promise<void> {
+  /** `isBusy` tells of work that does not go through the clock. */
+  async settled(isBusy: () => boolean): Promise<void> {
     for (let [turn, quiet] = [0, 0]; turn < TURNS_MAX && quiet < QUIET_TURNS; turn++) {
       const before = this.#slices;
       await pause(1);
-      quiet = before === this.#slices ? quiet + 1 : 0;
+      quiet = before === this.#slices && !isBusy() ? quiet + 1 : 0;
     }
   }
 }

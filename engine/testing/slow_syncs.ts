@@ -12,6 +12,10 @@ export class SlowSyncs {
     this.#clock = clock;
   }
 
+  get isSlow(): boolean {
+    return this.#delayMs > 0;
+  }
+
   delayBy(ms: number): void {
     this.#delayMs = ms;
     if (ms === 0) for (const end of this.#waiting) end();

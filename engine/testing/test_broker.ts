@@ -105,7 +105,7 @@ class Kit implements TestBroker {
     const { encoding = "utf8", isolation = "committed" } = options;
     requireOneOf("isolation", isolation, ["committed", "uncommitted"]);
     requireOneOf("encoding", encoding, ["utf8", "base64", "hex"]);
-    await this.#clock.settled(); // a commit is answered before its markers are written
+    await this.#settled(); // a commit is answered before its markers are written
     const { codecs } = this.#nodes.brokers[0]!;
     return this.#topic(topic).partitions.flatMap((_, index) =>
       [...recordsIn(this.#led(topic, index), codecs, { encoding, isolation })]);
@@ -158,9 +158,15 @@ class Kit implements TestBroker {
 
   async #advance(ms: number): Promise<void> {
     requireWhole("ms", ms, 0, TIME_MS_MAX - this.#clock.wallMs());
-    await this.#clock.settled(); // a pass of upkeep that is under way would not begin again
+    await this.#settled(); // a pass of upkeep that is under way would not begin again
     this.#clock.leap(ms);
-    await this.#clock.settled();
+    await this.#settled();
+  }
+
+  #settled(): Promise<void> {
+    const lags = (one: Partition) => one.isLed && one.highWatermark < one.log.logEndOffset;
+    return this.#clock.settled(() =>
+      !this.#syncs.isSlow && this.#stores.some(({ partitions }) => [...partitions.opened()].some(lags)));
   }
 
   get #stores(): Store[] {
