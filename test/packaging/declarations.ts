@@ -43,6 +43,7 @@ function emit(folder: string): void {
     extends: join(ROOT, "tsconfig.json"),
     compilerOptions: {
       noEmit: false,
+      noCheck: true, // that is the job of `npm run typecheck`
       declaration: true,
       emitDeclarationOnly: true,
       stripInternal: true,
