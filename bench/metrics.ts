@@ -13,7 +13,7 @@ import { freePort } from "../test/foreign/support/process.ts";
 import { createTopic } from "./load/admin.ts";
 import { askProbe } from "./load/ask_probe.ts";
 import { generatorCommand, measureWith } from "./load/generator.ts";
-import { processMemory } from "./load/machine.ts";
+import { processCpuSeconds, processMemory } from "./load/machine.ts";
 import { figuresOf } from "./load/measurement.ts";
 import type { Figures } from "./load/measurement.ts";
 import type { Stalls } from "./load/stall_probe.ts";
@@ -34,10 +34,14 @@ const metricsPort = freePort();
 const PLAIN: BrokerOptions = { flush: "os", dirRoot: null, properties: {}, environment: {}, bunArguments: [] };
 const MEASURED: BrokerOptions = { ...PLAIN, flags: ["--metrics-port", String(metricsPort)] };
 
-async function scrape(): Promise<{ tookMs: number; bytes: number }> {
+/** `madeMs`: until the answer begins. */
+async function scrape(): Promise<{ madeMs: number; tookMs: number; bytes: number }> {
   const startMs = performance.now();
-  const { byteLength } = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).arrayBuffer();
-  return { tookMs: performance.now() - startMs, bytes: byteLength };
+  const { body } = await fetch(`http://127.0.0.1:${metricsPort}/metrics`);
+  const madeMs = performance.now() - startMs;
+  let bytes = 0;
+  for await (const chunk of body as ReadableStream<Uint8Array>) bytes += chunk.length;
+  return { madeMs, tookMs: performance.now() - startMs, bytes };
 }
 
 function spread(figures: readonly number[]): string {
@@ -69,16 +73,21 @@ async function page(): Promise<void> {
   await fill(broker.port, Number(values.topics));
   const first = await scrape();
   console.log(`${(first.bytes / 1e6).toFixed(1)} MB; the first scrape, which opens the logs: ${first.tookMs.toFixed(0)} ms`);
-  const [times, turns]: [number[], number[]] = [[], []];
+  const [times, made, turns]: [number[], number[], number[]] = [[], [], []];
+  const cpuBefore = processCpuSeconds(broker.pid);
   for (let index = 0; index < SCRAPES; index++) {
     await Bun.sleep(200);
     await askProbe(probe);
-    times.push((await scrape()).tookMs);
+    const { madeMs, tookMs } = await scrape();
+    times.push(tookMs);
+    made.push(madeMs);
     // The probe tells by how much a timer of 1 ms came late.
     turns.push(((await askProbe(probe) as Stalls).own?.maxMs ?? NaN) + 1);
   }
-  console.log(`a scrape: ${spread(times)}; goal 50\nits longest turn of the loop: ${spread(turns)}; goal 5`);
-  console.log(`memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`);
+  console.log(`a scrape: ${spread(times)}; goal 50; of it until the first byte ${spread(made)}`);
+  console.log(`its longest turn of the loop: ${spread(turns)}; goal 5`);
+  const cpuMs = (processCpuSeconds(broker.pid) - cpuBefore) * 1000 / SCRAPES;
+  console.log(`processor time, with the probe's: ${cpuMs.toFixed(0)} ms a scrape; memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`);
   await broker.stop();
 }
 

@@ -5,9 +5,16 @@ export type MetricKind = "counter" | "gauge" | "summary" | "untyped";
 
 export type Labels = Readonly<Record<string, string | number>>;
 
-/** A page may have megabytes. It becomes bytes piece by piece, so that no step takes long. */
-const PIECE_LENGTH = 32 * 1024;
+/** Most metrics have one line, some have megabytes: each piece is larger than the one before. */
+const PIECE_BYTES_MIN = 512;
+const PIECE_BYTES_MAX = 256 * 1024;
+const PIECE_GROWTH = 8;
 
+/** Of a line, beside its name and labels: a partition and a value. */
+const NUMBERS_BYTES_MAX = 64;
+
+const [LINE_FEED, QUOTE, COMMA, ZERO] = [10, 34, 44, 48];
+const NO_BYTES = new Uint8Array(0);
 const QUANTILES = [0.5, 0.9, 0.99, 1];
 const UTF8 = new TextEncoder();
 
@@ -35,43 +42,53 @@ export class Exposition {
 
   /** Without metrics that have no values. */
   pieces(): Uint8Array[] {
-    const pieces: Uint8Array[] = [];
-    let small = "";
-    for (const { full, rest } of this.#families) {
-      if (full.length > 0) pieces.push(...full, UTF8.encode(rest));
-      else small += rest;
-    }
-    return [...pieces, UTF8.encode(small)].filter((piece) => piece.length > 0);
+    const all = this.#families.map((family) => family.pieces());
+    // Each piece is a write to the socket.
+    const small = Buffer.concat(all.filter((pieces) => pieces.length <= 2).flat());
+    return [small, ...all.filter((pieces) => pieces.length > 2).flat()];
   }
 }
 
+/** Its lines are written as bytes: as strings, a hundred thousand are much garbage (bench/metrics.ts). */
 export class Family {
-  /** Its text: pieces, and what is too short for another one. */
-  readonly full: Uint8Array[] = [];
-  rest = "";
-  readonly #name: string;
-  /** Until the first value comes. */
-  #head: string | null;
+  readonly #name: Uint8Array;
+  /** The name, and what follows it up to the number of a partition. */
+  readonly #partitionStart: Uint8Array;
+  readonly #head: string;
+  readonly #full: Uint8Array[] = [];
+  #piece: Uint8Array = NO_BYTES;
+  #at = 0;
 
   constructor(name: string, head: string) {
-    this.#name = name;
+    this.#name = UTF8.encode(name);
+    this.#partitionStart = UTF8.encode(`${name}{partition="`);
     this.#head = head;
   }
 
-  add(value: number, labels: Labels = {}): void {
-    this.addLabelled(value, labelText(labels));
+  pieces(): Uint8Array[] {
+    return this.#at === 0 ? [] : [...this.#full, this.#piece.subarray(0, this.#at)];
   }
 
-  /** For many values with the same labels, which `labelText` or `partitionLabels` made. */
-  addLabelled(value: number, labels: string): void {
-    if (this.#head !== null) {
-      this.rest = this.#head;
-      this.#head = null;
-    }
-    this.rest += `${this.#name}${labels}${value}\n`;
-    if (this.rest.length < PIECE_LENGTH) return;
-    this.full.push(UTF8.encode(this.rest));
-    this.rest = "";
+  add(value: number, labels: Labels = {}): void {
+    this.addLabelled(value, encodeLabels(labels));
+  }
+
+  /** For many values with the same labels, which `encodeLabels` made. */
+  addLabelled(value: number, labels: Uint8Array): void {
+    this.#makeRoom(labels);
+    this.#put(this.#name);
+    this.#put(labels);
+    this.#putNumber(value, LINE_FEED);
+  }
+
+  /** `others`: one label or more. */
+  addOfPartition(value: number, partition: number, others: Uint8Array): void {
+    this.#makeRoom(others);
+    this.#put(this.#partitionStart);
+    this.#putNumber(partition, QUOTE);
+    this.#put(others);
+    this.#piece[this.#at - others.length] = COMMA; // in place of their brace
+    this.#putNumber(value, LINE_FEED);
   }
 
   /** To a summary. */
@@ -79,21 +96,40 @@ export class Family {
     for (const quantile of QUANTILES) {
       this.add(times.quantileMs(quantile, nowMs) / 1000, { ...labels, quantile });
     }
-    this.addLabelled(times.sumMs / 1000, `_sum${labelText(labels)}`);
-    this.addLabelled(times.count, `_count${labelText(labels)}`);
+    this.addLabelled(times.sumMs / 1000, encodeLabels(labels, "_sum"));
+    this.addLabelled(times.count, encodeLabels(labels, "_count"));
+  }
+
+  #makeRoom(labels: Uint8Array): void {
+    const needed = this.#name.length + labels.length + NUMBERS_BYTES_MAX;
+    if (this.#at + needed <= this.#piece.length) return;
+    this.#full.push(this.#at === 0 ? UTF8.encode(this.#head) : this.#piece.subarray(0, this.#at));
+    const grown = Math.min(this.#piece.length * PIECE_GROWTH, PIECE_BYTES_MAX);
+    this.#piece = new Uint8Array(Math.max(needed, grown, PIECE_BYTES_MIN));
+    this.#at = 0;
+  }
+
+  #put(bytes: Uint8Array): void {
+    this.#piece.set(bytes, this.#at);
+    this.#at += bytes.length;
+  }
+
+  #putNumber(value: number, behind: number): void {
+    const piece = this.#piece;
+    if (value >= 0 && value < 10 && Number.isInteger(value)) piece[this.#at++] = ZERO + value;
+    else {
+      const text = String(value);
+      for (let index = 0; index < text.length; index++) piece[this.#at++] = text.charCodeAt(index);
+    }
+    piece[this.#at++] = behind;
   }
 }
 
-/** All that stands between a name and its value. */
-export function labelText(labels: Labels): string {
+/** All that stands between the name of a family and a value. */
+export function encodeLabels(labels: Labels, suffix = ""): Uint8Array {
   let text = "";
   for (const name in labels) text += `${text === "" ? "{" : ","}${name}="${escaped(labels[name]!)}"`;
-  return text === "" ? " " : `${text}} `;
-}
-
-/** `others`, which `labelText` made, and the number of a partition. */
-export function partitionLabels(partition: number, others: string): string {
-  return `{partition="${partition}",${others.slice(1)}`;
+  return UTF8.encode(`${suffix}${text}${text === "" ? " " : "} "}`);
 }
 
 function escaped(value: string | number): string | number {

@@ -3,7 +3,7 @@ import type { GroupCoordinator } from "../../group/group_coordinator.ts";
 import type { Turn } from "../../io/turn.ts";
 import type { Store } from "../../store/store.ts";
 import type { Allowance } from "./allowance.ts";
-import { labelText, partitionLabels } from "./exposition.ts";
+import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
 import { PartitionEnds } from "./partition_ends.ts";
 
@@ -22,7 +22,7 @@ export interface GroupAllowances {
 
 interface Subscription {
   readonly topic: string;
-  readonly labels: string;
+  readonly labels: Uint8Array;
   readonly offsets: ReadonlyMap<number, CommittedOffset>;
 }
 
@@ -51,7 +51,7 @@ export class GroupMetrics {
       members.add(memberCount, { consumergroup });
       for (const [topic, offsets] of committed ?? []) {
         if (!this.#allowed.subscriptions.take()) continue;
-        subscriptions.push({ topic, labels: labelText({ consumergroup, topic }), offsets });
+        subscriptions.push({ topic, labels: encodeLabels({ consumergroup, topic }), offsets });
         if (this.#store.peers !== null) this.#ends.want(topic, offsets.keys());
       }
     }
@@ -76,9 +76,8 @@ export class GroupMetrics {
         offsetSum += offset;
         behindSum += behind;
         if (!this.#allowed.offsets.take()) continue;
-        const ofPartition = partitionLabels(partition, labels);
-        current.addLabelled(offset, ofPartition);
-        if (!Number.isNaN(behind)) lag.addLabelled(behind, ofPartition);
+        current.addOfPartition(offset, partition, labels);
+        if (!Number.isNaN(behind)) lag.addOfPartition(behind, partition, labels);
       }
       currentSum.addLabelled(offsetSum, labels);
       if (!Number.isNaN(behindSum)) lagSum.addLabelled(behindSum, labels);

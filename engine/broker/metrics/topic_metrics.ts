@@ -4,7 +4,7 @@ import type { Partition } from "../../partition/partition.ts";
 import type { Traffic } from "../../partition/traffic.ts";
 import type { Store } from "../../store/store.ts";
 import type { Allowance } from "./allowance.ts";
-import { labelText, partitionLabels } from "./exposition.ts";
+import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
 
 /** Partitions that are added before the clock is looked at. */
@@ -67,7 +67,7 @@ export class TopicMetrics {
 
   async addAll(turn: Turn): Promise<void> {
     for (const topic of this.#store.image.topics()) {
-      const labels = labelText({ topic: topic.name });
+      const labels = encodeLabels({ topic: topic.name });
       this.#addTopic(topic, labels);
       for (let next = 0; next < topic.partitions.length; next = this.#addSome(topic, next, labels)) {
         if (turn.isOver) await turn.next();
@@ -80,7 +80,7 @@ export class TopicMetrics {
     return (leader < 0 ? this.#firstBroker : leader) === this.#store.nodeId;
   }
 
-  #addTopic({ id, partitions }: TopicImage, labels: string): void {
+  #addTopic({ id, partitions }: TopicImage, labels: Uint8Array): void {
     const isTold = partitions.length > 0 && this.#tellsOf(partitions[0]!);
     const traffic = this.#store.partitions.traffic.find(id);
     if ((!isTold && traffic === undefined) || !this.#allowed.topics.take()) return;
@@ -88,7 +88,7 @@ export class TopicMetrics {
     if (traffic !== undefined) this.#addTraffic(traffic, labels);
   }
 
-  #addTraffic(traffic: Traffic, labels: string): void {
+  #addTraffic(traffic: Traffic, labels: Uint8Array): void {
     const of = this.#of;
     of.messagesIn.addLabelled(traffic.messagesIn, labels);
     of.bytesIn.addLabelled(traffic.bytesIn, labels);
@@ -100,29 +100,30 @@ export class TopicMetrics {
   }
 
   /** Returns the partition to go on with. */
-  #addSome(topic: TopicImage, from: number, ofTopic: string): number {
+  #addSome(topic: TopicImage, from: number, ofTopic: Uint8Array): number {
     const { nodeId, partitions } = this.#store;
     const end = Math.min(from + PARTITIONS_A_LOOK, topic.partitions.length);
+    const config = partitions.openedAt(topic.name, from)?.log.config ?? this.#store.logConfigOf(topic);
     for (let index = from; index < end; index++) {
       const image = topic.partitions[index]!;
-      if (image.replicas.includes(nodeId)) this.#count(topic, image);
+      if (image.replicas.includes(nodeId)) this.#count(image, config.minInsyncReplicas);
       else if (!this.#tellsOf(image)) continue;
       if (!this.#allowed.partitions.take()) continue;
       const opened = partitions.openedAt(topic.name, index);
       const partition = opened ?? partitions.findById(topic.id, index);
-      this.#addPartition(image, partition, partitionLabels(index, ofTopic));
+      this.#addPartition(image, partition, index, ofTopic);
       if (opened === undefined) return index + 1; // to open a log takes its time
     }
     return end;
   }
 
-  #count(topic: TopicImage, image: PartitionImage): void {
+  #count(image: PartitionImage, minInsyncReplicas: number): void {
     const { addingReplicas, isr, leader, removingReplicas, replicas } = image;
     const counts = this.#counts;
     counts.held++;
     if (leader !== this.#store.nodeId) return;
     counts.led++;
-    const minIsr = Math.min(this.#store.logConfigOf(topic).minInsyncReplicas, replicas.length);
+    const minIsr = Math.min(minInsyncReplicas, replicas.length);
     // Replicas that are being added are not missed yet.
     if (isr.length < replicas.length - addingReplicas.length) counts.underReplicated++;
     if (isr.length < minIsr) counts.underMinIsr++;
@@ -130,24 +131,29 @@ export class TopicMetrics {
     if (addingReplicas.length + removingReplicas.length > 0) counts.reassigning++;
   }
 
-  #addPartition(image: PartitionImage, partition: Partition | undefined, labels: string): void {
+  #addPartition(
+    image: PartitionImage,
+    partition: Partition | undefined,
+    index: number,
+    labels: Uint8Array,
+  ): void {
     const of = this.#of;
     const { isr, leader, replicas } = image;
-    if (partition !== undefined) of.sizeBytes.addLabelled(partition.log.sizeBytes, labels);
+    if (partition !== undefined) of.sizeBytes.addOfPartition(partition.log.sizeBytes, index, labels);
     if (!this.#tellsOf(image)) return;
-    of.inSyncReplicas.addLabelled(isr.length, labels);
-    of.leader.addLabelled(leader, labels);
-    of.isPreferred.addLabelled(Number(leader === replicas[0]), labels);
-    of.replicas.addLabelled(replicas.length, labels);
-    of.underReplicated.addLabelled(Number(isr.length < replicas.length), labels);
+    of.inSyncReplicas.addOfPartition(isr.length, index, labels);
+    of.leader.addOfPartition(leader, index, labels);
+    of.isPreferred.addOfPartition(Number(leader === replicas[0]), index, labels);
+    of.replicas.addOfPartition(replicas.length, index, labels);
+    of.underReplicated.addOfPartition(Number(isr.length < replicas.length), index, labels);
     if (partition === undefined || leader < 0) return;
-    of.currentOffset.addLabelled(partition.highWatermark, labels);
-    of.oldestOffset.addLabelled(partition.log.logStartOffset, labels);
+    of.currentOffset.addOfPartition(partition.highWatermark, index, labels);
+    of.oldestOffset.addOfPartition(partition.log.logStartOffset, index, labels);
   }
 
   #addTotals(): void {
     const total = this.#store.partitions.traffic.total();
-    this.#addTraffic(total, labelText({}));
+    this.#addTraffic(total, encodeLabels({}));
     this.#of.replicationIn.add(total.replicationBytesIn);
     this.#of.replicationOut.add(total.replicationBytesOut);
     const { atMinIsr, held, led, reassigning, underMinIsr, underReplicated } = this.#counts;
