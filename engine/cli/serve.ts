@@ -25,7 +25,7 @@ import type { PropertiesFile } from "../model/properties_file.ts";
 import { Store } from "../store/store.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
-import { tellOfStore, withoutFloods } from "./node_log.ts";
+import { isUnused, tellOfStore, withoutFloods } from "./node_log.ts";
 import { readPropertiesFile } from "./properties_file.ts";
 import {
   DEFAULT_DIRECTORY, DEFAULT_HOST, DEFAULT_PORT, SEAT_FILE, applyListenerFlags,
@@ -162,6 +162,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   Broker.checkAddresses(probe, config.listeners);
   startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const version = releaseVersion();
+  const wasUnused = isUnused(dir) && !flags.switch("adopt");
   const openedMs = clock.monotonicMs();
   const adopt = flags.switch("adopt") ? { adopt: loadAdopted().adoptFolders } : {};
   const role = clusterRole(config);
@@ -176,7 +177,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   }
   const membership = role === "alone" ? null : await loadMembership().join(parts, signals.first, role);
   const store = membership?.store ?? await Store.open({ ...parts, ...adopt });
-  tellOfStore(store, logger, Math.round(clock.monotonicMs() - openedMs));
+  tellOfStore(store, logger, Math.round(clock.monotonicMs() - openedMs), wasUnused);
   store.problems.add(() => settings.problems);
   let broker: Broker | null = null;
   let health: Pick<Listener, "stop"> | null = null;

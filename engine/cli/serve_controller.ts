@@ -10,6 +10,7 @@ import { formatHostAndPort } from "../model/listener.ts";
 import { startController } from "../node/lone_controller.ts";
 import type { StoreOptions } from "../store/store.ts";
 import type { Terminal } from "./command.ts";
+import { tellOfQuorum } from "./node_log.ts";
 import { NodeMetrics } from "./node_metrics.ts";
 import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
@@ -32,6 +33,7 @@ export async function serveController(
   const { nodeId } = config;
   logger.info("a controller of millrace starts", { version, clusterId, nodeId, dir });
   const { quorum } = node;
+  tellOfQuorum(quorum, logger, clock);
   const startedMs = clock.wallMs();
   quorum.onImage((image, delta) => {
     // A start replays old changes first. They end with this controller's own registration.

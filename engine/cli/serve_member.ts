@@ -10,6 +10,7 @@ import { OwnSource } from "../node/own_source.ts";
 import { joinCluster } from "../store/join_cluster.ts";
 import type { JoinOptions } from "../store/join_cluster.ts";
 import type { Store, StoreOptions } from "../store/store.ts";
+import { tellOfQuorum } from "./node_log.ts";
 
 /** Others take over what this broker leads, which takes a second or two. Nobody may be there to do so. */
 const LEAVE_MS_MAX = 30_000;
@@ -57,6 +58,7 @@ export async function join(
   let quorum: Membership["quorum"] = null;
   const made = (node: ControllerNode) => {
     quorum = node.quorum;
+    tellOfQuorum(quorum, logger, clock);
   };
   const { failed, member, store } = await joinCluster({
     ...options, disk, dialer: new DirectDialer(disk.native), hostName: hostname(), cancelled,

@@ -21,7 +21,7 @@ export function replayForLine(
 
 /** Numbers of members; undefined: there is no such group. */
 function textOf({ key, kind, value }: GroupRecord, before?: number, now?: number): string | null {
-  if (now === undefined) return before === undefined ? null : "removed, or made anew for another protocol";
+  if (now === undefined) return before === undefined ? null : "deleted, expired, or changes its protocol";
   if (kind === "consumerMember" || kind === "shareMember" || kind === "streamsMember") {
     if (now === before) return null;
     const what = value === null ? "is gone" : `joins, client ${value.clientId} at ${value.clientHost}`;

@@ -2,13 +2,17 @@ import type { LogFields } from "../io/logger.ts";
 import type { Log } from "./log.ts";
 
 interface RecoveredEntry {
-  readonly log: Pick<Log, "recovery"> | null;
+  readonly log: Pick<Log, "recovery" | "topic" | "partition"> | null;
   readonly needsRecovery: boolean;
 }
+
+/** Of the logs that were cut. */
+const NAMED_MAX = 20;
 
 /** What the recovery of these logs came to, in figures for one line. */
 export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
   const sum = { logs: 0, left: 0, scannedBytes: 0, truncatedBytes: 0, deletedSegments: 0 };
+  const cut: string[] = [];
   for (const { log, needsRecovery } of entries) {
     if (needsRecovery) sum.left++;
     if (log === null) continue;
@@ -16,6 +20,9 @@ export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
     sum.scannedBytes += log.recovery.scannedBytes;
     sum.truncatedBytes += log.recovery.truncatedBytes;
     sum.deletedSegments += log.recovery.deletedSegments;
+    const isCut = log.recovery.truncatedBytes + log.recovery.deletedSegments > 0;
+    if (isCut) cut.push(`${log.topic}-${log.partition}`);
   }
-  return sum;
+  if (cut.length > NAMED_MAX) cut.splice(NAMED_MAX, Infinity, "...");
+  return cut.length === 0 ? sum : { ...sum, cut: cut.join() };
 }

@@ -34,9 +34,10 @@ function* ofFeatures(image: MetadataImage, { base }: ImageDelta): Generator<Line
 }
 
 function* ofBrokers(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
+  if (image.brokers.size === 1 && base.brokers.size === 1) return; // it says itself when it starts and stops
   for (const [brokerId, now] of image.brokers) {
     const before = base.brokers.get(brokerId);
-    if (before?.epoch !== now.epoch) {
+    if (before?.incarnationId !== now.incarnationId) {
       const addresses = now.endpoints.map(({ host, port }) => formatHostAndPort(host, port)).join();
       yield ["info", "broker registered", { brokerId, addresses, rack: now.rack ?? undefined }];
     } else if (now.fenced && !before.fenced) {
@@ -59,7 +60,9 @@ function* ofTopics(image: MetadataImage, delta: ImageDelta): Generator<Line> {
     const { name: topic, partitions: all } = image.topicById(id)!;
     const [from, to] = [delta.base.topicById(id)?.partitions.length, all.length];
     const replicas = all[0]?.replicas.length;
-    if (from === undefined) yield ["info", "topic created", { topic, id, partitions: to, replicas }];
+    const own = image.configs(ConfigResourceType.TOPIC, topic);
+    const configs = Array.from(own, (pair) => pair.join("=")).join(" ") || undefined;
+    if (from === undefined) yield ["info", "topic created", { topic, id, partitions: to, replicas, configs }];
     else if (from !== to) yield ["info", "partitions added", { topic, from, to }];
   }
 }
@@ -69,7 +72,8 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
     const [before, now] = [base.parts.configs.get(key), image.parts.configs.get(key)];
     const resource = now ?? before;
     if (resource === undefined) continue;
-    if (resource.type === ConfigResourceType.TOPIC && image.topic(resource.name) === undefined) continue;
+    const comesOrGoes = image.topic(resource.name)?.id !== base.topic(resource.name)?.id;
+    if (resource.type === ConfigResourceType.TOPIC && comesOrGoes) continue;
     const of = { [nameIn(ConfigResourceType, resource.type).toLowerCase()]: resource.name || "(all)" };
     for (const name of new Set([...before?.values.keys() ?? [], ...now?.values.keys() ?? []])) {
       const [from, to] = [before?.values.get(name), now?.values.get(name)];

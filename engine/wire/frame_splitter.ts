@@ -136,7 +136,7 @@ export class FrameSplitter {
     this.#prefix = 0;
     this.#prefixBytes = 0;
     if (length < 0) this.#fail("MALFORMED", `frame of ${length} bytes`);
-    if (length > this.lengthMax) this.#fail("TOO_LARGE", `frame of ${length} bytes`);
+    if (length > this.lengthMax) this.#fail("TOO_LARGE", `frame of ${length} bytes${guessAt(length)}`);
     this.#length = length;
     return true;
   }
@@ -217,4 +217,11 @@ export function joinFrame(frame: Frame): Frame {
   }
   assert(at === frame.length, "pieces are not the frame", at, frame.length);
   return { bytes, start: 0, end: at, rest: NO_PIECES, length: at, own: NO_PIECES };
+}
+
+/** Another protocol at this port is the usual cause: its first bytes are read as a length. */
+function guessAt(length: number): string {
+  if (length >>> 16 === 0x1603) return " (it looks like TLS, which is not spoken here)";
+  const start = String.fromCharCode(length >>> 24, length >>> 16 & 0xff, length >>> 8 & 0xff, length & 0xff);
+  return ["GET ", "HEAD", "POST", "HTTP"].includes(start) ? " (it looks like HTTP)" : "";
 }

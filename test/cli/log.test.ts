@@ -57,6 +57,11 @@ test("the life of a topic, with what was refused", async () => {
   await logged(/topic deleted topic=orders/);
 });
 
+test("a browser at the port of clients", async () => {
+  await fetch(`http://127.0.0.1:${port}/`).catch(() => null);
+  await logged(/closing a connection: .+ looks like HTTP/);
+});
+
 test("no secret is told", async () => {
   await configure(4, "1", "some.plugin.key", "hunter2");
   await logged(/config changed broker=1 name=some.plugin.key from=\(default\) to=\(hidden\)/);
