@@ -1,6 +1,6 @@
 import { TRANSACTION_STATE_TOPIC } from "../coordinator/internal_topic.ts";
 import { pause } from "../io/clock.ts";
-import { METADATA_LOG_DIRECTORY } from "../log/directory_names.ts";
+import { METADATA_LOG_DIRECTORY, SEAT_FILE } from "../log/directory_names.ts";
 import { isJournalAhead } from "../log/journal/journal_replay.ts";
 import { META_PROPERTIES_FILE } from "../log/meta_properties.ts";
 import { CLEANED_SUFFIX, SWAP_SUFFIX } from "../log/segment_names.ts";
@@ -37,7 +37,7 @@ const SETTLE_MS = 2;
 const MEMBER_SETTLE_MS = 1000;
 const PASSES_MAX = 50;
 /** Who the node is, and its place in a cluster. A restore makes the other files beside the logs anew. */
-const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, "cluster.properties"];
+const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, SEAT_FILE];
 
 /** Rejects with DataDirectoryError, DiskFault, UsageError; earlier backups are as they were then. */
 export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOptions): Promise<TakenBackup> {

@@ -4,8 +4,7 @@ import { chosenListener, partAdvertised } from "../model/chosen_listener.ts";
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 9092;
 export const DEFAULT_DIRECTORY = "./data";
-/** In the data directory of a node that has joined others, or was joined (seat.ts). */
-export const SEAT_FILE = "cluster.properties";
+export { SEAT_FILE } from "../log/directory_names.ts";
 
 /** The address that the command line names, wins over the listeners of the file: `overrides` gets them. */
 export function applyListenerFlags(

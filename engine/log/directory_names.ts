@@ -36,6 +36,9 @@ export const JOURNAL_DIRECTORY = "millrace.journal";
 /** Marks a directory that `millrace restore` has not finished. Kafka, too, refuses to start beside it. */
 export const RESTORING_DIRECTORY = "millrace.restoring";
 
+/** Of a node that has joined others, or was joined (cli/seat.ts). */
+export const SEAT_FILE = "cluster.properties";
+
 export const LOCK_FILE = ".lock";
 
 /** What file systems allow. */

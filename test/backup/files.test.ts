@@ -17,12 +17,11 @@ import type { LeaderEpoch, Offset } from "../../engine/model/offsets.ts";
 import { stampBatch } from "../../engine/model/record_batch.ts";
 import { batchOf } from "../broker/harness.ts";
 import { unpackGolden } from "../support/golden.ts";
-import { command, newPaths, refusal, restored, startNode } from "./world.ts";
+import { SILENT, command, newPaths, refusal, restored, startNode } from "./world.ts";
 
 setDefaultTimeout(120_000);
 const path = newPaths();
 const SEGMENT = "t-0/00000000000000000000.log";
-const SILENT = { out() {}, error() {}, drained: () => Promise.resolve(), interactive: false };
 const below = (dir: string) => readdirSync(dir, { recursive: true, encoding: "utf8" }).map((name) => join(dir, name));
 const chunksIn = (backups: string) => below(backups).filter((name) => /[0-9a-f]{64}$/.test(name)).sort();
 

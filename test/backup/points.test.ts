@@ -1,5 +1,5 @@
 /** What a restore gives back at a time and at an offset. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, setDefaultTimeout, setSystemTime, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { CompressionTypes } from "kafkajs";
 import { ZERO_UUID } from "../../engine/base/uuid.ts";
@@ -14,6 +14,7 @@ import { adminAt, producerAt } from "../testing/clients.ts";
 import { command, moment, newPaths, refusal, restored, startNode } from "./world.ts";
 
 setDefaultTimeout(120_000);
+afterEach(() => void setSystemTime());
 const path = newPaths();
 
 test("an offset within a compressed batch: groups go back with it, and no producer id comes again", async () => {
@@ -74,7 +75,9 @@ test("a time before topics and records were deleted, and before a compaction", a
   expect(["gone", "trimmed", "table"].map(newest.values)).toEqual([["late"], ["late"], ["late"]]);
 });
 
-test("at every step of two commits each is there in all partitions or in none", async () => {
+// In haste the second commit is decided in the millisecond in which the first one ended. Until it is complete its
+// markers cannot be told from the first one's, and the restore takes the moment before.
+test.each([false, true])("at every step two commits are in all partitions or in none (in haste: %p)", async (isInHaste) => {
   const backups = path();
   await using node = await startNode(path(), { t: 2, __transaction_state: 1 });
   const producer = { producerId: 7, producerEpoch: 0 };
@@ -99,15 +102,22 @@ test("at every step of two commits each is there in all partitions or in none", 
     const decide = note(TransactionState.PREPARE_COMMIT);
     const steps = [note(TransactionState.ONGOING), write(0), write(1), decide, mark(0), mark(1), note(TransactionState.COMPLETE_COMMIT)];
     for (const [at, step] of steps.entries()) {
+      if (isInHaste && number === 0 && at === 4) setSystemTime(Date.now());
       const result = step();
       if (!result.ok) throw new Error(result.message);
       await result.settled;
-      expected.push([await moment(), ["0", "1"].slice(0, number + Number(at >= steps.indexOf(decide)))]);
+      if (isInHaste && (number === 0 ? at >= 4 : at <= 3)) {
+        if (step !== decide) continue;
+        expected.splice(0, Infinity, [Date.now(), ["0"]]);
+        setSystemTime();
+        await moment();
+      } else expected.push([await moment(), ["0", "1"].slice(0, number + Number(at >= (isInHaste ? steps.length - 1 : steps.indexOf(decide))))]);
     }
   }
   await command("backup", node.dir, backups);
   for (const [time, values] of expected) {
     await using copy = await restored(backups, path(), "--to-time", time);
+    if (isInHaste && values.length === 1) expect(await command("restore", backups, path(), "--to-time", time, "--dry-run")).toContain(new Date(expected[0]![0] - 1).toISOString());
     expect(copy.values("t")).toEqual([...values, ...values]);
     await using again = await producerAt(copy.brokers, { transactionalId: "id" });
     const transaction = await again.transaction();

@@ -27,6 +27,7 @@ export function newPaths(): () => string {
   return () => join(root, String(++count));
 }
 
+export const SILENT = { out() {}, error() {}, drained: () => Promise.resolve(), interactive: false };
 const COMMANDS = { backup: backupCommand, restore: restoreCommand, check: checkCommand };
 
 /** What a command printed, in this process. Rejects unless it succeeds. */
@@ -34,7 +35,7 @@ export async function command(name: keyof typeof COMMANDS, ...args: (string | nu
   let out = "";
   const write = (text: string | Uint8Array) => void (out += String(text));
   const { flags, positionals } = parseCommand(COMMANDS[name], args.map(String));
-  const terminal = { out: write, error: write, drained: () => Promise.resolve(), interactive: false };
+  const terminal = { ...SILENT, out: write, error: write };
   const code = await COMMANDS[name].run(flags, positionals, terminal).catch((cause: Error) => {
     throw new Error(out + cause.message, { cause });
   });

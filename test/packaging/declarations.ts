@@ -117,7 +117,7 @@ class Gathering {
   /** Names that come from other files, with these. */
   #passedOn(path: string): ReadonlyMap<string, string> {
     return new Map([...readFileSync(path, "utf8").matchAll(PASSED_ON)].flatMap(([, names, from]) =>
-      names!.split(",").map((name) => [name.trim(), resolve(dirname(path), asOutput(from!))] as const)));
+      names!.match(/\w+/g)!.map((name) => [name, resolve(dirname(path), asOutput(from!))] as const)));
   }
 
   /** What the compiler prints begins a declaration, its comment and its end at the first column, nothing else. */
