@@ -105,6 +105,11 @@ export class SnapshotKeeper {
     if (this.#bytesSince >= this.#options.settings.snapshotBytes) this.#begin(image, controls);
   }
 
+  /** Resolves when no snapshot is being written: nothing touches the log or its folder then. */
+  async settled(): Promise<void> {
+    await this.#running;
+  }
+
   async close(image: MetadataImage, controls: readonly ControlRecord[]): Promise<void> {
     await this.#running;
     const newest = this.#snapshots.at(-1);
@@ -148,6 +153,7 @@ export class SnapshotKeeper {
     while (this.#snapshots.length >= 2 && this.#isTooMuch(clock.wallMs())) {
       const [oldest, next] = this.#snapshots as [SnapshotFile, SnapshotFile];
       const { log } = this.#options;
+      if (next.endOffset > log.stableOffset) return; // a broker sees records before it has written them
       log.deleteRecordsBefore(next.endOffset);
       log.enforceRetention(clock.wallMs(), log.stableOffset);
       this.#disk.remove(`${this.#dir}/${oldest.name}`);

@@ -106,6 +106,7 @@ export class FollowedLog {
     this.#image = snapshot.image;
     const { endOffset } = this.#replay;
     this.#log = this.#openLog(0 as Offset, options.cleanStop);
+    this.#dropOtherHistory(snapshot.image.position.epoch);
     if (endOffset > this.#log.logEndOffset) {
       // The snapshot reaches beyond the log, and says all that the log did.
       this.#log.discard();
@@ -311,6 +312,17 @@ export class FollowedLog {
     }
   }
 
+  /** A death within `beginWith` leaves the leader's snapshot beside the records that it replaces. */
+  #dropOtherHistory(snapshotEpoch: LeaderEpoch): void {
+    const { epochs: { latestEpoch }, logEndOffset, logStartOffset } = this.#log;
+    if (logEndOffset === logStartOffset || latestEpoch < 0 || latestEpoch >= snapshotEpoch) return;
+    this.#log.discard();
+    // A log that ends below its start is emptied.
+    this.#openLog((logEndOffset + 1) as Offset, false).discard();
+    this.#options.environment.disk.syncDirectory(this.#dir);
+    this.#log = this.#openLog(this.#replay.endOffset, false);
+  }
+
   #openLog(logStartOffset: Offset, cleanStop: boolean): Log {
     const { environment, onFault, settings } = this.#options;
     return Log.open({
@@ -364,6 +376,7 @@ export class FollowedLog {
     if (this.#fault !== null) return;
     this.#cancelWatch();
     try {
+      await this.#keeper.settled();
       await this.#log.close();
       await this.#options.environment.syncer.retire();
       await change();

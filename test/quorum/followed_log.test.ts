@@ -18,12 +18,12 @@ const batch = (offset: number, epoch: number, ...records: MetadataRecord[]) =>
   stampRaftBatch(encodeRaftBatch(records, NOW, crc32c), offset, epoch as LeaderEpoch);
 const FIRST = batch(0, 1, featureLevelRecord("metadata.version", 30), set("1"));
 
-function open(disk: SimulatedDisk, cleanStop = false) {
+function open(disk: SimulatedDisk, cleanStop = false, settings = METADATA_SETTINGS) {
   const clock = new TickingClock(NOW);
   const environment = createLogEnvironment({ disk, clock, random: new CountingRandom(), codecs });
   const logger = new RecordingLogger();
   const told: (string | undefined)[] = [];
-  const options = { environment, logger, dir: DATA_DIR, cleanStop, settings: METADATA_SETTINGS };
+  const options = { environment, logger, dir: DATA_DIR, cleanStop, settings };
   const log = new FollowedLog(options, (image, delta) =>
     told.push(`${image.configs(4, "").get("a")} ${[...delta.changedConfigs]}`));
   return { log, told, logger };
@@ -138,5 +138,72 @@ describe("followed metadata", () => {
     expect(told).toEqual(["2 4:"]);
     expect(logger.lines.filter((line) => line.includes("kept in memory only"))).toHaveLength(1);
     expect(await log.close()).toBe(false);
+  });
+});
+
+describe("a snapshot", () => {
+  /** One after each commit, and nothing else is kept. */
+  const EAGER = { ...METADATA_SETTINGS, snapshotBytes: 1, retentionBytes: 1 };
+  const ID = { endOffset: at(4), epoch: 2 as LeaderEpoch };
+
+  function leadersSnapshot(): Uint8Array {
+    const { log } = open(simulatedDisk());
+    log.append(Buffer.concat([FIRST, batch(2, 1, set("2")), batch(3, 2, set("3"))]));
+    log.commitTo(at(4));
+    return imageSnapshot({ image: log.image, controls: [] }, ID, NOW, crc32c);
+  }
+
+  async function withSnapshot(disk: SimulatedDisk): Promise<FollowedLog> {
+    const { log } = open(disk, false, EAGER);
+    log.append(FIRST);
+    log.commitTo(at(2));
+    await Bun.sleep(0);
+    expect(log.snapshots).toHaveLength(1);
+    return log;
+  }
+
+  test("of records that the log has not written deletes nothing", async () => {
+    const disk = simulatedDisk();
+    const log = await withSnapshot(disk);
+    disk.plan = ({ path }) => (path.endsWith(".log") ? "ENOSPC" : "go");
+    log.append(batch(2, 1, set("2")));
+    log.commitTo(at(3));
+    await Bun.sleep(0);
+    expect(log.snapshots).toHaveLength(2);
+    expect(open(afterKill(disk)).log.endOffset).toBe(at(3));
+  });
+
+  test("that is being written while the log is cut leaves the files that others are offered", async () => {
+    const disk = simulatedDisk();
+    const log = await withSnapshot(disk);
+    log.append(Buffer.concat([batch(2, 1, set("2")), batch(3, 1, set("lost"))]));
+    await log.flush();
+    disk.holdSyncs = true;
+    log.commitTo(at(3));
+    await Bun.sleep(0);
+    disk.holdSyncs = false;
+    const cut = log.cutAt(end(1, 3));
+    await Bun.sleep(0);
+    disk.releaseSyncs();
+    await cut;
+    await Bun.sleep(0);
+    expect(log.snapshots.map((id) => [id.endOffset, log.readSnapshot(id, 0, 1) !== null])).toEqual([[at(3), true]]);
+  });
+
+  test.each([4, 5])("of the leader replaces another history up to %d, whenever the process dies", async (count) => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(FIRST);
+    for (let offset = 2; offset < count; offset++) log.append(batch(offset, 1, set("of nobody")));
+    await log.flush();
+    const left: SimulatedDisk[] = [];
+    disk.plan = () => {
+      left.push(disk.kill(), disk.crash({}));
+      return "go";
+    };
+    await log.beginWith(ID, leadersSnapshot());
+    const having = left.map((each) => open(each).log).filter(({ snapshots }) => snapshots.length > 0);
+    expect(having.length).toBeGreaterThan(2);
+    for (const again of having) expect([again.startOffset, again.endOffset, again.lastEpoch]).toEqual([at(4), at(4), ID.epoch]);
   });
 });
