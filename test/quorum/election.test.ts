@@ -29,6 +29,49 @@ test("every combination of facts meets exactly one row", () => {
   expect(oddCombinations(VERDICTS)).toEqual([]);
 });
 
+/** By role and event: the other roles that can come of it. What is not named leaves the role as it is. */
+const TRANSITIONS = {
+  unattached: { heard: ["follower", "resigned"], timeout: ["prospective"] },
+  prospective: { heard: ["follower", "resigned", "unattached"], vote: ["candidate", "follower", "unattached"], timeout: ["follower", "unattached"] },
+  candidate: { heard: ["follower", "resigned", "unattached"], vote: ["leader"], timeout: ["prospective"] },
+  follower: { heard: ["resigned", "unattached"], timeout: ["prospective"] },
+  leader: { heard: ["follower", "resigned", "unattached"], timeout: ["resigned"], resign: ["resigned"] },
+  resigned: { heard: ["follower", "unattached"], timeout: ["unattached"] },
+} satisfies Record<Role, Partial<Record<ElectionEvent["kind"], Role[]>>>;
+
+test("every event has an outcome in every state that a voter can come to, and none takes a promise back", () => {
+  const [ids, both, epochs] = [[1, 2, 3], [false, true], [3, 4, 5, 6]];
+  const events: Record<ElectionEvent["kind"], ElectionEvent[]> = {
+    heard: epochs.flatMap((epoch) => [-1, ...ids].map((id) => heard(epoch, id))),
+    vote: [...ids, 4].flatMap((id) => both.flatMap((isGranted) => both.map((isPreVote) => vote(id, isGranted, isPreVote)))),
+    served: [{ kind: "served" }], deserted: [{ kind: "deserted" }], timeout: [timeout], resign: [{ kind: "resign" }],
+  };
+  const requests = [2, 3].flatMap((id) => both.flatMap((isPreVote) => both.map((isUpToDate) => ({ candidate: key(id), isPreVote, isUpToDate }))));
+  const states = new Map([["", BEGIN]]);
+  const found: Record<string, Record<string, Role[]>> = {};
+  for (const before of states.values()) {
+    const stepped = Object.values(events).flat().map((event) => {
+      const next = step(before, event, THREE);
+      const row = found[before.role] ??= {};
+      if (next.role !== before.role) row[event.kind] = [...new Set(row[event.kind]).add(next.role)].sort();
+      return next;
+    });
+    for (const next of [...stepped, restored(before, THREE), ...requests.map((request) => answerVote(before, request).next)]) {
+      if (!keepsPromises(before, next)) throw new Error(`from ${JSON.stringify(before)} to ${JSON.stringify(next)}`);
+      if (epochs.includes(next.epoch)) states.set(JSON.stringify(next), next);
+    }
+  }
+  expect(found).toEqual(TRANSITIONS);
+});
+
+function keepsPromises(before: Election, next: Election): boolean {
+  if (next.role === "leader" && (next.voted?.id !== 1 || new Set(next.granting).size < 2)) return false;
+  if (next.epoch !== before.epoch) return next.epoch > before.epoch;
+  // Who is told that it has led had voted for itself, on a disk that was lost.
+  const keepsVote = before.voted === null || next.voted?.id === before.voted.id || next.role === "resigned";
+  return keepsVote && (before.leaderId < 0 || next.leaderId === before.leaderId);
+}
+
 describe("a voter", () => {
   test("asks whether it would be elected, stands, and leads", () => {
     expect(after(BEGIN, timeout)).toMatchObject({ role: "prospective", epoch: 4, voted: null });
@@ -107,7 +150,7 @@ test("is committed what a majority has, once that holds something of this epoch"
 
 describe("among all that three voters can come to", () => {
   test.each([
-    { epochs: 2, records: 0, crashes: 1 },
+    { epochs: 2, records: 1, crashes: 1 },
     { epochs: 3, records: 0, crashes: 0 },
   ])("no epoch has two leaders, and nothing committed is lost: %j", (limits) => {
     const { states, violation } = search(limits);

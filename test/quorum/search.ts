@@ -1,7 +1,8 @@
 /**
  * Everything that three voters can come to, step by step, with logs of a few records: the decisions are the
- * product's, disk and network are a few lines here. Of messages only the last fetch of each follower is late;
- * answers before a vote count as given, which allows more elections than there can be.
+ * product's, disk and network are a few lines here. Any answer may be lost; a vote, and the last fetch of each follower,
+ * may be late. Answers before a vote count as given, which allows more elections than there can be. Worlds that differ
+ * in the numbers of the nodes alone count as one. bun test/quorum/search.ts EPOCHS RECORDS CRASHES
  */
 import type { Uuid } from "../../engine/base/uuid.ts";
 import { EpochHistory } from "../../engine/log/epoch_history.ts";
@@ -45,6 +46,8 @@ interface Node {
   readonly syncedCount: number;
   /** Its last one, which may reach a leader late. */
   readonly fetch: Fetch | null;
+  /** While it stands: who has given it a vote that it has not heard of yet. */
+  readonly promised: readonly number[];
   /** While it leads: how far the others are. */
   readonly ends: readonly number[];
   readonly epochStart: number;
@@ -55,6 +58,8 @@ interface World {
   /** Who led each epoch. */
   readonly leaders: readonly number[];
   readonly committed: readonly number[];
+  /** For each of these the first epoch that committed it: a late vote may elect somebody for an earlier one. */
+  readonly committedIn: readonly number[];
   readonly records: number;
   readonly crashes: number;
 }
@@ -76,9 +81,9 @@ class Violation extends Error {}
 export function search(limits: Limits, rules = RULES, way: readonly string[] = []): Found {
   const node: Node = {
     election: restored(BEGIN, electorateOf(0)), stored: BEGIN,
-    log: [], syncedCount: 0, fetch: null, ends: [0, 0, 0], epochStart: 0,
+    log: [], syncedCount: 0, fetch: null, promised: [], ends: [0, 0, 0], epochStart: 0,
   };
-  let first: World = { nodes: [node, node, node], leaders: [], committed: [], records: 0, crashes: 0 };
+  let first: World = { nodes: [node, node, node], leaders: [], committed: [], committedIn: [], records: 0, crashes: 0 };
   for (const what of way) first = [...movesOf(first, limits, rules)].find(([name]) => name === what)![1]();
   const seen = new Set([textOf(first)]);
   const queue: { readonly world: World; readonly from: number; readonly what: string }[] = [{ world: first, from: -1, what: "" }];
@@ -111,12 +116,17 @@ function* movesOf(world: World, limits: Limits, rules: Rules): Generator<Move> {
     if (role === "leader" && world.records < limits.records) {
       yield [`${id} writes`, () => changed({ ...world, records: world.records + 1 }, id, { log: [...node.log, epoch] })];
     }
+    if (role === "leader") yield [`${id} resigns`, () => take(world, id, { kind: "timeout" }, rules)];
     if (node.syncedCount < node.log.length) yield [`${id} syncs`, () => synced(world, id, rules)];
     if (world.crashes < limits.crashes) yield [`${id} loses power`, () => crash(world, id)];
     for (const other of IDS) {
       if (other === id) continue;
       const peer = world.nodes[other]!;
-      if (role === "candidate") yield [`${id} asks ${other}`, () => ask(world, id, other, rules)];
+      if (role === "candidate") {
+        yield [`${id} asks ${other}`, () => answered(ask(world, id, other, rules), id, other, rules)];
+        yield [`${id} asks ${other}, and waits`, () => ask(world, id, other, rules)];
+        if (node.promised.includes(other)) yield [`the vote of ${other} reaches ${id}`, () => answered(world, id, other, rules)];
+      }
       if (role !== "leader") continue;
       if (peer.election.epoch < epoch || peer.election.leaderId < 0) {
         yield [`${id} tells ${other}`, () => take(world, other, { kind: "heard", epoch, leaderId: id }, rules)];
@@ -137,10 +147,11 @@ function changed(world: World, id: number, change: Partial<Node>): World {
 function decided(world: World, id: number, election: Election, rules: Rules): World {
   const before = world.nodes[id]!;
   const { epoch, leaderId, voted } = election;
-  const next = changed(world, id, { election, stored: rules.stored(before.stored, { epoch, leaderId, voted }) });
+  const promised = epoch === before.election.epoch ? before.promised : [];
+  const next = changed(world, id, { election, promised, stored: rules.stored(before.stored, { epoch, leaderId, voted }) });
   if (election.role !== "leader" || before.election.role === "leader") return next;
   if (world.leaders[epoch] !== undefined) throw new Violation(`${world.leaders[epoch]} and ${id} lead in epoch ${epoch}`);
-  const isWhole = world.committed.every((each, offset) => before.log[offset] === each);
+  const isWhole = world.committed.every((each, offset) => before.log[offset] === each || world.committedIn[offset]! > epoch);
   if (!isWhole) throw new Violation(`${id} leads with ${before.log.join()}; ${world.committed.join()} is committed`);
   const leaders = world.leaders.slice();
   leaders[epoch] = id;
@@ -160,16 +171,21 @@ function stand(world: World, id: number, rules: Rules): World {
 }
 
 function ask(world: World, id: number, other: number, rules: Rules): World {
-  const { election: { epoch }, log } = world.nodes[id]!;
+  const { election: { epoch }, log, promised } = world.nodes[id]!;
   const heard = take(world, other, { kind: "heard", epoch, leaderId: -1 }, rules);
   const peer = heard.nodes[other]!;
-  if (peer.election.epoch > epoch) {
-    return take(heard, id, { kind: "heard", epoch: peer.election.epoch, leaderId: peer.election.leaderId }, rules);
-  }
+  if (peer.election.epoch > epoch) return heard;
   const isBetter = isUpToDate(placeOf(log), placeOf(peer.log));
   const { isGranted, next } = answerVote(peer.election, { candidate: keyOf(id), isPreVote: false, isUpToDate: isBetter });
   const voted = next === peer.election ? heard : decided(heard, other, next, rules);
-  return take(voted, id, { kind: "vote", from: other, isGranted, isPreVote: false }, rules);
+  return isGranted ? changed(voted, id, { promised: [...promised, other] }) : voted;
+}
+
+/** A refusal tells a candidate nothing but the epoch and the leader: it waits its time. */
+function answered(world: World, id: number, other: number, rules: Rules): World {
+  const { epoch, leaderId } = world.nodes[other]!.election;
+  const isGranted = world.nodes[id]!.promised.includes(other);
+  return take(world, id, isGranted ? { kind: "vote", from: other, isGranted, isPreVote: false } : { kind: "heard", epoch, leaderId }, rules);
 }
 
 function placeOf(log: readonly number[]) {
@@ -210,12 +226,13 @@ function advanced(world: World, id: number, rules: Rules): World {
   if (election.role !== "leader") return world;
   const all = ends.map((end, at) => (at === id ? syncedCount : end));
   const point = rules.commitPoint(all as Offset[], epochStart as Offset);
-  if (point === null || point <= world.committed.length) return world;
-  const committed = log.slice(0, point);
-  if (!world.committed.every((each, offset) => committed[offset] === each)) {
-    throw new Violation(`${committed.join()} is committed after ${world.committed.join()}`);
+  if (point === null) return world;
+  const own = log.slice(0, point);
+  if (!own.every((each, offset) => (world.committed[offset] ?? each) === each)) {
+    throw new Violation(`${own.join()} is committed after ${world.committed.join()}`);
   }
-  return { ...world, committed };
+  const epochs = own.map((_, offset) => Math.min(election.epoch, world.committedIn[offset] ?? Infinity));
+  return { ...world, committed: [...own, ...world.committed.slice(point)], committedIn: [...epochs, ...world.committedIn.slice(point)] };
 }
 
 function crash(world: World, id: number): World {
@@ -229,17 +246,23 @@ function historyOf(log: readonly number[]): EpochHistory {
   return new EpochHistory(entries as unknown as EpochEntry[]);
 }
 
-function textOf({ committed, crashes, leaders, nodes, records }: World): string {
-  const parts = nodes.map(({ election, ends, epochStart, fetch, log, stored, syncedCount }) => {
-    const { epoch, leaderId, role, voted } = election;
-    const lead = role === "leader" ? `${ends.join()}/${epochStart}` : "";
-    const kept = `${stored.epoch}.${stored.leaderId}.${stored.voted?.id}`;
+/** Nodes are numbered anew, in the order of what they are. */
+function textOf({ committed, committedIn, crashes, leaders, nodes, records }: World): string {
+  const plain = nodes.map(({ election: { epoch, leaderId, role, voted }, fetch, log, stored, syncedCount }) => {
     // Whoever led that epoch never will again.
     const isOver = !nodes.some((node) => node.election.role === "leader" && node.election.epoch === fetch?.epoch);
     const last = isOver ? "" : `${fetch!.epoch}.${fetch!.count}.${fetch!.lastEpoch}`;
-    return `${role[0]}${role[1]}${epoch}.${leaderId}.${voted?.id} ${kept} ${log.join()}:${syncedCount} ${lead} ${last}`;
+    return `${role[0]}${epoch}.${stored.epoch}${leaderId < 0 ? "" : "l"}${voted === null ? "" : "v"} ${log.join()}:${syncedCount} ${last}`;
   });
-  return `${parts.join("|")}|${committed.join()}|${leaders.join()}|${records}|${crashes}`;
+  const order: number[] = IDS.toSorted((one, other) => (plain[one]! < plain[other]! ? -1 : 1));
+  const ballotOf = ({ leaderId, voted }: Ballot) => `${order.indexOf(leaderId)}${order.indexOf(voted?.id ?? -1)}`;
+  const parts = order.map((id) => {
+    const { election, ends, epochStart, promised, stored } = nodes[id]!;
+    const lead = election.role === "leader" ? `${order.map((each) => ends[each]).join()}/${epochStart}` : "";
+    const hope = election.role === "candidate" && promised.length > 0 ? "+" : "";
+    return `${plain[id]} ${ballotOf(election)}${ballotOf(stored)} ${lead}${hope}`;
+  });
+  return [...parts, committed.join(), committedIn.join(), Object.keys(leaders).join(), records, crashes].join("|");
 }
 
 if (import.meta.main) {
