@@ -1,8 +1,10 @@
 /** A log that is cut: what is left of it, what goes on behind it, and what a crash may bring back: nothing. */
 import { describe, expect, test } from "bun:test";
+import { FILE_CLOSED } from "../../../engine/io/disk.ts";
 import type { Disk } from "../../../engine/io/disk.ts";
 import { checkDirectory } from "../../../engine/log/check/check.ts";
 import type { Log } from "../../../engine/log/log.ts";
+import { isOutOfRange } from "../../../engine/log/read_plan.ts";
 import type { LogConfig } from "../../../engine/model/log_config.ts";
 import type { Offset } from "../../../engine/model/offsets.ts";
 import { TRANSACTIONAL_BIT } from "../../../engine/model/record_batch.ts";
@@ -72,6 +74,41 @@ describe("a log that is cut", () => {
       const again = openDirectory({ disk: copied });
       expect(contentOf(again.log("t", 0, SMALL))).toEqual(content);
     }
+  });
+
+  test("by a process that is killed at any step is cut by the next one, for good", async () => {
+    const disk = formattedDisk();
+    const opened = openDirectory({ disk, journal: EAGER_JOURNAL });
+    const whole = opened.log("t", 0, SMALL);
+    await fill(opened, whole, 0, 5);
+    const all = readBatches(whole);
+    const cutAt = all[6]!.baseOffset as Offset;
+    const left: (typeof disk)[] = [];
+    disk.plan = () => {
+      left.push(disk.kill());
+      return "go";
+    };
+    await opened.directory.truncateLog(whole, cutAt);
+    expect(left.length).toBeGreaterThan(10);
+    for (const killed of left) {
+      const next = openDirectory({ disk: killed });
+      let log = next.log("t", 0, SMALL);
+      if (log.logEndOffset > cutAt) log = await next.directory.truncateLog(log, cutAt);
+      expect(readBatches(log)).toEqual(all.slice(0, 6));
+      await fill(next, log, 1, 1);
+      expect(contentOf(openDirectory({ disk: killed.crash({}) }).log("t", 0, SMALL))).toEqual(contentOf(log));
+    }
+  });
+
+  test("gives nothing to an answer that was planned before", async () => {
+    const opened = openDirectory({ disk: formattedDisk() });
+    const old = opened.log("t", 0, SMALL);
+    await fill(opened, old, 0, 2);
+    const plan = old.planRead(4 as Offset, old.logEndOffset, 1_000, true);
+    if (isOutOfRange(plan)) throw new Error("nothing to read");
+    await fill(opened, await opened.directory.truncateLog(old, 4 as Offset), 1, 2);
+    const { file, length, position } = plan.ranges[0]!;
+    expect(() => file.read(new Uint8Array(length), 0, length, position)).toThrow(FILE_CLOSED);
   });
 
   test("that is emptied goes on where it is told", async () => {
