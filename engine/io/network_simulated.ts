@@ -1,4 +1,5 @@
 import { assert } from "../base/assert.ts";
+import type { Clock } from "./clock.ts";
 import type { DiskFile } from "./disk.ts";
 import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "./net.ts";
 import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "./net.ts";
@@ -28,6 +29,21 @@ const CONNECT_MS_MAX = 60_000;
 
 type Item = Uint8Array | "end" | "reset";
 
+type Timers = Pick<Clock, "after">;
+
+/** What is wrong with one host. */
+interface HostState {
+  isOff: boolean;
+  frozenUntilMs: number;
+  refusesUntilMs: number;
+  /** Whom it does not reach. */
+  readonly cuts: Set<HostState>;
+}
+
+function isCut(from: HostState, to: HostState): boolean {
+  return from.isOff || to.isOff || from.cuts.has(to);
+}
+
 /**
  * SimulatedNetwork: hosts, and what lies between them. Streams keep their order, different ones do not.
  *
@@ -39,18 +55,21 @@ type Item = Uint8Array | "end" | "reset";
  *  - `resetConnections`: both ends hear of it, each in its time, and what was on its way is lost
  *  - `kill(host)`: its system says goodbye for the process, and refuses who comes after
  *  - `powerOff(host)`: nobody says anything; when it is back, it knows nothing of old connections
+ *  - `freeze(host)`: its system takes connections, and its process reads nothing
+ *  - `refuse(host)`: a firewall turns new connections away, as if nobody listened
  */
 export class SimulatedNetwork {
   readonly time: SimulatedTime;
   readonly random: Random;
   settings: NetworkSettings;
   readonly #listeners = new Map<string, { readonly options: ListenOptions; readonly host: string }>();
-  readonly #cuts = new Set<string>();
-  readonly #off = new Set<string>();
+  readonly #hosts = new Map<string, HostState>();
   readonly #connections = new Set<Connection>();
   #nextPort = 40_000;
   /** What hosts have sent each other, however it arrived. */
   messages = 0;
+  /** How much longer these bytes of a client are on their way, and with them all behind them. */
+  delayOf: ((from: string, bytes: Uint8Array) => number) | null = null;
 
   constructor(time: SimulatedTime, random: Random, settings = CALM_NETWORK) {
     this.time = time;
@@ -58,32 +77,49 @@ export class SimulatedNetwork {
     this.settings = settings;
   }
 
-  /** The network as a process on this host sees it. */
-  host(name: string): Net & Dialer {
+  /** The network as a process on this host sees it. Its tries to connect end with its `timers`. */
+  host(name: string, timers: Timers = this.time): Net & Dialer {
     return {
       connectionsMax: Infinity,
       resolve: (host) => Promise.resolve([host]),
       listen: (options) => this.#listen(name, options),
-      connect: (host, port, events) => this.#connect(name, host, port, events),
+      connect: (host, port, events) => this.#connect({ client: name, server: host, port, events }, timers),
     };
   }
 
+  stateOf(host: string): HostState {
+    let state = this.#hosts.get(host);
+    if (state !== undefined) return state;
+    state = { isOff: false, frozenUntilMs: 0, refusesUntilMs: 0, cuts: new Set() };
+    this.#hosts.set(host, state);
+    return state;
+  }
+
   isCut(from: string, to: string): boolean {
-    return this.#off.has(from) || this.#off.has(to) || this.#cuts.has(`${from}>${to}`);
+    return isCut(this.stateOf(from), this.stateOf(to));
   }
 
   cut(from: string, to: string): void {
-    this.#cuts.add(`${from}>${to}`);
+    this.stateOf(from).cuts.add(this.stateOf(to));
   }
 
   mend(from: string, to: string): void {
-    this.#cuts.delete(`${from}>${to}`);
+    this.stateOf(from).cuts.delete(this.stateOf(to));
     this.#goOn();
   }
 
   mendAll(): void {
-    this.#cuts.clear();
+    for (const { cuts } of this.#hosts.values()) cuts.clear();
     this.#goOn();
+  }
+
+  freeze(host: string, ms: number): void {
+    this.stateOf(host).frozenUntilMs = this.time.nowMs + ms;
+    this.time.after(ms, () => this.#goOn());
+  }
+
+  refuse(host: string, ms: number): void {
+    this.stateOf(host).refusesUntilMs = this.time.nowMs + ms;
   }
 
   /** Of these two hosts. */
@@ -100,12 +136,12 @@ export class SimulatedNetwork {
 
   powerOff(host: string): void {
     this.#forgetListeners(host);
-    this.#off.add(host);
+    this.stateOf(host).isOff = true;
     for (const connection of [...this.#connections]) connection.forget(host);
   }
 
   powerOn(host: string): void {
-    this.#off.delete(host);
+    this.stateOf(host).isOff = false;
     this.#goOn();
   }
 
@@ -141,35 +177,32 @@ export class SimulatedNetwork {
     return { host: options.host, port, stop };
   }
 
-  #connect(from: string, to: string, port: number, events: TcpEvents): Promise<TcpStream> {
+  #connect(ends: Omit<Ends, "clientPort">, timers: Timers): Promise<TcpStream> {
+    const { client: from, events, port, server: to } = ends;
     const { promise, reject, resolve } = Promise.withResolvers<TcpStream>();
-    const giveUp = this.time.after(CONNECT_MS_MAX, () => {
-      reject(new NetError("ETIMEDOUT", `${to}:${port} does not answer`));
-    });
+    const untilMs = this.time.nowMs + CONNECT_MS_MAX;
     const arrive = (): void => {
+      if (this.time.nowMs >= untilMs) {
+        return reject(new NetError("ETIMEDOUT", `${to}:${port} does not answer`));
+      }
       // A first packet that was lost is sent again after a second.
-      if (this.isCut(from, to) || this.isCut(to, from)) return void this.time.after(1000, arrive);
-      giveUp();
+      if (this.isCut(from, to) || this.isCut(to, from)) return void timers.after(1000, arrive);
       const connection = this.#accept(from, to, port, events);
       if (connection === null) reject(new NetError("ECONNREFUSED", `nobody listens on ${to}:${port}`));
       else resolve(connection);
     };
-    this.time.after(this.latencyMs(), arrive);
+    timers.after(this.latencyMs(), arrive);
     return promise;
   }
 
   #accept(from: string, to: string, port: number, events: TcpEvents): TcpStream | null {
     const listener = this.#listeners.get(`${to}:${port}`);
-    if (listener === undefined) return null;
+    if (listener === undefined || this.time.nowMs < this.stateOf(to).refusesUntilMs) return null;
     const ends = { client: from, server: to, port, clientPort: this.#nextPort++, events };
     const connection = new Connection(this, ends);
-    const handler = listener.options.accept(connection.socket);
-    if (handler === null) {
-      connection.socket.close();
-      return connection.stream;
-    }
-    connection.socket.handler = handler;
     this.#connections.add(connection);
+    connection.socket.handler = listener.options.accept(connection.socket);
+    if (connection.socket.handler === null) connection.socket.close();
     return connection.stream;
   }
 }
@@ -185,8 +218,8 @@ interface Ends {
 /** One direction of a connection. */
 class Lane {
   readonly #network: SimulatedNetwork;
-  readonly #from: string;
-  readonly #to: string;
+  readonly #from: HostState;
+  readonly #to: HostState;
   readonly #deliver: (item: Item) => void;
   readonly #queue: Item[] = [];
   #lastMs = 0;
@@ -197,8 +230,8 @@ class Lane {
 
   constructor(network: SimulatedNetwork, from: string, to: string, deliver: (item: Item) => void) {
     this.#network = network;
-    this.#from = from;
-    this.#to = to;
+    this.#from = network.stateOf(from);
+    this.#to = network.stateOf(to);
     this.#deliver = deliver;
   }
 
@@ -212,6 +245,11 @@ class Lane {
       this.#put(item.subarray(0, at));
       this.#put(item.subarray(at));
     } else this.#put(item);
+  }
+
+  /** What is sent from now on arrives no sooner. */
+  delay(ms: number): void {
+    this.#lastMs = Math.max(this.#lastMs, this.#network.time.nowMs + ms);
   }
 
   /** Nothing of it arrives any more. */
@@ -242,7 +280,7 @@ class Lane {
 
   #arrive(): void {
     if (this.#isOver) return;
-    if (this.#network.isCut(this.#from, this.#to)) {
+    if (isCut(this.#from, this.#to) || this.#network.time.nowMs < this.#to.frozenUntilMs) {
       this.#stopped++;
       return;
     }
@@ -276,6 +314,11 @@ class Connection {
     });
     this.socket = new SimulatedServerSocket(this, this.#down, network.settings.capacityBytes, ends);
     this.stream = new SimulatedStream(this, this.#up, events);
+  }
+
+  request(bytes: Uint8Array): void {
+    this.#up.delay(this.#network.delayOf?.(this.#ends.client, bytes) ?? 0);
+    this.#up.send(bytes);
   }
 
   isBetween(one: string, other: string): boolean {
@@ -344,7 +387,7 @@ class SimulatedStream implements TcpStream {
   }
 
   write(bytes: Uint8Array): void {
-    if (this.isOpen && bytes.length > 0) this.#lane.send(bytes.slice());
+    if (this.isOpen && bytes.length > 0) this.#connection.request(bytes.slice());
   }
 
   close(): void {

@@ -135,6 +135,7 @@ export class SimulatedClock implements Clock {
   /** What the wall clock shows when simulated time begins. */
   wallAtStartMs: number;
   #isStopped = false;
+  #frozenUntilMs = 0;
 
   constructor(time: SimulatedTime, wallAtStartMs: number) {
     this.#time = time;
@@ -150,7 +151,14 @@ export class SimulatedClock implements Clock {
   }
 
   after(delayMs: number, action: () => void): Cancel {
-    return this.#time.after(delayMs, this.#whileAlive(action));
+    const due = (): void => {
+      if (this.#isStopped) return;
+      const frozenMs = this.#frozenUntilMs - this.#time.nowMs;
+      if (frozenMs > 0) cancel = this.#time.after(frozenMs, due);
+      else action();
+    };
+    let cancel = this.#time.after(delayMs, due);
+    return () => cancel();
   }
 
   every(periodMs: number, action: () => void): Cancel {
@@ -166,6 +174,11 @@ export class SimulatedClock implements Clock {
 
   atEndOfTick(action: () => void): void {
     this.#time.atEndOfTick(this.#whileAlive(action));
+  }
+
+  /** The process stands still for so long: timers that are due meanwhile come afterwards. */
+  freeze(ms: number): void {
+    this.#frozenUntilMs = this.#time.nowMs + ms;
   }
 
   /** The node is dead: its timers with it. */

@@ -98,6 +98,10 @@ export class ClusterNode {
     return this.#program?.hasExited === false;
   }
 
+  get pid(): number {
+    return this.#program!.pid;
+  }
+
   get log(): string {
     return this.#program?.output ?? "";
   }

@@ -1,12 +1,11 @@
 /** Stories of a quorum, one a seed: bun test/quorum/run.ts [--first N] [--seeds N] [--size 3|5] [--bug NAME] */
 import { parseArgs } from "node:util";
-import { plantAt } from "../simulation/known_bugs.ts";
-import { QUORUM_BUGS } from "./known_bugs.ts";
+import { plant } from "../simulation/known_bugs.ts";
 
 const { values } = parseArgs({
   options: { first: { type: "string" }, seeds: { type: "string" }, size: { type: "string" }, bug: { type: "string" } },
 });
-if (values.bug !== undefined) plantAt([QUORUM_BUGS[values.bug]!]);
+if (values.bug !== undefined) plant(values.bug);
 const { quorumStory } = await import("./quorum_story.ts");
 const first = Number(values.first ?? 1);
 const sum = { seeds: 0, acknowledged: 0, leaders: 0, changes: 0, failure: null as string | null };

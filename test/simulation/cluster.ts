@@ -1,10 +1,8 @@
 /** Several brokers in one world, and a controller whose metadata log commits at once. */
-import type { Client } from "../../engine/client/client.ts";
-import { Client as WireClient } from "../../engine/client/client.ts";
+import { Client } from "../../engine/client/client.ts";
 import { Controller } from "../../engine/controller/controller.ts";
 import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
-import type { Logger } from "../../engine/io/logger.ts";
 import { SimulatedClock } from "../../engine/io/time_simulated.ts";
 import { createLogEnvironment } from "../../engine/log/log_environment.ts";
 import { formatMetaProperties } from "../../engine/log/meta_properties.ts";
@@ -26,15 +24,16 @@ import type { Changed } from "../../engine/store/followed_metadata.ts";
 import { withDynamicConfigs } from "../../engine/store/served_topics.ts";
 import { Store } from "../../engine/store/store.ts";
 import type { Planner } from "../../engine/store/store_metadata.ts";
-import type { Chance } from "../support/chance.ts";
 import { numberedId } from "../support/images.ts";
 import { NOW, native } from "../support/log_harness.ts";
 import { METADATA_SETTINGS } from "../support/store_harness.ts";
+import { Machine } from "./machine.ts";
+import type { Cluster, MachineOptions, Way } from "./machine.ts";
 import { PORT, SimulatedCodecs, World } from "./world.ts";
 
 export const CONTROLLER = "controller";
 const CONTROLLER_ID = 100;
-const CLUSTER_ID = "c2ltdWxhdGVkLWNsdXN0ZQ";
+export const CLUSTER_ID = "c2ltdWxhdGVkLWNsdXN0ZQ";
 const DATA_DIR = "/data";
 const CALL_MS_MAX = 700;
 /** Between two tries of a network that is cut. */
@@ -54,18 +53,15 @@ export const SESSION_MS = 1_500;
 
 type Commit = readonly [image: MetadataImage, delta: ImageDelta];
 
-export interface ClusterOptions {
+export interface ClusterOptions extends MachineOptions {
   readonly brokers: number;
-  /** How long a sync takes, at most; 0: no time. */
-  readonly syncMsMax?: number;
   /** Of every broker. */
   readonly properties?: Readonly<Record<string, string>>;
-  readonly logger?: (name: string) => Logger;
   /** Every broker has a second data directory, on a disk of its own. */
   readonly hasSecondDirectory?: boolean;
 }
 
-export class SimulatedCluster {
+export class SimulatedCluster implements Cluster {
   readonly world: World;
   readonly nodes: ClusterNode[];
   readonly controller: Controller;
@@ -105,6 +101,14 @@ export class SimulatedCluster {
 
   get image(): MetadataImage {
     return this.#metadata.image;
+  }
+
+  get machines(): readonly Machine[] {
+    return this.nodes;
+  }
+
+  ways(from: string, to: string): readonly Way[] {
+    return [[from, to]];
   }
 
   startAll(): void {
@@ -166,73 +170,30 @@ export class SimulatedCluster {
   }
 }
 
-export class ClusterNode {
-  readonly id: number;
-  readonly name: string;
-  disk: SimulatedDisk;
-  /** Of the second data directory. */
-  secondDisk: SimulatedDisk | null = null;
-  store: Store | null = null;
-  broker: Broker | null = null;
-  member: ClusterMember | null = null;
+export class ClusterNode extends Machine {
   readonly #cluster: SimulatedCluster;
-  readonly #options: ClusterOptions;
   readonly #config: BrokerConfig;
-  #clock: SimulatedClock | null = null;
-  #starts = 0;
-  #stalledUntilMs = 0;
 
   constructor(cluster: SimulatedCluster, id: number, options: ClusterOptions) {
+    super(cluster.world, id, [`n${id}`], options);
     this.#cluster = cluster;
-    this.id = id;
-    this.name = `n${id}`;
-    this.#options = options;
     const listeners = `PLAINTEXT://${this.name}:${PORT}`;
     this.#config = configFrom({ listeners, "advertised.listeners": listeners, "node.id": String(id), ...options.properties });
-    const chance = cluster.world.random(`disk ${id}`);
-    const { syncMsMax = 0 } = options;
-    const whileSyncing = () => this.#syncing(syncMsMax * (1 + chance.below(100)) / 100);
-    this.disk = new SimulatedDisk({ native, whileSyncing });
     if (options.hasSecondDirectory === true) {
-      this.secondDisk = new SimulatedDisk({ native, whileSyncing });
+      this.secondDisk = this.newDisk();
       format(this.disk, DATA_DIR, id, id + 50);
       format(this.secondDisk, SECOND_DIR, id, id + 60);
     }
   }
 
-  #syncing(ms: number): Promise<void> | null {
-    const { time } = this.#cluster.world;
-    const allMs = Math.max(ms, this.#stalledUntilMs - time.nowMs);
-    return allMs === 0 ? null : new Promise((resolve) => time.after(allMs, resolve));
-  }
-
-  /** The device answers no sync for so long. */
-  stallDisk(ms: number): void {
-    this.#stalledUntilMs = this.#cluster.world.time.nowMs + ms;
-  }
-
-  get isRunning(): boolean {
-    return this.broker !== null;
-  }
-
-  /** Running, or on its way to it. */
-  get isUp(): boolean {
-    return this.#clock !== null;
-  }
-
-  /** Resolves when the broker is in service. */
   async start(): Promise<void> {
     const cluster = this.#cluster;
-    const { world } = cluster;
     const { name } = this;
-    const clock = new SimulatedClock(world.time, NOW);
-    this.#clock = clock;
-    const random = world.random(`${name} ${this.#starts++}`);
-    const logger = this.#options.logger?.(name) ?? SILENT_LOGGER;
-    const parts = { clock, random, codecs: new SimulatedCodecs(), logger };
+    const { at, isAlive, parts } = this.begin();
+    const net = at(name);
     const { controller } = cluster;
-    const isAlive = () => this.#clock === clock;
-    const ask = <Answer>(question: () => Promise<Answer>) => cluster.ask(name, question, isAlive);
+    const ask = <Answer>(question: () => Promise<Answer>) =>
+      (isAlive() ? cluster.ask(name, question, isAlive) : new Promise<Answer>(() => {}));
     const link: ControllerLink = {
       registerBroker: (registration) => ask(() => controller.registerBroker(registration)),
       heartbeat: (heartbeat) => ask(() => controller.heartbeat(heartbeat)),
@@ -244,65 +205,26 @@ export class ClusterNode {
       features: Object.entries(FEATURES).map(([feature, level]) =>
         ({ name: feature, minSupportedVersion: feature === "metadata.version" ? 7 : 0, maxSupportedVersion: level })),
       followMetadata: () => cluster.follow(name, (plan) => ask(() => controller.change(plan)), isAlive),
-      connect: (brokerId) => this.#connect(brokerId, clock),
+      connect: (brokerId) => Client.connect({
+        host: `n${brokerId}`, port: PORT, clientId: `broker-${this.id}`, clock: parts.clock, dialer: net, answerMsMax: ANSWER_MS_MAX,
+      }),
     });
     this.member = member;
     const { disk } = this;
     const others = this.secondDisk === null ? [] : [{ dir: SECOND_DIR, disk: this.secondDisk }];
     const options = { ...parts, dir: DATA_DIR, config: this.#config, disk, others, clusterId: CLUSTER_ID };
     const store = await Store.openMember(options, (joining) => member.join(joining));
-    if (this.#clock !== clock) return; // killed meanwhile
+    if (!isAlive()) return; // killed meanwhile
     this.store = store;
-    this.broker = Broker.start(store, { ...parts, net: world.network.host(name) });
+    this.broker = Broker.start(store, { ...parts, net });
     await member.ready();
   }
 
-  #connect(brokerId: number, clock: SimulatedClock): Promise<Client> {
-    if (this.#clock !== clock) return new Promise(() => {}); // a dead process connects to nobody
-    const { network } = this.#cluster.world;
-    const dialer = network.host(this.name);
-    return WireClient.connect({ host: `n${brokerId}`, port: PORT, clientId: `broker-${this.id}`, clock, dialer, answerMsMax: ANSWER_MS_MAX });
-  }
-
-  /** Others take over first. */
   async stop(): Promise<void> {
     await this.member!.leave();
     await this.broker!.stop();
     await this.store!.close();
-    this.#gone();
-  }
-
-  /** The process dies; its system goes on. */
-  kill(): void {
-    this.disk = this.disk.kill();
-    this.secondDisk = this.secondDisk?.kill() ?? null;
-    this.#cluster.world.network.kill(this.name);
-    this.#gone();
-  }
-
-  /** The machine dies, and with it any part of what was not synced. */
-  powerOff(chance: Chance): void {
-    const choice = { sector: () => chance.is(0.5), size: () => chance.is(0.5), name: () => chance.is(0.5) };
-    this.disk = this.disk.crash(choice);
-    this.secondDisk = this.secondDisk?.crash(choice) ?? null;
-    this.#cluster.world.network.powerOff(this.name);
-    this.#gone();
-  }
-
-  /** Its wall clock is wrong by so much from now on. */
-  jumpClock(ms: number): void {
-    if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;
-  }
-
-  powerOn(): void {
-    this.#cluster.world.network.powerOn(this.name);
-  }
-
-  #gone(): void {
-    this.#clock?.stop();
-    this.#clock = null;
-    this.member?.stop();
-    this.store = this.broker = this.member = null;
+    this.gone();
   }
 }
 
@@ -313,7 +235,7 @@ function format(disk: SimulatedDisk, dir: string, nodeId: number, directory: num
   disk.install(`${dir}/meta.properties`, formatMetaProperties(meta, 0));
 }
 
-function configFrom(properties: Readonly<Record<string, string>>): BrokerConfig {
+export function configFrom(properties: Readonly<Record<string, string>>): BrokerConfig {
   const { config, problems } = parseBrokerConfig(new Map(Object.entries(properties)));
   if (config === null) throw new Error(problems.join("\n"));
   return config;

@@ -1,7 +1,7 @@
 /** Somebody who fills the disk of one broker after the other, and makes room again. */
 import type { Chance } from "../support/chance.ts";
 import type { Caller } from "./caller.ts";
-import type { ClusterNode } from "./cluster.ts";
+import type { Machine } from "./machine.ts";
 
 const PAUSE_MS_MAX = 8_000;
 const FULL_MS_MAX = 6_000;
@@ -11,10 +11,10 @@ const ROOM_BYTES = [0, 4_096, 1 << 20] as const;
 
 export class DiskFiller {
   readonly #caller: Caller;
-  readonly #nodes: readonly ClusterNode[];
+  readonly #nodes: readonly Machine[];
   readonly #isOver: () => boolean;
 
-  constructor(caller: Caller, nodes: readonly ClusterNode[], isOver: () => boolean) {
+  constructor(caller: Caller, nodes: readonly Machine[], isOver: () => boolean) {
     this.#caller = caller;
     this.#nodes = nodes;
     this.#isOver = isOver;

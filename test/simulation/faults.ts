@@ -2,16 +2,20 @@
  * What goes wrong in a story. Some of it hits anybody at any time; the rest is aimed at one partition, whose leader
  * and followers die, or lose each other, one shortly after the other: where replication goes wrong, it does so there.
  */
+import type { PointOutcome } from "../../engine/io/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/metadata/image.ts";
+import { findApi } from "../../engine/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
 import { CONTROLLER } from "./cluster.ts";
-import type { ClusterNode, SimulatedCluster } from "./cluster.ts";
+import type { Cluster, Machine } from "./machine.ts";
+import { aimAtQuorum } from "./quorum_faults.ts";
 import { SIEGED_TOPICS, SIEGES } from "./sieges.ts";
 import type { Weapons } from "./sieges.ts";
+import { WholeCluster } from "./whole_cluster.ts";
 
 export interface FaultsOptions {
-  readonly cluster: SimulatedCluster;
+  readonly cluster: Cluster;
   readonly chance: Chance;
   /**
    * A machine that loses power loses what was acknowledged, too. Then one broker at a time dies: of two that did
@@ -44,20 +48,31 @@ const SHORT_REIGN_MS_MAX = 600;
 const SIEGE_MS = 5_000;
 /** Of attacks, on partitions with records of clients. */
 const AIMED_AT_RECORDS = 0.6;
+/** Calls to a disk before the one that is hit. */
+const POINTS_MAX = 60;
 const STALL_MS_MAX = 3_000;
 /** One replica in so many is not left alone after it gave up records that its new leader does not have. */
 const AFTER_CUT_ONE_IN = 2;
 /** The controller is asked again by then. */
 const NEWS_MS_MIN = 1_000;
+/** Produce, Fetch, AddPartitionsToTxn, EndTxn, and most often WriteTxnMarkers. */
+const LATE_REQUESTS = [0, 1, 24, 26, 27, 27, 27, 27];
+/** Vote, BeginQuorumEpoch, EndQuorumEpoch, AlterPartition, BrokerRegistration, BrokerHeartbeat. */
+const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
+const LATE_MS_MIN = 2_000;
+/** Its lower byte, in a frame. */
+const API_KEY_AT = 5;
 
 export class Faults {
   readonly #options: FaultsOptions;
   readonly #weapons: Weapons;
-  readonly #down = new Set<ClusterNode>();
+  readonly #down = new Set<Machine>();
   /** Died last, where one at a time does. */
-  #dead: ClusterNode | null = null;
+  #dead: Machine | null = null;
   /** By lane: a cut may be made longer by another one. */
   readonly #cutUntilMs = new Map<string, number>();
+  /** Null: a log that commits at once stands in for it. */
+  #strikeQuorum: (() => void) | null = null;
   #isCalm = false;
   count = 0;
 
@@ -71,11 +86,14 @@ export class Faults {
       remove: (node, ms) => (options.losesMemory ? this.#isolate(node, ms) : this.#kill(node, ms, ms)),
       isolate: (node, ms) => this.#isolate(node, ms),
       powerOff: (node, downMs) => this.#powerOff(node, downMs, downMs),
+      stop: (node) => this.#stop(node),
+      tell: (line) => this.#tell(line),
     };
   }
 
   begin(): void {
     const { chance, cluster } = this.#options;
+    if (cluster instanceof WholeCluster) this.#strikeQuorum = aimAtQuorum(cluster, this.#weapons);
     cluster.onCommit = (image, delta) => {
       if (this.#isCalm) return;
       for (const id of delta.changedTopics) {
@@ -95,7 +113,7 @@ export class Faults {
    * A replica has just cut its log at `end`, and still lacks what its new leader has instead. Seldom it did not know
    * that what is before was committed.
    */
-  wasCut(node: ClusterNode, topic: string, index: number, end: number): void {
+  wasCut(node: Machine, topic: string, index: number, end: number): void {
     const { chance, cluster } = this.#options;
     const highWatermark = node.store?.partitions.openedAt(topic, index)?.highWatermark ?? end;
     if (this.#isCalm || highWatermark >= end && chance.below(AFTER_CUT_ONE_IN) > 0) return;
@@ -128,8 +146,12 @@ export class Faults {
     const look = (): void => {
       this.#after(PAUSE_MS_MIN + chance.below(PAUSE_MS_MAX - PAUSE_MS_MIN), () => {
         if (progress() < enough && time.nowMs < latestMs) return look();
-        if (chance.is(0.45)) return this.#besiege();
-        if (chance.is(0.4)) this.#attack();
+        if (chance.is(0.15)) this.#delayRequest();
+        else if (this.#strikeQuorum !== null && chance.is(0.6)) {
+          if (chance.is(0.7)) this.#strikeQuorum();
+          else this.#strikeProcess();
+        } else if (chance.is(0.45)) return this.#besiege();
+        else if (chance.is(0.4)) this.#attack();
         else this.#strike();
         this.#plan();
       });
@@ -149,7 +171,7 @@ export class Faults {
   #strike(): void {
     const { chance, cluster } = this.#options;
     const { network } = cluster.world;
-    const node = chance.one(cluster.nodes);
+    const node = chance.one(cluster.machines);
     const other = chance.one([...cluster.nodes.map(({ name }) => name).filter((name) => name !== node.name), CONTROLLER]);
     const kinds: Record<string, () => void> = {
       kill: () => this.#kill(node),
@@ -159,10 +181,10 @@ export class Faults {
       "cut both ways": () => this.#part(node.name, other),
       // The whole place is dark.
       outage: () => {
-        for (const each of cluster.nodes) this.#powerOff(each);
+        for (const each of cluster.machines) this.#powerOff(each);
       },
       "clock jump": () => node.jumpClock((chance.below(3_600) - 1_800) * 1000),
-      reset: () => network.resetConnections(node.name, other),
+      reset: () => cluster.ways(node.name, other).forEach((way) => network.resetConnections(...way)),
       mend: () => network.mendAll(),
     };
     const kind = chance.one(Object.keys(kinds));
@@ -170,7 +192,72 @@ export class Faults {
     kinds[kind]!();
   }
 
+  /** What needs whole nodes: they have a supervisor, and nothing reaches them but by the network. */
+  #strikeProcess(): void {
+    const { chance, cluster, losesMemory } = this.#options;
+    const node = chance.one(cluster.machines);
+    const kinds: Record<string, () => void> = {
+      frozen: () => node.freeze(chance.below(STALL_MS_MAX)),
+      "out of descriptors": () => node.exhaustDescriptors(chance.below(STALL_MS_MAX)),
+      "dies at work": () => this.#dieAtWork(node),
+      "dies, and again while it recovers": () => {
+        this.#powerOff(node, 0);
+        this.#dieAtWork(node);
+      },
+      ...(!losesMemory && { "has a disk that fails": () => this.#failDisk(node) }),
+    };
+    const kind = chance.one(Object.keys(kinds));
+    this.#tell(`${node.name} ${kind}`);
+    kinds[kind]!();
+  }
+
+  /** Between two calls to the disk, in the middle of whatever it does. */
+  #dieAtWork(node: Machine): void {
+    this.#atSomePoint(node, () => {
+      this.#tell(`${node.name} dies now`);
+      if (this.#options.chance.is(0.5)) this.#kill(node);
+      else this.#powerOff(node);
+      return "go";
+    });
+  }
+
+  /** Somebody starts the machine again later, also in the calm. */
+  #failDisk(node: Machine): void {
+    const { chance, cluster: { world: { time } } } = this.#options;
+    this.#atSomePoint(node, () => {
+      this.#tell(`${node.name}: EIO`);
+      time.after(chance.below(DOWN_MS_MAX), () => {
+        if (node.disk.fault === null) return;
+        this.#powerOff(node, 0);
+        if (!node.isUp) this.#bringBack(node);
+      });
+      return "EIO";
+    });
+  }
+
+  #atSomePoint(node: Machine, happen: () => PointOutcome): void {
+    const { disk } = node;
+    const point = disk.points + this.#options.chance.below(POINTS_MAX);
+    disk.plan = ({ index }) => (index === point && node.disk === disk && !this.#isCalm ? happen() : "go");
+  }
+
   // Aimed
+
+  /** The next request of one kind arrives when its sender has given it up, or was replaced. */
+  #delayRequest(): void {
+    const { chance, cluster: { machines, world: { network } } } = this.#options;
+    const key = chance.one(this.#strikeQuorum === null ? LATE_REQUESTS : [...LATE_REQUESTS, ...LATE_TO_CONTROLLERS]);
+    network.delayOf = (from, bytes) => {
+      if (this.#isCalm || bytes[API_KEY_AT] !== key) return 0;
+      network.delayOf = null;
+      const sender = machines.find(({ hosts }) => hosts.includes(from));
+      const isKilled = sender !== undefined && chance.is(0.7);
+      const ms = LATE_MS_MIN + chance.below(CUT_MS_MAX);
+      this.#tell(`${findApi(key)!.name} of ${from} is ${ms} ms late${isKilled ? ", who starts anew" : ""}`);
+      if (isKilled) this.#after(0, () => this.#kill(sender, 0));
+      return ms;
+    };
+  }
 
   /** Nothing else happens meanwhile. */
   #besiege(): void {
@@ -266,6 +353,10 @@ export class Faults {
 
   /** For a while only: a cluster that never works proves nothing. */
   #cutFor(from: string, to: string, ms: number): void {
+    for (const way of this.#options.cluster.ways(from, to)) this.#cutWay(...way, ms);
+  }
+
+  #cutWay(from: string, to: string, ms: number): void {
     const { network, time } = this.#options.cluster.world;
     const lane = `${from}>${to}`;
     const untilMs = Math.max(time.nowMs + ms, this.#cutUntilMs.get(lane) ?? 0);
@@ -282,16 +373,16 @@ export class Faults {
   }
 
   /** Clients reach it still. */
-  #isolate(node: ClusterNode, ms = this.#options.chance.below(CUT_MS_MAX)): void {
+  #isolate(node: Machine, ms = this.#options.chance.below(CUT_MS_MAX)): void {
     for (const { name } of this.#options.cluster.nodes) if (name !== node.name) this.#partFor(node.name, name, ms);
     this.#partFor(node.name, CONTROLLER, ms);
   }
 
-  #kill(node: ClusterNode, downMsMax = DOWN_MS_MAX, downMsMin = 0): void {
+  #kill(node: Machine, downMsMax = DOWN_MS_MAX, downMsMin = 0): void {
     this.#takeDown(node, this.#downMs(downMsMin, downMsMax), () => node.kill());
   }
 
-  #powerOff(node: ClusterNode, downMsMax = DOWN_MS_MAX, downMsMin = 0): void {
+  #powerOff(node: Machine, downMsMax = DOWN_MS_MAX, downMsMin = 0): void {
     this.#takeDown(node, this.#downMs(downMsMin, downMsMax), () => node.powerOff(this.#options.chance));
   }
 
@@ -299,7 +390,7 @@ export class Faults {
     return min + this.#options.chance.below(max - min + 1);
   }
 
-  #isEverywhereInSync({ id, member }: ClusterNode): boolean {
+  #isEverywhereInSync({ id, member }: Machine): boolean {
     if (member?.isFenced !== false) return false;
     for (const { partitions } of this.#options.cluster.image.topics()) {
       if (partitions.some(({ isr, replicas }) => replicas.includes(id) && !isr.includes(id))) return false;
@@ -308,16 +399,16 @@ export class Faults {
   }
 
   /** What it has in memory may be nowhere else. */
-  #isAloneInSync({ id }: ClusterNode): boolean {
+  #isAloneInSync({ id }: Machine): boolean {
     for (const { partitions } of this.#options.cluster.image.topics()) {
       if (partitions.some(({ isr, replicas }) => replicas.length > 1 && isr.length === 1 && isr[0] === id)) return true;
     }
     return false;
   }
 
-  #takeDown(node: ClusterNode, downMs: number, how: () => void): void {
+  #takeDown(node: Machine, downMs: number, how: () => void): void {
     if (this.#down.has(node) || !node.isUp) return;
-    if (this.#options.losesMemory) {
+    if (this.#options.losesMemory && this.#options.cluster.nodes.includes(node)) {
       if (this.#dead !== null && this.#dead !== node && !this.#isEverywhereInSync(this.#dead)) return;
       if (this.#isAloneInSync(node)) return; // others may have been stopped
       this.#dead = node;
@@ -327,13 +418,13 @@ export class Faults {
     this.#after(downMs, () => this.#bringBack(node));
   }
 
-  #stop(node: ClusterNode): void {
+  #stop(node: Machine): void {
     if (this.#down.has(node) || !node.isRunning) return;
     this.#down.add(node);
     node.stop().then(() => this.#bringBack(node)).catch(this.#options.failed);
   }
 
-  #bringBack(node: ClusterNode): void {
+  #bringBack(node: Machine): void {
     if (!this.#down.delete(node)) return;
     this.#tell(`start ${node.name}`);
     node.powerOn();

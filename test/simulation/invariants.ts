@@ -1,37 +1,63 @@
 /** What must be true of a cluster's replicas at every moment. Looks into the brokers, as no client could. */
+import type { MetadataImage } from "../../engine/metadata/image.ts";
 import type { Partition } from "../../engine/partition/partition.ts";
-import type { ClusterNode } from "./cluster.ts";
+import type { Cluster, Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
+
+/** What is known of one partition. */
+interface Past {
+  /** By epoch. */
+  readonly leaders: number[];
+  committed: number;
+}
 
 /**
  * Invariants:
  *  OneLeaderAnEpoch       at most one broker leads a partition in an epoch
  *  CommittedStays         what a broker takes for committed it does not cut off, while it runs
  *  NoRecordsOfTheFuture   a replica has no records of a later epoch than the one it is in
+ *  InSyncHasAll           who may be elected, being in sync or eligible, has all that a leader took for committed
  */
 export class Invariants {
-  readonly #leaders = new Map<Partition["topicId"], Map<string, number>>();
-  readonly #committed = new WeakMap<Partition, number>();
+  readonly #pasts = new Map<Partition["topicId"], Past[]>();
+  readonly #replicas = new Map<Partition, { readonly past: Past; committed: number }>();
 
-  check(nodes: readonly ClusterNode[]): void {
-    for (const { id, store } of nodes) {
-      for (const partition of store?.partitions.opened() ?? []) this.#checkReplica(id, partition);
+  check({ image, nodes }: Cluster): void {
+    for (const node of nodes) {
+      for (const partition of node.store?.partitions.opened() ?? []) {
+        const wrong = this.#whatIsWrong(node, partition, image);
+        if (wrong === null) continue;
+        throw new Violation(`broker ${node.id}, ${partition.topic}-${partition.index} in epoch ${partition.leaderEpoch}: ${wrong}`);
+      }
     }
   }
 
-  #checkReplica(id: number, partition: Partition): void {
-    const { highWatermark, index, leaderEpoch, leadership, log, topic, topicId } = partition;
-    const tell = (what: string) => new Violation(`broker ${id}, ${topic}-${index} in epoch ${leaderEpoch}: ${what}`);
-    const committed = this.#committed.get(partition) ?? 0;
-    if (highWatermark < committed) throw tell(`committed up to ${committed}, and now up to ${highWatermark}`);
-    if (highWatermark > committed) this.#committed.set(partition, highWatermark);
-    if (log.epochs.latestEpoch > leaderEpoch) throw tell(`it has records of epoch ${log.epochs.latestEpoch}`);
-    if (leadership === null) return;
-    const ofTopic = this.#leaders.get(topicId) ?? new Map<string, number>();
-    this.#leaders.set(topicId, ofTopic);
-    const key = `${index} ${leaderEpoch}`;
-    const other = ofTopic.get(key) ?? id;
-    if (other !== id) throw tell(`broker ${other} leads it, too`);
-    ofTopic.set(key, id);
+  #whatIsWrong(node: Machine, partition: Partition, image: MetadataImage): string | null {
+    const { highWatermark, leaderEpoch, leadership, log } = partition;
+    const replica = this.#replicas.get(partition) ?? this.#meet(partition);
+    const { past } = replica;
+    if (highWatermark < replica.committed) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
+    replica.committed = highWatermark;
+    if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
+    if (log.logEndOffset < past.committed && mayBeElected(node, partition, image)) {
+      return `it may be elected with a log up to ${log.logEndOffset}, and ${past.committed} is committed`;
+    }
+    if (leadership === null) return null;
+    past.committed = Math.max(past.committed, highWatermark);
+    const leader = past.leaders[leaderEpoch] ??= node.id;
+    return leader === node.id ? null : `broker ${leader} leads it, too`;
   }
+
+  #meet(partition: Partition) {
+    const pasts = this.#pasts.get(partition.topicId) ?? [];
+    this.#pasts.set(partition.topicId, pasts);
+    const replica = { past: pasts[partition.index] ??= { leaders: [], committed: 0 }, committed: 0 };
+    this.#replicas.set(partition, replica);
+    return replica;
+  }
+}
+
+function mayBeElected({ id }: Machine, { index, topicId }: Partition, image: MetadataImage): boolean {
+  const state = image.topicById(topicId)?.partitions[index];
+  return state !== undefined && (state.isr.includes(id) || state.eligibleLeaderReplicas.includes(id));
 }

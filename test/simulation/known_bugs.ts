@@ -1,12 +1,12 @@
 /**
- * Faults that other systems, or earlier drafts, had in replication. Each is put in place of the right line while
+ * Faults that other systems, or earlier drafts, had in replication or in a quorum. Each is put in place of the right line while
  * the source is loaded; a simulation that does not find it again proves little.
  */
 import { plugin } from "bun";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-export interface Place {
+interface Place {
   readonly file: string;
   readonly right: string;
   readonly wrong: string;
@@ -14,8 +14,6 @@ export interface Place {
 
 interface KnownBug extends Place {
   readonly what: string;
-  /** Of a story that finds it; null: none is known as stories are now, and sequences.ts has the way to it. */
-  readonly seed: number | null;
   /** Where the same rule stands again, or another one that holds without it. */
   readonly also?: Place;
 }
@@ -23,35 +21,30 @@ interface KnownBug extends Place {
 export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "kip-101": {
     what: "a follower does not say what its last record is, and nobody sees that the logs have parted",
-    seed: 3,
     file: "engine/replication/replica_fetcher.ts",
     right: "lastFetchedEpoch: partition.epochs.latestEpoch,",
     wrong: "lastFetchedEpoch: -1,",
   },
   "high-watermark-cut": {
     what: "a follower cuts its log at the high watermark that it knows, which may lie before what was acknowledged",
-    seed: 84,
     file: "engine/replication/log_cut.ts",
     right: 'case "end of the epoch": {',
     wrong: 'case "end of the epoch": return log.highWatermark; {',
   },
   "early-acknowledgement": {
     what: "a follower acknowledges what is not on its device yet",
-    seed: 3,
     file: "engine/replication/follower.ts",
     right: "if (!counts) {",
     wrong: "if (true) {",
   },
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
-    seed: 18,
     file: "engine/partition/leadership.ts",
     right: "const counts = this.#counts(id) || this.#isNear(follower, ends) && this.#mayJoin(id, follower);",
     wrong: "const counts = this.#state.isr.includes(id);",
   },
   "kip-903": {
     what: "a broker joins the in-sync set by what it had before it died",
-    seed: null,
     file: "engine/controller/alter_partition.ts",
     right: "(brokerEpoch === -1 || brokerEpoch === view.broker(brokerId)!.epoch)",
     wrong: "true",
@@ -63,7 +56,6 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "lost-answer": {
     what: "a leader forgets who it proposed for the in-sync set when the controller's answer is lost",
-    seed: 105,
     file: "engine/replication/isr_keeper.ts",
     right: "await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));",
     wrong: "for (const { partition } of asked) partition.leadership?.refused(); " +
@@ -76,28 +68,24 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "leader-alone": {
     what: "a leader takes its own log for committed",
-    seed: 1,
     file: "engine/partition/leadership.ts",
     right: "if (follower.offset >= least) continue;",
     wrong: "continue;",
   },
   "uncommitted-reads": {
     what: "the high watermark stands where the log ends as soon as a node leads",
-    seed: 1,
-    file: "engine/partition/leadership.ts",
-    right: "this.#highWatermark = options.highWatermark;",
-    wrong: "this.#highWatermark = options.epochStart;",
+    file: "engine/partition/partition.ts",
+    right: "this.#leadership = new Leadership({",
+    wrong: "this.#commitTo(this.#log.stableOffset); this.#leadership = new Leadership({",
   },
   "kip-279": {
     what: "a follower that lacks the epoch which the leader names cuts where that epoch ends there",
-    seed: 51,
     file: "engine/replication/log_cut.ts",
     right: 'case "end of the one before": return Math.min(own!.endOffset, log.logEndOffset) as Offset;',
     wrong: 'case "end of the one before": return Math.min(leader.endOffset, log.logEndOffset) as Offset;',
   },
   "kip-320": {
     what: "nobody compares leader epochs: a leader answers who asks under another one, and a follower takes it (KAFKA-18723)",
-    seed: 13,
     file: "engine/broker/cluster_view.ts",
     right: "if (clientEpoch === NO_EPOCH || clientEpoch === partition.leaderEpoch) return ErrorCode.NONE;",
     wrong: "return ErrorCode.NONE;",
@@ -109,14 +97,12 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "kafka-14704": {
     what: "a follower takes over the high watermark with an answer that tells it to cut its log",
-    seed: 37,
     file: "engine/replication/replica_fetcher.ts",
     right: "const { endOffset, epoch } = divergingEpoch;",
     wrong: "const { endOffset, epoch } = divergingEpoch; partition.take([], answer as never);",
   },
   "undone-cut": {
     what: "the journal brings back after a power cut what was cut off",
-    seed: 13,
     file: "engine/log/log_directory.ts",
     right: "// What the journal has of it lies where other bytes will be.\n      await this.#environment.syncer.retire();",
     wrong: "",
@@ -128,7 +114,6 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "fenced-marker": {
     what: "a coordinator that was replaced ends a transaction that is not its own any more",
-    seed: null,
     file: "engine/log/producer_state.ts",
     right: "if (marker.coordinatorEpoch >= entry.coordinatorEpoch) return null;",
     wrong: "return null;",
@@ -140,20 +125,34 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "lost-last-replica": {
     what: "a broker that lost what it had not stored may lead as if it had everything (KIP-966)",
-    seed: null,
     file: "engine/controller/registration.ts",
     right: "const wasClean = known === undefined || known.epoch === registration.previousEpoch;",
     wrong: "const wasClean = true;",
+  },
+  "early-vote": {
+    what: "a vote is told before it is on the device",
+    file: "engine/quorum/ballot_box.ts",
+    right: "await this.#writing;",
+    wrong: "",
+  },
+  "old-epoch-commit": {
+    what: "the leader of the quorum counts records of earlier epochs before a majority has one of its own",
+    file: "engine/quorum/log_agreement.ts",
+    right: "return held > epochStart ? held : null;",
+    wrong: "return held;",
+  },
+  "early-voter-fetch": {
+    what: "a voter fetches on before its device has what it got",
+    file: "engine/quorum/following.ts",
+    right: "await log.flush();",
+    wrong: "",
   },
 };
 
 /** Before anything of the engine is imported. */
 export function plant(name: string): void {
   const { also, ...place } = KNOWN_BUGS[name]!;
-  plantAt(also === undefined ? [place] : [place, also]);
-}
-
-export function plantAt(places: readonly Place[]): void {
+  const places = also === undefined ? [place] : [place, also];
   for (const [file, inFile] of Map.groupBy(places, (one) => one.file)) plantIn(file, inFile);
 }
 

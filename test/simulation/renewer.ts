@@ -89,6 +89,7 @@ export class Renewer {
       const found = answer?.responses[0]?.partitions[0];
       if (found === undefined || found.errorCode !== ErrorCode.NONE) {
         if (found !== undefined) this.#judgeError(found.errorCode);
+        await this.#caller.pause();
         continue;
       }
       const { next, records } = readCommitted(found.records ?? new Uint8Array(), [], fetchOffset);
@@ -97,11 +98,13 @@ export class Renewer {
         if (value === expected && value.startsWith(mark)) continue;
         throw new Violation(`topic ${mark} has ${value} at ${offset}, and should have ${expected}`);
       }
+      if (next === fetchOffset) this.#caller.forgetLeader(NAME, 0);
       fetchOffset = next;
     }
   }
 
   #judgeError(errorCode: number): void {
+    this.#caller.forgetLeader(NAME, 0);
     if (COME_AGAIN.has(errorCode) || errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return;
     throw new Violation(`the topic that is made anew answers ${errorName(errorCode as ErrorCode)}`);
   }
@@ -113,9 +116,8 @@ export class Renewer {
       return await ask(host);
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
-      return null;
-    } finally {
       this.#caller.forgetLeader(NAME, 0);
+      return null;
     }
   }
 }

@@ -1,6 +1,8 @@
 /** Stories of failing clusters, one a seed, for as long as one likes: npm run simulate -- --help */
 import { parseArgs } from "node:util";
 import { KNOWN_BUGS, plant } from "./known_bugs.ts";
+import { CONTROLLERS, shapeOf } from "./shapes.ts";
+import type { StoryOptions } from "./story.ts";
 
 const HELP = `npm run simulate -- [OPTIONS]
 
@@ -11,8 +13,13 @@ on. Each seed is one story, the same every time. Ends at the first seed that goe
   --minutes N      how long at most
   --first SEED     where to begin (default 1)
   --nodes N        3 or 5 (default: 3 for odd seeds, 5 for even ones)
+  --controllers C  combined: in the brokers; apart: on three more machines; stand-in: one that never dies, without a
+                   quorum (default: in turns)
   --operations N   what clients do in a story (default 200)
   --story SEED     one story, told as it happens
+  --verbose        with --story: what the nodes log, too
+  --keep-going     do not end at a seed that goes wrong
+  --bug all        each known bug in turn, with at most 1,000 seeds: says which seed finds it
   --bug NAME       with a known bug planted, until it is found: ${Object.keys(KNOWN_BUGS).join(", ")}
   --json           one line at the end, for machines
 `;
@@ -22,6 +29,7 @@ const { values } = parseArgs({
   options: {
     seeds: { type: "string" }, minutes: { type: "string" }, first: { type: "string" }, nodes: { type: "string" },
     operations: { type: "string" }, story: { type: "string" }, bug: { type: "string" }, json: { type: "boolean" }, help: { type: "boolean" },
+    controllers: { type: "string" }, verbose: { type: "boolean" }, "keep-going": { type: "boolean" },
   },
 });
 
@@ -38,60 +46,98 @@ function refuse(text: string): never {
   process.exit(2);
 }
 
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+function storyOf(seed: number): StoryOptions {
+  const shape = shapeOf(seed);
+  const nodes = count("nodes", shape.nodes);
+  if (nodes !== 3 && nodes !== 5) refuse("--nodes: 3 or 5");
+  const wanted = values.controllers ?? shape.controllers;
+  const controllers = CONTROLLERS.find((each) => each === wanted) ?? refuse(`--controllers: ${CONTROLLERS.join(", ")}`);
+  return { seed, nodes, controllers, operations: count("operations", 200) };
+}
+
+function replayOf({ controllers, nodes, operations, seed }: StoryOptions): string {
+  const bug = values.bug === undefined ? "" : ` --bug ${values.bug}`;
+  return `npm run simulate -- --story ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${bug}`;
+}
+
+interface Failure {
+  readonly seed: number;
+  readonly reason: string;
+}
+
+/** Resolves to the first story that went wrong. */
+async function runSeeds(): Promise<Failure | null> {
+  const { runStory } = await import("./story.ts");
+  const first = count("first", 1);
+  const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
+  const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
+  const total = { seeds: 0, failures: 0, operations: 0, events: 0, messages: 0, faults: 0, elections: 0, simulatedSeconds: 0 };
+  Error.stackTraceLimit = 0; // refusals are errors, and there are many; the replay has the stack
+  let toldMs = performance.now();
+  let failure: Failure | null = null;
+  for (let seed = first; seed <= last && performance.now() < untilMs; seed++) {
+    total.seeds++;
+    try {
+      const report = await runStory(storyOf(seed));
+      for (const name of ["operations", "events", "messages", "faults", "elections"] as const) total[name] += report[name];
+      total.simulatedSeconds += Math.round(report.simulatedMs / 1000);
+    } catch (error) {
+      const reason = String(error);
+      failure ??= { seed, reason };
+      total.failures++;
+      if (values.json !== true) say(`seed ${seed} went wrong: ${reason}\nagain: ${replayOf(storyOf(seed))}`);
+      if (values["keep-going"] !== true) break;
+    }
+    if (performance.now() - toldMs < PROGRESS_MS) continue;
+    toldMs = performance.now();
+    process.stderr.write(`${total.seeds} seeds, ${total.operations} operations, ${total.faults} faults, ${usedSeconds()} s of processor time\n`);
+  }
+  const cpuSeconds = usedSeconds();
+  const operationsASecond = Math.round(total.operations / cpuSeconds);
+  const replay = failure === null ? null : replayOf(storyOf(failure.seed));
+  say(values.json === true ? JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay })
+    : `${total.seeds} seeds, ${total.failures} wrong, ${total.operations} operations, ${total.faults} faults, ${total.elections} elections, ` +
+      `${total.simulatedSeconds} simulated seconds with ${total.events} events and ${total.messages} messages in ` +
+      `${cpuSeconds} s of processor time: ${operationsASecond} operations a second`);
+  return failure;
+}
+
+function usedSeconds(): number {
+  const { system, user } = process.cpuUsage();
+  return Math.round((system + user) / 1e5) / 10;
+}
+
+/** A process for each: a bug is planted while the source is loaded. */
+function findsAllBugs(): boolean {
+  const found = Object.keys(KNOWN_BUGS).map((bug) => {
+    const command = [process.execPath, import.meta.path, "--seeds", "1000", ...process.argv.slice(2), "--bug", bug, "--json"];
+    const output = Bun.spawnSync(command, { stderr: "inherit" }).stdout.toString();
+    const { failure } = JSON.parse(output) as { failure: Failure | null };
+    const outcome = failure === null ? "NOT FOUND" : `seed ${failure.seed}: ${failure.reason.split("\n")[0]}`;
+    say(values.json === true ? JSON.stringify({ bug, failure }) : `${bug.padEnd(24)}${outcome}`);
+    return failure !== null;
+  });
+  return found.every(Boolean);
+}
+
 async function main(): Promise<number> {
-  if (values.help === true) {
+  const { bug, help = false, verbose: isVerbose = false } = values;
+  if (help) {
     process.stdout.write(HELP);
     return 0;
   }
-  const { bug, json = false } = values;
+  if (bug === "all") return findsAllBugs() ? 0 : 1;
   if (bug !== undefined && !Object.hasOwn(KNOWN_BUGS, bug)) refuse(`--bug ${bug}: there are ${Object.keys(KNOWN_BUGS).join(", ")}`);
-  const nodes = count("nodes", 0);
-  if (![0, 3, 5].includes(nodes)) refuse("--nodes: 3 or 5");
   if (bug !== undefined) plant(bug);
+  if (values.story === undefined) return (await runSeeds() === null) === (bug === undefined) ? 0 : 1;
   const { runStory } = await import("./story.ts");
-  const operations = count("operations", 200);
-  const story = (seed: number) => ({ seed, operations, nodes: nodes === 0 ? (seed % 2 === 1 ? 3 : 5) : nodes });
-  if (values.story !== undefined) {
-    runStory({ ...story(count("story", 1)), tell: (line) => process.stdout.write(`${line}\n`) });
-    return 0;
-  }
-  const first = count("first", 1);
-  const untilMs = values.minutes === undefined ? Infinity : performance.now() + count("minutes", 1) * 60_000;
-  const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
-  const total = { seeds: 0, operations: 0, events: 0, messages: 0, faults: 0, simulatedSeconds: 0 };
-  let toldMs = performance.now();
-  const startCpu = process.cpuUsage();
-  let failure: { seed: number; reason: string } | null = null;
-  for (let seed = first; seed <= last && performance.now() < untilMs && failure === null; seed++) {
-    try {
-      const report = runStory(story(seed));
-      total.operations += report.operations;
-      total.events += report.events;
-      total.messages += report.messages;
-      total.faults += report.faults;
-      total.simulatedSeconds += Math.round(report.simulatedMs / 1000);
-    } catch (error) {
-      failure = { seed, reason: (error as Error).stack ?? String(error) };
-    }
-    total.seeds++;
-    if (performance.now() - toldMs < PROGRESS_MS) continue;
-    toldMs = performance.now();
-    process.stderr.write(`${total.seeds} seeds, ${total.operations} operations, ${total.faults} faults\n`);
-  }
-  const { system, user } = process.cpuUsage(startCpu);
-  const cpuSeconds = Math.round((system + user) / 1e5) / 10;
-  const operationsASecond = Math.round(total.operations / cpuSeconds);
-  const replay = failure === null ? null
-    : `npm run simulate -- --story ${failure.seed} --operations ${operations}${nodes === 0 ? "" : ` --nodes ${nodes}`}${bug === undefined ? "" : ` --bug ${bug}`}`;
-  if (json) process.stdout.write(`${JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay })}\n`);
-  else {
-    process.stdout.write(`${total.seeds} seeds, ${total.operations} operations, ${total.faults} faults, ` +
-      `${total.simulatedSeconds} simulated seconds with ${total.events} events and ${total.messages} messages in ` +
-      `${cpuSeconds} s of processor time: ${operationsASecond} operations a second\n`);
-    if (failure !== null) process.stdout.write(`seed ${failure.seed} went wrong: ${failure.reason}\nagain: ${replay}\n`);
-  }
-  if (bug !== undefined) return failure === null ? 1 : 0;
-  return failure === null ? 0 : 1;
+  Error.stackTraceLimit = 30;
+  await runStory({ ...storyOf(count("story", 1)), isVerbose, tell: say });
+  return 0;
 }
 
 process.exit(await main());

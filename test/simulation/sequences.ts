@@ -10,6 +10,7 @@ import { committedValues } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
+import { WholeHarness } from "./whole_harness.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const PRODUCE_BY_NAME = 12;
@@ -60,7 +61,7 @@ function joinUnheard(harness: ClusterHarness): void {
   if (errorCode === 0) expect(harness.valuesAt(3, "t")).toContain("acknowledged?");
 }
 
-export const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
+const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
   "high-watermark-cut": (harness) => {
     const { network } = harness.world;
     expect(harness.produce("t", "all").errorCode).toBe(0);
@@ -97,6 +98,16 @@ export const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => voi
     network.mendAll();
     harness.until(() => harness.partition("t").isr.length === 2);
     expect(harness.valuesAt(3, "t")).toEqual(["all", "a", "b", "c"]);
+  },
+  "uncommitted-reads": (harness) => {
+    expect(harness.produce("t", "all").errorCode).toBe(0);
+    for (const other of ["n1", "n2"]) part(harness, other, "n3");
+    expect(harness.produce("t", "of two", 0, 1).errorCode).toBe(0);
+    harness.until(() => endAt(harness, 2) === 2);
+    harness.world.time.advance(5);
+    harness.node(1).kill();
+    untilLedBy(harness, 2);
+    expect(harness.node(2).store!.partitions.openedAt("t", 0)!.highWatermark).toBeLessThan(2);
   },
   "lost-answer": joinUnheard,
   "pending-replica": joinUnheard,
@@ -242,11 +253,32 @@ export const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => voi
   },
 };
 
+function replaceActive(harness: WholeHarness): void {
+  harness.cluster.active!.kill();
+  harness.createTopic("later", [1, 2, 3]);
+}
+
+const QUORUM_SEQUENCES: Readonly<Record<string, (harness: WholeHarness) => void>> = {
+  "early-vote": replaceActive,
+  "old-epoch-commit": replaceActive,
+  "early-voter-fetch": ({ cluster, world }) => {
+    const others = cluster.controllers.filter((node) => node !== cluster.active);
+    for (const node of others) node.stallDisk(2_000);
+    void others[0]!.stop(); // the controller writes that down
+    world.time.advance(1_000);
+    expect(cluster.image.brokers.get(others[0]!.id)).toMatchObject({ fenced: false, inControlledShutdown: false });
+  },
+};
+
+/** Bugs that the way to another one shows, too. */
+const SAME_WAY: Readonly<Record<string, string>> = { "kip-101": "kip-279", "leader-alone": "early-acknowledgement" };
+
 /** Throws when what was acknowledged is lost, or replicas differ for good. */
 export function runSequence(name: string): void {
+  if (Object.hasOwn(QUORUM_SEQUENCES, name)) return QUORUM_SEQUENCES[name]!(new WholeHarness());
   // Where nothing waits for the disk, a machine without power forgets what it had.
   const mode = name === "kip-903" || name === "lost-last-replica" ? "os" : "commit";
   const harness = new ClusterHarness(1, 3, { "transaction.state.log.num.partitions": "1", "flush.mode": mode });
   harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": "2" });
-  SEQUENCES[name]!(harness);
+  SEQUENCES[SAME_WAY[name] ?? name]!(harness);
 }

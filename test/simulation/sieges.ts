@@ -4,7 +4,7 @@
  */
 import type { Chance } from "../support/chance.ts";
 import { CONTROLLER, SESSION_MS } from "./cluster.ts";
-import type { ClusterNode } from "./cluster.ts";
+import type { Machine } from "./machine.ts";
 
 /** What a siege can do. Everything ends by itself. */
 export interface Weapons {
@@ -13,16 +13,18 @@ export interface Weapons {
   cut(from: string, to: string, ms: number): void;
   part(one: string, other: string, ms: number): void;
   /** Dead, or alone where too many must not die. */
-  remove(node: ClusterNode, ms: number): void;
-  isolate(node: ClusterNode, ms: number): void;
-  powerOff(node: ClusterNode, downMs: number): void;
+  remove(node: Machine, ms: number): void;
+  isolate(node: Machine, ms: number): void;
+  powerOff(node: Machine, downMs: number): void;
+  stop(node: Machine): void;
+  tell(line: string): void;
 }
 
 /** Who leads, who does so next, and who last. */
 export interface Replicas {
-  readonly leader: ClusterNode;
-  readonly next: ClusterNode;
-  readonly last: ClusterNode;
+  readonly leader: Machine;
+  readonly next: Machine;
+  readonly last: Machine;
 }
 
 /** Where a siege belongs, when it is no matter of chance. */

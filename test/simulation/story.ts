@@ -3,29 +3,37 @@
  * end all is mended, everybody must come to an end in time, and the logs must hold what the clients were told.
  */
 import { CALM_NETWORK } from "../../engine/io/network_simulated.ts";
-import { planCreateTopics } from "../../engine/metadata/plan_topics.ts";
-import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
+import { KafkaError } from "../../engine/model/errors.ts";
 import { CUT_MESSAGE } from "../../engine/replication/replica_fetcher.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
 import { Chance } from "../support/chance.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { readBytes } from "../support/log_harness.ts";
 import { Committer, IdempotentProducer, Reader, TOPIC, TransactionalProducer } from "./actors.ts";
 import { Caller } from "./caller.ts";
 import { SimulatedCluster } from "./cluster.ts";
+import type { ClusterOptions } from "./cluster.ts";
+import { damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
 import { HastyProducer } from "./hasty_producer.ts";
 import { History, Violation } from "./history.ts";
 import { Invariants } from "./invariants.ts";
+import type { Cluster, Machine } from "./machine.ts";
 import { moreClients } from "./more_clients.ts";
+import type { StoryClient } from "./more_clients.ts";
+import type { Controllers } from "./shapes.ts";
+import { WholeCluster } from "./whole_cluster.ts";
 import { World } from "./world.ts";
 
 export interface StoryOptions {
   readonly seed: number;
   readonly nodes: number;
+  readonly controllers: Controllers;
   /** What clients do, in all. */
   readonly operations: number;
-  readonly logger?: (name: string) => Logger;
+  /** What the nodes log is told, too. */
+  readonly isVerbose?: boolean;
   /** Each fault and what came of it, as it happens. */
   readonly tell?: (line: string) => void;
 }
@@ -37,6 +45,8 @@ export interface StoryReport {
   /** Between clients and brokers, and among brokers. */
   readonly messages: number;
   readonly faults: number;
+  /** Leaders that the quorum has had. */
+  readonly elections: number;
   readonly simulatedMs: number;
 }
 
@@ -48,6 +58,11 @@ const PAUSE_MS_MAX = 50;
 const SEND_PAUSE_MS_MAX = 60;
 /** After everything was mended: sessions that expire, elections, transactions that time out. */
 const LIVENESS_MS_MAX = 90_000;
+/** Between two looks whether all is well. */
+const LOOK_MS = 50;
+/** Where clients take longer than this for each operation, faults end before they are done. */
+const OPERATION_MS_MAX = 600;
+const CREATE = { request: createTopicsRequest, response: createTopicsResponse } as const;
 const PROPERTIES = {
   "auto.create.topics.enable": "false", "share.coordinator.state.topic.num.partitions": "2",
   "min.insync.replicas": "2",
@@ -55,85 +70,174 @@ const PROPERTIES = {
   "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 };
 
-/** Throws Violation, or whatever else must not happen. */
-export function runStory(options: StoryOptions): StoryReport {
-  return new Story(options).run();
+/** Who was away for some seconds needs a snapshot, and gets it in pieces. */
+const SHORT_METADATA_LOG = {
+  "metadata.log.max.record.bytes.between.snapshots": "2000", "metadata.max.retention.bytes": "1",
+  "metadata.log.segment.ms": "500", "controller.quorum.fetch.snapshot.max.bytes": "2000",
+};
+/** After a disk was damaged. */
+const LATER_OPERATIONS = 40;
+/** Why a node may end by itself: its disk, or no controllers for a minute. */
+const EXCUSES = /ENOSPC|EIO|no controller answers/;
+/** A mistake in the program that was caught, and logged. */
+const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
+
+/** Rejects with Violation, or whatever else must not happen. */
+export async function runStory(options: StoryOptions): Promise<StoryReport> {
+  const story = new Story(options);
+  const unheard: unknown[] = [];
+  // `millrace serve` ends for these.
+  const hear = (error: unknown) => error instanceof KafkaError || unheard.push(error);
+  process.on("unhandledRejection", hear);
+  const [outcome] = await Promise.allSettled([Promise.try(() => story.run())]);
+  await new Promise((resolve) => setImmediate(resolve)); // they are told when the real loop turns
+  process.off("unhandledRejection", hear);
+  if (unheard.length > 0) throw unheard[0];
+  if (outcome.status === "rejected") throw outcome.reason;
+  return outcome.value;
 }
 
 class Story {
   readonly #options: StoryOptions;
   readonly #world: World;
-  readonly #cluster: SimulatedCluster;
+  readonly #cluster: Cluster;
+  /** The same, when it has a quorum. */
+  readonly #whole: WholeCluster | null;
+  readonly #chance: Chance;
+  /** Whose disks fill up at times. */
+  readonly #filled: readonly Machine[];
   readonly #faults: Faults;
   readonly #history = new History();
   readonly #invariants = new Invariants();
-  /** Clients that are doing something. */
+  /** Clients that have not finished. */
   readonly #busy = new Set<string>();
+  /** Clients go on until they have done so much. */
+  #goal: number;
   #wrong: unknown = null;
 
   constructor(options: StoryOptions) {
-    const { logger, nodes, seed } = options;
+    const { nodes, seed } = options;
     this.#options = options;
     this.#world = new World(seed);
     // On some networks everything takes its time.
     if (this.#world.random("network speed").below(4) === 0) {
       this.#world.network.settings = { ...CALM_NETWORK, latencyMsMin: 5, latencyMsMax: 150 };
     }
-    const chance = new Chance(Bun.hash.xxHash32(`${seed} faults`));
+    this.#goal = options.operations;
+    const chance = this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`));
     // Where nothing waits for the disk, a record is safe because several machines have it.
     const losesMemory = chance.is(0.3);
-    this.#cluster = new SimulatedCluster(this.#world, {
+    const common: ClusterOptions = {
       brokers: nodes,
       properties: losesMemory ? { ...PROPERTIES, "flush.mode": "os" } : PROPERTIES,
       syncMsMax: chance.one([0, 0, 3, 100]),
-      logger: (name) => this.#listen(name, logger?.(name) ?? SILENT_LOGGER),
-    });
+      logger: (name) => this.#listen(name),
+    };
+    this.#whole = options.controllers === "stand-in" ? null : this.#wholeCluster(common);
+    this.#cluster = this.#whole ?? new SimulatedCluster(this.#world, common);
+    // A controller ends when its disk is full: that is a death, too.
+    this.#filled = this.#whole === null || !losesMemory && chance.is(0.3) ? this.#cluster.machines : [];
     this.#faults = new Faults({
       cluster: this.#cluster, chance, losesMemory,
       progress: () => this.#history.operations,
       tell: (line) => this.#tell(line),
-      failed: (error) => (this.#wrong ??= error),
+      failed: (error) => this.#fail(error),
+    });
+  }
+
+  /** The story ends with this, after the event at hand. */
+  #fail(error: unknown): void {
+    this.#wrong ??= error;
+  }
+
+  #wholeCluster(common: ClusterOptions): WholeCluster {
+    const chance = this.#chance;
+    const isApart = this.#options.controllers === "apart";
+    const shape = {
+      isApart,
+      controllers: isApart || chance.is(0.25) ? 3 : common.brokers,
+      hasChangeableVoters: chance.is(0.5),
+      properties: {
+        ...common.properties,
+        ...(chance.is(0.5) && SHORT_METADATA_LOG),
+        ...(chance.is(0.2) && { "controller.quorum.fetch.max.bytes": "600" }),
+      },
+    };
+    this.#tell(JSON.stringify({ ...common, ...shape, ...this.#world.network.settings }));
+    return new WholeCluster(this.#world, {
+      ...common, ...shape,
+      failed: (error) => this.#fail(error),
+      gaveUp: ({ name }, error) => {
+        this.#tell(`${name} gives up: ${error.message}`);
+        if (!EXCUSES.test(error.message)) this.#wrong ??= error;
+      },
     });
   }
 
   /** What a broker logs may be the moment for a fault. */
-  #listen(name: string, logger: Logger): Logger {
+  #listen(name: string): Logger {
+    const log: Logger["info"] = (message, fields) => {
+      if (this.#options.isVerbose === true) this.#tell(`    ${name}: ${message} ${JSON.stringify(fields ?? {})}`);
+    };
     const info: Logger["info"] = (message, fields) => {
-      logger.info(message, fields);
+      log(message, fields);
       if (message !== CUT_MESSAGE) return;
       const node = this.#cluster.nodes.find((one) => one.name === name)!;
       this.#faults.wasCut(node, fields!.topic as string, fields!.partition as number, fields!.from as number);
     };
-    return {
-      info,
-      debug: (message, fields) => logger.debug(message, fields),
-      warn: (message, fields) => logger.warn(message, fields),
-      error: (message, fields) => logger.error(message, fields),
+    const warn: Logger["warn"] = (message, fields) => {
+      log(message, fields);
+      const line = `${message} ${JSON.stringify(fields)}`;
+      if (MISTAKE.test(line)) this.#wrong ??= new Violation(`${name} logs: ${line}`);
     };
+    return { info, warn, error: warn, debug() {} };
   }
 
   run(): StoryReport {
-    const { time } = this.#world;
+    const { network, time } = this.#world;
     this.#cluster.startAll();
-    this.#createTopic();
-    let isOver = false;
-    Promise.all(this.#actors()).then(() => (isOver = true), (error: unknown) => (this.#wrong ??= error));
+    this.#world.wait(this.#createTopic());
+    const actors = this.#actors();
     this.#faults.begin();
-    const endMs = time.nowMs + 3_600_000;
-    while (!this.#isDone && time.nowMs < endMs) this.#step();
+    this.#play(actors);
+    while (!this.#isDone && time.nowMs < this.#goal * OPERATION_MS_MAX) this.#step();
     this.#faults.end();
-    const calmMs = time.nowMs;
-    while (!(isOver && this.#isWhole())) {
-      this.#step();
-      if (time.nowMs - calmMs > LIVENESS_MS_MAX) throw new Violation(`no end within ${LIVENESS_MS_MAX} ms of calm: ${this.#whatIsMissing(isOver)}`);
+    this.#comeToRest();
+    if (this.#whole !== null && this.#chance.is(0.25)) {
+      this.#damage(this.#whole);
+      this.#play(actors);
+      this.#comeToRest();
+    }
+    return {
+      operations: this.#history.operations, events: time.events, messages: network.messages, faults: this.#faults.count,
+      elections: this.#whole?.invariants.elections ?? 0, simulatedMs: time.nowMs,
+    };
+  }
+
+  #play(actors: readonly StoryClient[]): void {
+    for (const { act, name } of actors) this.#act(name, act).catch((error: unknown) => this.#fail(error));
+  }
+
+  #comeToRest(): void {
+    const { time } = this.#world;
+    const endMs = time.nowMs + LIVENESS_MS_MAX;
+    for (let missing = this.#whatIsMissing(); missing !== ""; missing = this.#whatIsMissing()) {
+      if (time.nowMs > endMs) throw new Violation(`no end within ${LIVENESS_MS_MAX} ms of calm: ${missing}`);
+      for (const lookMs = time.nowMs + LOOK_MS; time.nowMs < lookMs;) this.#step();
     }
     this.#judge();
-    const { network, time: { events } } = this.#world;
-    return { operations: this.#history.operations, events, messages: network.messages, faults: this.#faults.count, simulatedMs: time.nowMs };
+  }
+
+  #damage({ nodes }: WholeCluster): void {
+    const node = this.#chance.one(nodes);
+    this.#tell(damage(node, this.#chance));
+    this.#goal = this.#history.operations + LATER_OPERATIONS;
+    node.powerOn();
+    void node.start();
   }
 
   get #isDone(): boolean {
-    return this.#history.operations >= this.#options.operations;
+    return this.#history.operations >= this.#goal;
   }
 
   #step(): void {
@@ -141,30 +245,38 @@ class Story {
     if (this.#wrong !== null) throw this.#wrong;
   }
 
-  #createTopic(): void {
+  async #createTopic(): Promise<void> {
     const { nodes } = this.#options;
     const assignments = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
       partitionIndex, brokerIds: Array.from({ length: REPLICAS }, (__, at) => 1 + (partitionIndex + at) % nodes),
     }));
     const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs: [{ name: "min.insync.replicas", value: "2" }], assignments };
-    const { results } = this.#world.wait(this.#cluster.controller.change((context) => planCreateTopics(context, [topic])));
-    if (results[0]!.errorCode !== 0) throw new Error(`no topic: ${results[0]!.errorMessage}`);
+    const caller = this.#caller("founder");
+    for (;;) {
+      await caller.anybody(CREATE, { topics: [topic], timeoutMs: 3_000 });
+      if (this.#cluster.image.topic(TOPIC) !== undefined) return caller.close();
+      await caller.pause();
+    }
   }
 
   // Clients
 
-  #actors(): Promise<void>[] {
+  #caller(name: string): Caller {
+    return new Caller(this.#world, name, this.#cluster.nodes.map((node) => node.name));
+  }
+
+  #actors(): StoryClient[] {
     const history = this.#history;
-    const hosts = this.#cluster.nodes.map(({ name }) => name);
-    const caller = (name: string) => new Caller(this.#world, name, hosts);
+    const caller = (name: string) => this.#caller(name);
+    const client = (name: string, act: StoryClient["act"]) => ({ name, act });
     let count = 0;
     const producers = [1, 2].map((id) => {
       const producer = new IdempotentProducer(caller(`p${id}`), history);
-      return this.#act(`p${id}`, (chance) => producer.produce(chance.below(PARTITIONS), `p${id}-${count++}`));
+      return client(`p${id}`, (chance) => producer.produce(chance.below(PARTITIONS), `p${id}-${count++}`));
     });
     const transactions = [1, 2].map((id) => {
       const producer = new TransactionalProducer(caller(`x${id}`), history, `x${id}`);
-      return this.#act(`x${id}`, (chance) => {
+      return client(`x${id}`, (chance) => {
         const sends = Array.from({ length: 1 + chance.below(4) }, () => ({ partition: chance.below(PARTITIONS), value: `x${id}-${count++}` }));
         return producer.run(sends, chance.is(0.7), chance.below(SEND_PAUSE_MS_MAX));
       });
@@ -174,23 +286,24 @@ class Story {
     const committer = new Committer(caller("committer"), "g");
     return [
       ...producers, ...transactions,
-      this.#act("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
-      this.#act("reader", (chance) => reader.read(chance.below(PARTITIONS))),
-      this.#act("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
-      ...moreClients(this.#cluster.nodes, caller, () => this.#isDone).map(({ act, name }) => this.#act(name, act)),
+      client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
+      client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
+      client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
+      ...moreClients(this.#cluster.nodes, caller, () => this.#isDone, this.#filled),
     ];
   }
 
   async #act(name: string, act: (chance: Chance) => Promise<void>): Promise<void> {
     const chance = new Chance(Bun.hash.xxHash32(`${this.#options.seed} ${name}`));
+    this.#busy.add(name);
     while (!this.#isDone) {
       await new Promise<void>((resolve) => this.#world.time.after(chance.below(PAUSE_MS_MAX), resolve));
-      this.#busy.add(name);
       await act(chance);
-      this.#busy.delete(name);
       this.#history.operations++;
-      this.#invariants.check(this.#cluster.nodes);
+      this.#invariants.check(this.#cluster);
+      for (const node of this.#cluster.nodes) if (node.store !== null) this.#whole?.invariants.saw(node.name, node.store.image);
     }
+    this.#busy.delete(name);
   }
 
   #tell(line: string): void {
@@ -199,13 +312,13 @@ class Story {
 
   // The end
 
-  /** All replicas are in sync, and every transaction has ended. */
-  #isWhole(): boolean {
-    return this.#whatIsMissing(true) === "";
+  /** Empty: all replicas are in sync, and every transaction has ended. */
+  #whatIsMissing(): string {
+    if (this.#busy.size > 0) return `${[...this.#busy].join(", ")} still waits`;
+    return (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack();
   }
 
-  #whatIsMissing(isOver: boolean): string {
-    if (!isOver) return `${[...this.#busy].join(", ")} still waits`;
+  #whatReplicasLack(): string {
     const { image, nodes } = this.#cluster;
     for (const topic of image.topics()) {
       for (const [index, { isr, leader, replicas }] of topic.partitions.entries()) {

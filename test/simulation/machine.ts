@@ -1,0 +1,188 @@
+/** A machine of a simulated cluster: its disks, one process at a time, and what can happen to them. */
+import type { Broker } from "../../engine/broker/broker.ts";
+import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import type { CrashChoice } from "../../engine/io/disk_simulated_tree.ts";
+import { SILENT_LOGGER } from "../../engine/io/logger.ts";
+import type { Logger } from "../../engine/io/logger.ts";
+import { NetError } from "../../engine/io/net.ts";
+import type { Net } from "../../engine/io/net.ts";
+import type { Dialer } from "../../engine/io/tcp.ts";
+import { SimulatedClock } from "../../engine/io/time_simulated.ts";
+import type { MetadataImage } from "../../engine/metadata/image.ts";
+import type { ImageDelta } from "../../engine/metadata/image_delta.ts";
+import type { ClusterMember } from "../../engine/store/cluster_member.ts";
+import type { Store } from "../../engine/store/store.ts";
+import type { Chance } from "../support/chance.ts";
+import { NOW, native } from "../support/log_harness.ts";
+import { SimulatedCodecs } from "./world.ts";
+import type { SeededRandom, World } from "./world.ts";
+
+/** From one host to another. */
+export type Way = readonly [from: string, to: string];
+
+/** What a story needs of a cluster, whatever its controllers are. */
+export interface Cluster {
+  readonly world: World;
+  /** The brokers, by their ids from 1 on. */
+  readonly nodes: readonly Machine[];
+  /** These, and controllers that have machines of their own. */
+  readonly machines: readonly Machine[];
+  /** All that is committed. */
+  readonly image: MetadataImage;
+  /** Called for each commit of the metadata, when it is committed. */
+  onCommit: (image: MetadataImage, delta: ImageDelta) => void;
+  startAll(): void;
+  /** What has to be cut so that nothing gets through. One of the two may be CONTROLLER. */
+  ways(from: string, to: string): readonly Way[];
+}
+
+export interface MachineOptions {
+  /** How long a sync takes, at most; 0: no time. */
+  readonly syncMsMax?: number;
+  readonly logger?: (name: string) => Logger;
+}
+
+/** One process. When it is dead its code may still run, but reaches nobody. */
+export interface Life {
+  readonly parts: {
+    readonly clock: SimulatedClock;
+    readonly random: SeededRandom;
+    readonly codecs: SimulatedCodecs;
+    readonly logger: Logger;
+  };
+  readonly isAlive: () => boolean;
+  /** The network, from one of the machine's hosts. */
+  readonly at: (host: string) => Net & Dialer;
+}
+
+export abstract class Machine {
+  readonly id: number;
+  readonly name: string;
+  /** Its addresses; the first is its name. */
+  readonly hosts: readonly string[];
+  disk: SimulatedDisk;
+  /** Of the second data directory. */
+  secondDisk: SimulatedDisk | null = null;
+  store: Store | null = null;
+  broker: Broker | null = null;
+  member: ClusterMember | null = null;
+  protected readonly world: World;
+  readonly #options: MachineOptions;
+  readonly #device: SeededRandom;
+  #clock: SimulatedClock | null = null;
+  #starts = 0;
+  #stalledUntilMs = 0;
+  #exhaustedUntilMs = 0;
+
+  constructor(world: World, id: number, hosts: readonly string[], options: MachineOptions) {
+    this.world = world;
+    this.id = id;
+    this.name = hosts[0]!;
+    this.hosts = hosts;
+    this.#options = options;
+    this.#device = world.random(`disk ${id}`);
+    this.disk = this.newDisk();
+  }
+
+  /** Resolves when it is in service. */
+  abstract start(): Promise<void>;
+
+  /** Others take over first. */
+  abstract stop(): Promise<void>;
+
+  get isRunning(): boolean {
+    return this.broker !== null;
+  }
+
+  /** Running, or on its way to it. */
+  get isUp(): boolean {
+    return this.#clock !== null;
+  }
+
+  /** The process dies; its system goes on. */
+  kill(): void {
+    this.disk = this.disk.kill();
+    this.secondDisk = this.secondDisk?.kill() ?? null;
+    for (const host of this.hosts) this.world.network.kill(host);
+    this.gone();
+  }
+
+  /** The machine dies, and with it any part of what was not synced. */
+  powerOff(chance: Chance): void {
+    const half = () => chance.is(0.5);
+    const choice: CrashChoice = { sector: () => chance.one(SECTOR_FATES), size: half, name: half };
+    this.disk = this.disk.crash(choice);
+    this.secondDisk = this.secondDisk?.crash(choice) ?? null;
+    for (const host of this.hosts) this.world.network.powerOff(host);
+    this.gone();
+  }
+
+  powerOn(): void {
+    for (const host of this.hosts) this.world.network.powerOn(host);
+  }
+
+  /** The process stands still, as after SIGSTOP; its system takes connections. */
+  freeze(ms: number): void {
+    this.#clock?.freeze(ms);
+    for (const host of this.hosts) this.world.network.freeze(host, ms);
+  }
+
+  /** The device answers no sync for so long. */
+  stallDisk(ms: number): void {
+    this.#stalledUntilMs = this.world.time.nowMs + ms;
+  }
+
+  /** There is no descriptor for a new connection, in or out, for so long. */
+  exhaustDescriptors(ms: number): void {
+    this.#exhaustedUntilMs = this.world.time.nowMs + ms;
+  }
+
+  /** Its wall clock is wrong by so much from now on. */
+  jumpClock(ms: number): void {
+    if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;
+  }
+
+  protected newDisk(): SimulatedDisk {
+    return new SimulatedDisk({ native, whileSyncing: () => this.#syncing() });
+  }
+
+  protected begin(): Life {
+    const clock = this.#clock = new SimulatedClock(this.world.time, NOW);
+    const random = this.world.random(`${this.name} ${this.#starts++}`);
+    const logger = this.#options.logger?.(this.name) ?? SILENT_LOGGER;
+    return {
+      parts: { clock, random, logger, codecs: new SimulatedCodecs() },
+      isAlive: () => this.#clock === clock,
+      at: (host) => this.#netOf(host, clock),
+    };
+  }
+
+  protected gone(): void {
+    this.#clock?.stop();
+    this.#clock = null;
+    this.member?.stop();
+    this.store = this.broker = this.member = null;
+  }
+
+  #netOf(host: string, clock: SimulatedClock): Net & Dialer {
+    const net = this.world.network.host(host, clock);
+    const isExhausted = () => this.world.time.nowMs < this.#exhaustedUntilMs;
+    return {
+      ...net,
+      connect: (...to) => (isExhausted() ? Promise.reject(new NetError("EMFILE", "too many open files")) : net.connect(...to)),
+      listen: (options) => {
+        if (this.#clock !== clock) return { host, port: options.port, stop() {} };
+        return net.listen({ ...options, accept: (socket) => (isExhausted() ? null : options.accept(socket)) });
+      },
+    };
+  }
+
+  #syncing(): Promise<void> | null {
+    const usualMs = (this.#options.syncMsMax ?? 0) * (1 + this.#device.below(100)) / 100;
+    const ms = Math.max(usualMs, this.#stalledUntilMs - this.world.time.nowMs);
+    return ms === 0 ? null : new Promise((resolve) => this.#clock?.after(ms, resolve));
+  }
+}
+
+/** Written, not written, or caught in between. */
+const SECTOR_FATES = [true, true, true, true, false, false, false, "garbage"] as const;

@@ -1,0 +1,93 @@
+/** What is aimed at the controllers of a story: at the active one, at elections, and at who has a vote. */
+import { CLUSTER_ID } from "./cluster.ts";
+import type { Machine } from "./machine.ts";
+import type { Weapons } from "./sieges.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
+import type { WholeNode } from "./whole_node.ts";
+
+interface Targets {
+  readonly cluster: WholeCluster;
+  readonly active: WholeNode;
+  /** One of the other controllers. */
+  readonly standby: WholeNode;
+  /** How long it lasts. */
+  readonly ms: number;
+}
+
+const HARM_MS_MAX = 4_000;
+/** Of the steps that controllers take in elections. */
+const DISTURBED_ONE_IN = 20;
+
+const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => void>> = {
+  "the active controller dies": ({ remove }, { active, ms }) => remove(active, ms),
+  "the active controller loses power": ({ powerOff }, { active, ms }) => powerOff(active, ms),
+  "the active controller is stopped": ({ stop }, { active }) => stop(active),
+  "the active controller is frozen": (_, { active, ms }) => active.freeze(ms),
+  "the active controller's disk stands still": (_, { active, ms }) => active.stallDisk(ms),
+  "the active controller is deaf": (weapons, { active, cluster, ms }) => sever(weapons, cluster.machines, [active], ms),
+  "the active controller is mute": (weapons, { active, cluster, ms }) => sever(weapons, [active], cluster.machines, ms),
+  // It writes what nobody will commit.
+  "only brokers reach the active controller": ({ part }, { active, cluster, ms }) => {
+    for (const other of cluster.controllers) part(active.seat.controllerHost!, other.seat.controllerHost!, ms);
+  },
+  "the cluster is split": (weapons, { cluster: { machines }, ms }) => {
+    const { here = [], there = [] } = Object.groupBy(machines, () => weapons.chance.one(["here", "there"]));
+    sever(weapons, here, there, ms);
+    sever(weapons, there, here, ms);
+  },
+  // Each of five sees a majority, and no two the same. Of three, one is the bridge between the others.
+  "a ring": (weapons, { active, cluster: { controllers }, ms, standby }) => {
+    const pairs = controllers.length === 3 ? [[active, standby]]
+      : controllers.map((node, at) => [node, controllers[(at + 2) % controllers.length]!]);
+    for (const pair of pairs) sever(weapons, pair, pair, ms);
+  },
+  // They must have on their devices what the leader has counted.
+  "all lose power, and the active controller is back last": ({ after, powerOff }, { active, cluster: { controllers } }) => {
+    for (const node of controllers) if (node !== active) node.stallDisk(700);
+    after(650, () => {
+      for (const node of controllers) powerOff(node, node === active ? HARM_MS_MAX : 0);
+    });
+  },
+  // It looks like a death, and may cost a change of leaders, but nothing that acks=all has acknowledged.
+  "a firewall refuses for a node that lives": ({ chance }, { cluster: { machines, world: { network } }, ms }) => {
+    for (const host of chance.one(machines).hosts) {
+      network.refuse(host, ms);
+      for (const other of machines.flatMap(({ hosts }) => hosts)) network.resetConnections(host, other);
+    }
+  },
+  "a standby controller loses its vote": (_, { active, standby }) => takeVote(active, standby),
+  "the active controller loses its vote": (_, { active }) => takeVote(active, active),
+};
+
+/** Returns the way to deal one blow. Elections are disturbed from now on. */
+export function aimAtQuorum(cluster: WholeCluster, weapons: Weapons): () => void {
+  const { after, chance, powerOff, tell } = weapons;
+  cluster.onElection = (node, leaderId) => {
+    if (chance.below(DISTURBED_ONE_IN) > 0) return;
+    after(chance.below(chance.one([3, 50, 300])), () => {
+      tell(`${node.name} loses power in an election`);
+      powerOff(node, leaderId === node.id ? chance.below(HARM_MS_MAX) : 0);
+    });
+  };
+  return () => {
+    const active = cluster.active ?? chance.one(cluster.controllers);
+    const standby = chance.one(cluster.controllers.filter((node) => node !== active));
+    const name = chance.one(Object.keys(BLOWS));
+    const ms = chance.below(HARM_MS_MAX);
+    tell(`${name}, ${active.name} ${standby.name}, ${ms} ms`);
+    BLOWS[name]!(weapons, { cluster, active, standby, ms });
+  };
+}
+
+/** Nothing gets from these machines to those. */
+function sever({ cut }: Weapons, these: readonly Machine[], those: readonly Machine[], ms: number): void {
+  for (const one of these) {
+    const others = those.filter((other) => other !== one).flatMap(({ hosts }) => hosts);
+    for (const from of one.hosts) for (const to of others) cut(from, to, ms);
+  }
+}
+
+/** Fixed voters refuse. */
+function takeVote({ quorum }: WholeNode, { directoryId, id }: WholeNode): void {
+  void quorum?.requests.removeRaftVoter({ clusterId: CLUSTER_ID, voterId: id, voterDirectoryId: directoryId }, 0);
+}

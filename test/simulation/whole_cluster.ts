@@ -1,0 +1,150 @@
+/** Brokers, controllers and their quorum in one world: all of it is the product, and all talk over the network. */
+import type { MetadataImage } from "../../engine/metadata/image.ts";
+import type { MetadataQuorum } from "../../engine/quorum/metadata_quorum.ts";
+import { KRAFT_VERSIONS, voterControls } from "../../engine/quorum/voter_set.ts";
+import { numberedId } from "../support/images.ts";
+import { CONTROLLER, MEMBER_SETTINGS, SESSION_MS, configFrom } from "./cluster.ts";
+import type { ClusterOptions } from "./cluster.ts";
+import type { Cluster, Way } from "./machine.ts";
+import { QuorumInvariants } from "./quorum_invariants.ts";
+import { WholeNode } from "./whole_node.ts";
+import type { Seat, WholeNodeOptions } from "./whole_node.ts";
+import { PORT } from "./world.ts";
+import type { World } from "./world.ts";
+
+export interface WholeClusterOptions extends ClusterOptions, Pick<WholeNodeOptions, "gaveUp"> {
+  readonly controllers: number;
+  /** Controllers have machines of their own. Else they run in the first brokers. */
+  readonly isApart?: boolean;
+  /** The log says who has a vote (KIP-853), and who loses it asks for it again. */
+  readonly hasChangeableVoters?: boolean;
+  /** An invariant of the quorum does not hold. */
+  readonly failed: (error: Error) => void;
+}
+
+const CONTROLLER_PORT = 9093;
+const LISTENER = "CONTROLLER";
+const FIRST_LONE_ID = 11;
+
+/** As short as those of cluster.ts. */
+const TIMES = {
+  "broker.heartbeat.interval.ms": MEMBER_SETTINGS.heartbeatMs,
+  "broker.session.timeout.ms": SESSION_MS,
+  "replica.lag.time.max.ms": MEMBER_SETTINGS.lagMsMax,
+  "replica.fetch.wait.max.ms": MEMBER_SETTINGS.waitMsMax,
+  "replica.fetch.backoff.ms": MEMBER_SETTINGS.backoffMs,
+  "replica.socket.timeout.ms": 5_000,
+  "controller.socket.timeout.ms": 3_000,
+  "controller.quorum.election.timeout.ms": 700,
+  "controller.quorum.fetch.timeout.ms": 1_200,
+  "controller.quorum.retry.backoff.ms": 100,
+  "leader.imbalance.check.interval.seconds": 3,
+  "unclean.leader.election.interval.ms": 10_000,
+};
+
+export class WholeCluster implements Cluster {
+  readonly world: World;
+  readonly machines: readonly WholeNode[];
+  readonly nodes: readonly WholeNode[];
+  readonly controllers: readonly WholeNode[];
+  readonly invariants: QuorumInvariants;
+  image!: MetadataImage;
+  onCommit: Cluster["onCommit"] = () => {};
+  /** A controller has come to another epoch, or has heard who leads it. */
+  onElection: (node: WholeNode, leaderId: number) => void = () => {};
+
+  constructor(world: World, options: WholeClusterOptions) {
+    this.world = world;
+    this.invariants = new QuorumInvariants(options.failed);
+    const seats = seatsOf(options);
+    const voting = seats.filter(({ controllerHost }) => controllerHost !== null);
+    this.machines = seats.map((seat) => new WholeNode(world, {
+      ...options, seat,
+      config: configFrom(propertiesOf(seat, voting, options)),
+      opened: (node, quorum) => this.#watch(node, quorum),
+    }));
+    this.nodes = this.machines.slice(0, options.brokers);
+    this.controllers = this.machines.filter(({ seat }) => voting.includes(seat));
+    const voters = voting.map(({ controllerHost, id }) => ({
+      key: { id, directoryId: firstDirectoryOf(id) },
+      listeners: [{ name: LISTENER, host: controllerHost!, port: CONTROLLER_PORT }],
+      versions: KRAFT_VERSIONS,
+    }));
+    const controls = options.hasChangeableVoters === true ? voterControls({ version: 1, voters }) : [];
+    for (const node of this.machines) node.format(firstDirectoryOf(node.id), voting.includes(node.seat) ? controls : []);
+  }
+
+  /** Who takes itself for the leader of the quorum, in the latest epoch. */
+  get active(): WholeNode | undefined {
+    const leading = this.controllers.filter(({ id, quorum }) => quorum?.leaderId === id);
+    return leading.sort((one, other) => other.quorum!.epoch - one.quorum!.epoch)[0];
+  }
+
+  startAll(): void {
+    this.world.wait(Promise.all(this.machines.map((node) => node.start())), 60_000);
+  }
+
+  ways(from: string, to: string): readonly Way[] {
+    if (from === CONTROLLER) return this.ways(to, from).map(([one, other]) => [other, one]);
+    if (to !== CONTROLLER) return [[from, to]];
+    const node = this.machines.find(({ name }) => name === from)!;
+    const others = this.controllers.filter((each) => each !== node);
+    return others.flatMap(({ seat }) => node.hosts.map((host): Way => [host, seat.controllerHost!]));
+  }
+
+  /** Empty: all nodes run, have all metadata, and each controller has a vote. */
+  whatIsMissing(): string {
+    const { offset } = this.image.position;
+    const { active } = this;
+    if (active === undefined) return "nobody leads the quorum";
+    if (active.quorum!.controllers.size < this.controllers.length) return "a controller has no vote";
+    for (const { isRunning, name, quorum, store } of this.machines) {
+      if (!isRunning) return `${name} is not in service`;
+      const { position } = (quorum ?? store!).image;
+      if (position.offset < offset) return `${name} has metadata up to ${position.offset} of ${offset}`;
+    }
+    return "";
+  }
+
+  #watch(node: WholeNode, quorum: MetadataQuorum): void {
+    this.image ??= quorum.image;
+    this.invariants.watch(node, quorum);
+    quorum.onLeader((leaderId) => node.quorum === quorum && this.onElection(node, leaderId));
+    quorum.onImage((image, delta) => {
+      if (node.quorum !== quorum || image.position.offset <= this.image.position.offset) return;
+      this.image = image;
+      this.onCommit(image, delta);
+    });
+  }
+}
+
+function firstDirectoryOf(id: number) {
+  return numberedId(900 + id);
+}
+
+function seatsOf({ brokers, controllers, isApart = false }: WholeClusterOptions): Seat[] {
+  const ids = (length: number, first: number) => Array.from({ length }, (_, at) => first + at);
+  return [
+    ...ids(brokers, 1).map((id) => ({ id, brokerHost: `n${id}`, controllerHost: isApart || id > controllers ? null : `c${id}` })),
+    ...ids(isApart ? controllers : 0, FIRST_LONE_ID).map((id) => ({ id, brokerHost: null, controllerHost: `c${id}` })),
+  ];
+}
+
+function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeClusterOptions): Record<string, string> {
+  const addressOf = ({ controllerHost }: Seat) => `${controllerHost}:${CONTROLLER_PORT}`;
+  const listeners = {
+    ...(seat.brokerHost !== null && { broker: `PLAINTEXT://${seat.brokerHost}:${PORT}` }),
+    ...(seat.controllerHost !== null && { controller: `${LISTENER}://${addressOf(seat)}` }),
+  };
+  return {
+    ...Object.fromEntries(Object.entries(TIMES).map(([name, value]) => [name, String(value)])),
+    "node.id": String(seat.id),
+    "process.roles": Object.keys(listeners).join(),
+    listeners: Object.values(listeners).join(),
+    "controller.listener.names": LISTENER,
+    ...(options.hasChangeableVoters === true
+      ? { "controller.quorum.bootstrap.servers": voting.map(addressOf).join(), "controller.quorum.auto.join.enable": "true" }
+      : { "controller.quorum.voters": voting.map((each) => `${each.id}@${addressOf(each)}`).join() }),
+    ...options.properties,
+  };
+}

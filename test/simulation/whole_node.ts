@@ -1,0 +1,151 @@
+/** A node as `millrace serve` puts it together, under a supervisor that starts it again when it gives up. */
+import type { Uuid } from "../../engine/base/uuid.ts";
+import { Broker } from "../../engine/broker/broker.ts";
+import { SimulatedClock } from "../../engine/io/time_simulated.ts";
+import { formatDirectory } from "../../engine/metadata/format.ts";
+import type { ControlRecord } from "../../engine/metadata/raft_batch.ts";
+import type { BrokerConfig } from "../../engine/model/broker_config.ts";
+import { ControllerNode } from "../../engine/node/controller_node.ts";
+import { startController } from "../../engine/node/lone_controller.ts";
+import { OwnSource } from "../../engine/node/own_source.ts";
+import type { MetadataQuorum } from "../../engine/quorum/metadata_quorum.ts";
+import { joinCluster } from "../../engine/store/join_cluster.ts";
+import type { JoinOptions } from "../../engine/store/join_cluster.ts";
+import { DATA_DIR, NOW } from "../support/log_harness.ts";
+import { CLUSTER_ID } from "./cluster.ts";
+import { Machine } from "./machine.ts";
+import type { Life, MachineOptions } from "./machine.ts";
+import type { World } from "./world.ts";
+
+/** Broker and controller of one process have an address each, so that their links can be cut apart. */
+export interface Seat {
+  readonly id: number;
+  readonly brokerHost: string | null;
+  readonly controllerHost: string | null;
+}
+
+export interface WholeNodeOptions extends MachineOptions {
+  readonly seat: Seat;
+  readonly config: BrokerConfig;
+  /** Its controller has read its directory, and has talked to nobody yet. */
+  readonly opened: (node: WholeNode, quorum: MetadataQuorum) => void;
+  /** The process ends by itself. */
+  readonly gaveUp: (node: WholeNode, error: Error) => void;
+}
+
+const RESTART_MS = 1_000;
+const LEAVE_MS_MAX = 5_000;
+
+export class WholeNode extends Machine {
+  readonly seat: Seat;
+  directoryId!: Uuid;
+  /** While a controller runs here. */
+  quorum: MetadataQuorum | null = null;
+  readonly #options: WholeNodeOptions;
+  /** While it is in service: what SIGTERM does. */
+  #signal: (() => void) | null = null;
+  #ended = Promise.withResolvers<void>();
+
+  constructor(world: World, options: WholeNodeOptions) {
+    const { brokerHost, controllerHost, id } = options.seat;
+    super(world, id, [brokerHost, controllerHost].filter((host) => host !== null), options);
+    this.seat = options.seat;
+    this.#options = options;
+  }
+
+  override get isRunning(): boolean {
+    return this.#signal !== null;
+  }
+
+  /** On a new disk. `controls`: the first voters, where they can change. */
+  format(directoryId: Uuid, controls: readonly ControlRecord[] = []): void {
+    const disk = this.disk = this.newDisk();
+    this.directoryId = directoryId;
+    disk.makeDirectory(DATA_DIR);
+    const parts = { disk, clock: new SimulatedClock(this.world.time, NOW), random: this.world.random("format") };
+    formatDirectory({ ...parts, controls, directoryId, dir: DATA_DIR, nodeId: this.id, clusterId: CLUSTER_ID });
+    disk.settle();
+  }
+
+  start(): Promise<void> {
+    if (this.isUp) return Promise.resolve(); // the supervisor was quicker
+    const life = this.begin();
+    const ready = Promise.withResolvers<void>();
+    const untilSignal = () => new Promise<void>((resolve) => {
+      if (life.isAlive()) this.#signal = resolve;
+      ready.resolve();
+    });
+    const served = this.seat.brokerHost === null ? this.#control(life, untilSignal) : this.#serve(life, untilSignal);
+    served.then(() => life.isAlive() && this.kill(), (error: Error) => life.isAlive() && this.#giveUp(error));
+    return ready.promise;
+  }
+
+  stop(): Promise<void> {
+    this.#signal!();
+    return this.#ended.promise;
+  }
+
+  protected override gone(): void {
+    super.gone();
+    this.quorum = this.#signal = null;
+    this.#ended.resolve();
+    this.#ended = Promise.withResolvers();
+  }
+
+  #giveUp(error: Error): void {
+    this.#options.gaveUp(this, error);
+    this.kill();
+    this.world.time.after(RESTART_MS, () => void this.start());
+  }
+
+  #partsOf({ at, parts }: Life, host: string) {
+    const net = at(host);
+    return { ...parts, net, dialer: net, config: this.#options.config, dir: DATA_DIR, disk: this.disk };
+  }
+
+  async #control(life: Life, untilSignal: () => Promise<void>): Promise<void> {
+    const controller = startController(this.#partsOf(life, this.name));
+    this.#opened(life, controller.node);
+    try {
+      await Promise.race([untilSignal(), controller.node.failed]);
+    } finally {
+      await controller.stop();
+    }
+  }
+
+  async #serve(life: Life, untilSignal: () => Promise<void>): Promise<void> {
+    const parts = this.#partsOf(life, this.name);
+    const { controllerHost } = this.seat;
+    const { failed, member, store } = await joinCluster({
+      ...parts, hostName: this.name, cancelled: new Promise(() => {}),
+      ...(controllerHost !== null && { ownSource: this.#ownSource(life, controllerHost) }),
+    });
+    if (!life.isAlive()) return;
+    this.store = store;
+    this.member = member;
+    const broker = Broker.start(store, parts);
+    if (life.isAlive()) this.broker = broker;
+    try {
+      await Promise.race([member.ready().then(untilSignal), failed]);
+      await Promise.race([member.leave(), new Promise<void>((resolve) => parts.clock.after(LEAVE_MS_MAX, resolve))]);
+    } finally {
+      member.stop();
+      await broker.stop();
+      await store.close();
+    }
+  }
+
+  #ownSource(life: Life, host: string): NonNullable<JoinOptions["ownSource"]> {
+    return ({ directory: { wasCleanlyClosed }, directoryId, environment }, clusterId, leader) => {
+      const node = new ControllerNode({ ...this.#partsOf(life, host), environment, directoryId, wasCleanlyClosed, clusterId });
+      this.#opened(life, node);
+      return new OwnSource(node, leader);
+    };
+  }
+
+  #opened({ isAlive }: Life, { quorum }: ControllerNode): void {
+    if (!isAlive()) return;
+    this.quorum = quorum;
+    this.#options.opened(this, quorum);
+  }
+}
