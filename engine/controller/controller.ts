@@ -77,6 +77,8 @@ export interface HeartbeatAnswer {
 
 /** Sessions are looked at so often within their length. */
 const LOOKS_A_SESSION = 8;
+/** Timers count whole milliseconds. */
+const TIMER_EARLY_MS_MAX = 2;
 const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
@@ -96,6 +98,7 @@ export class Controller {
   readonly #options: ControllerOptions;
   readonly #sessions: BrokerSessions;
   readonly #timers: Cancel[] = [];
+  #cancelExpiry: Cancel = () => {};
   /** When sessions are looked at next. */
   #lookDueMs: MonotonicMs;
 
@@ -117,7 +120,9 @@ export class Controller {
     this.#timers.push(clock.every(lookMs, () => {
       this.#excuseStall(lookMs);
       this.#fenceExpired();
+      this.#watchNextExpiry();
     }));
+    this.#timers.push(() => this.#cancelExpiry());
     this.#timers.push(clock.every(settings.uncleanMs, () => this.#findLeaders()));
     const { idleMs = 0 } = settings;
     if (idleMs > 0) this.#timers.push(clock.every(idleMs, () => this.#tellFailure(this.#append([NOTHING]))));
@@ -298,6 +303,18 @@ export class Controller {
     const lateMs = nowMs - this.#lookDueMs;
     if (lateMs > lookMs) this.#sessions.excuse(lateMs);
     this.#lookDueMs = (nowMs + lookMs) as MonotonicMs;
+  }
+
+  /** Producers wait for a session that ends before the next look. */
+  #watchNextExpiry(): void {
+    const { clock } = this.#options;
+    const dueMs = this.#sessions.nextExpiryMs();
+    this.#cancelExpiry();
+    if (dueMs === null || dueMs >= this.#lookDueMs) return;
+    this.#cancelExpiry = clock.after(dueMs - clock.monotonicMs() + TIMER_EARLY_MS_MAX, () => {
+      // Else this process has stood still, which the look has to excuse first.
+      if (clock.monotonicMs() < this.#lookDueMs) this.#fenceExpired();
+    });
   }
 
   /** One after the other: what the death of one brings about is known when the next is looked at. */

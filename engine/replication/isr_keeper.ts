@@ -46,9 +46,7 @@ export class IsrKeeper {
 
   constructor(options: IsrKeeperOptions) {
     this.#options = options;
-    this.#cancelLooks = options.clock.every(options.lagMsMax / 2, () => {
-      for (const partition of this.#led) this.look(partition);
-    });
+    this.#cancelLooks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
   }
 
   lead(partition: Partition): void {
@@ -65,9 +63,11 @@ export class IsrKeeper {
     this.#due.add(partition);
     if (this.#isAsking || this.#isStopped) return;
     this.#isAsking = true;
-    void this.#ask().finally(() => {
-      this.#isAsking = false;
-    });
+    void this.#ask();
+  }
+
+  lookAtAll(): void {
+    for (const partition of this.#led) this.look(partition);
   }
 
   stop(): void {
@@ -76,6 +76,7 @@ export class IsrKeeper {
   }
 
   async #ask(): Promise<void> {
+    await Promise.resolve(); // for the other partitions of the same fetch
     while (this.#due.size > 0 && !this.#isStopped) {
       const asked: Asked[] = [];
       for (const partition of this.#due) {
@@ -85,6 +86,7 @@ export class IsrKeeper {
       this.#due.clear();
       if (asked.length > 0) await this.#alter(asked);
     }
+    this.#isAsking = false;
   }
 
   /**

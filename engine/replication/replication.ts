@@ -56,6 +56,10 @@ export class Replication {
     this.#isrs.look(partition);
   }
 
+  lookAtAll(): void {
+    this.#isrs.lookAtAll();
+  }
+
   follow(partition: Partition, leaderId: number, isInSync: () => boolean): void {
     const before = this.#followed.get(partition);
     if (before?.leaderId === leaderId && before.leaderEpoch === partition.leaderEpoch) return;

@@ -1,5 +1,5 @@
 import type { Clock } from "../io/clock.ts";
-import type { MetadataImage, PartitionImage } from "../metadata/image.ts";
+import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import type { Offset } from "../model/offsets.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Replication } from "../replication/replication.ts";
@@ -39,6 +39,12 @@ export class ReplicaRoles {
     const now = () => this.#options.image().topicById(topicId)?.partitions[index];
     const isInSync = () => now()?.isr.includes(nodeId) === true;
     replication.follow(partition, state.leader, isInSync);
+  }
+
+  /** A broker fetches before it is in service, and says no more of partitions where nothing is written. */
+  followBrokers(before: MetadataImage, now: MetadataImage): void {
+    const isBack = ({ fenced, id }: BrokerImage) => !fenced && before.brokers.get(id)?.fenced !== false;
+    if (now.brokers.values().some(isBack)) this.#options.replication.lookAtAll();
   }
 
   letGo(partition: Partition): void {

@@ -215,6 +215,7 @@ export class ServedTopics {
     for (const topic of delta.deletedTopics.values()) this.#dropTopic(topic);
     for (const id of delta.changedTopics) this.#followTopic(image.topicById(id)!);
     if (delta.changedConfigs.size > 0) this.#followConfigs(delta);
+    this.#roles?.followBrokers(delta.base, image);
   }
 
   /** The stop: readers are woken, and nobody appends any more. */

@@ -38,3 +38,17 @@ test("a replica that is far behind catches up over another connection, and comes
   expect([behind instanceof Client, behind === near, back === near]).toEqual([true, false, true]);
   expect(harness.valuesAt(2, "t")).toEqual(harness.valuesAt(1, "t"));
 });
+
+test("a broker that comes back is in sync at once, in all partitions, also where nothing is written", () => {
+  const harness = new ClusterHarness(44, 2);
+  harness.createTopic("t", [[1, 2], [1, 2], [1, 2]]);
+  const areInSync = (count: number) => [0, 1, 2].every((index) => harness.partition("t", index).isr.length === count);
+  for (let round = 0; round < 10; round++) {
+    harness.node(2).kill();
+    harness.until(() => areInSync(1));
+    if (round % 2 === 0) for (const index of [0, 1, 2]) harness.produce("t", "x", index);
+    harness.world.wait(harness.node(2).start());
+    harness.until(() => !harness.node(1).store!.image.brokers.get(2)!.fenced);
+    harness.until(() => areInSync(2), SOON_MS);
+  }
+});

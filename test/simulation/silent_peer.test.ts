@@ -1,5 +1,6 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../engine/wire/api/27_write_txn_markers.ts";
+import { SESSION_MS } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 /** More than from one heartbeat to the next. */
@@ -16,4 +17,15 @@ test("nobody waits for the answer of a broker that was fenced for its silence", 
   harness.until(() => store!.image.brokers.get(2)!.fenced);
   harness.until(() => reason !== "", SOON_MS);
   expect(reason).toStartWith("broker 2 does not answer");
+});
+
+test("a silent broker is fenced when its session ends, and no later", () => {
+  const harness = new ClusterHarness(45, 2);
+  const { cluster, world } = harness;
+  using heartbeats = spyOn(cluster.controller, "heartbeat");
+  harness.until(() => heartbeats.mock.calls.some(([{ brokerId }]) => brokerId === 2));
+  const heardMs = world.time.nowMs;
+  harness.node(2).kill();
+  harness.until(() => cluster.image.brokers.get(2)!.fenced);
+  expect(world.time.nowMs - heardMs).toBeWithin(SESSION_MS, SESSION_MS + 20);
 });
