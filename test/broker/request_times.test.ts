@@ -64,3 +64,12 @@ test("of a flood few are timed, and stand for all", () => {
   expect(textOf(times, clock)).toContain('requests_total{request="Produce"} 10000\n');
   expect(times.weightOf({ api, takenUpAt: 500 } as Call)).toBe(1);
 });
+
+test("numbers of every size, and labels in every script, are written as they are", () => {
+  const values = [0, 9, 10, 1000, 2 ** 31 - 1, 2 ** 31, 2 ** 53 - 1, -1, 0.000001234567890123456, NaN];
+  const page = new Exposition();
+  const family = page.gauge("a", "b");
+  for (const value of values) family.add(value, { group: "그룹\n".repeat(100) });
+  expect(Buffer.concat(page.pieces()).toString().split("\n").slice(2, -1))
+    .toEqual(values.map((value) => `a{group="${"그룹\\n".repeat(100)}"} ${value}`));
+});

@@ -7,6 +7,7 @@ import type { Broker } from "../broker.ts";
 import { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
 import { GroupMetrics } from "./group_metrics.ts";
+import { PartitionEnds } from "./partition_ends.ts";
 import { addQueues } from "./request_metrics.ts";
 import { addUpkeep } from "./storage_metrics.ts";
 import { TopicMetrics } from "./topic_metrics.ts";
@@ -37,15 +38,17 @@ export class BrokerMetrics {
     const broker = this.#broker;
     const { store } = broker;
     this.#addCluster(page);
+    await turn.next(); // the list of problems looks at every log in one go
     this.#addState(page);
     addQueues(page, broker.connections());
     addUpkeep(page, store.directoryFigures());
     const one = () => new Allowance(this.#ofAKindMax);
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
-    await new TopicMetrics(page, store, allowed).addAll(turn);
+    const ends = new PartitionEnds(store);
+    await new TopicMetrics(page, store, allowed, ends).addAll(turn);
     // Not before somebody uses groups: the coordinator takes memory.
     if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
-      await new GroupMetrics(page, store, allowed).addAll(broker.groups, turn);
+      await new GroupMetrics(page, store, allowed, ends).addAll(broker.groups, turn);
     }
     const left = page.gauge("millrace_metrics_left_out", "What is not on this page: there is too much");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });

@@ -116,8 +116,13 @@ export class Family {
 
   #putNumber(value: number, behind: number): void {
     const piece = this.#piece;
-    if (value >= 0 && value < 10 && Number.isInteger(value)) piece[this.#at++] = ZERO + value;
-    else {
+    if (value >= 0 && (value | 0) === value) {
+      const start = this.#at;
+      let end = start + 1;
+      for (let limit = 10; value >= limit; limit *= 10) end++;
+      this.#at = end;
+      for (let rest = value | 0; end > start; rest = rest / 10 | 0) piece[--end] = ZERO + rest % 10;
+    } else {
       const text = String(value);
       for (let index = 0; index < text.length; index++) piece[this.#at++] = text.charCodeAt(index);
     }

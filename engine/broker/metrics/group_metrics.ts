@@ -1,11 +1,13 @@
 import type { CommittedOffset } from "../../group/committed_offset.ts";
+import type { Group } from "../../group/group.ts";
 import type { GroupCoordinator } from "../../group/group_coordinator.ts";
+import type { OffsetStore } from "../../group/offset_store.ts";
 import type { Turn } from "../../io/turn.ts";
 import type { Store } from "../../store/store.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
-import { PartitionEnds } from "./partition_ends.ts";
+import type { PartitionEnds } from "./partition_ends.ts";
 
 /** Clients choose it, up to 32 KB long, and it stands in every line of its group. */
 const GROUP_ID_LENGTH_MAX = 500;
@@ -20,67 +22,88 @@ export interface GroupAllowances {
   readonly offsets: Allowance;
 }
 
+/** The offsets of a group in one topic, as far as they are added. */
 interface Subscription {
   readonly topic: string;
   readonly labels: Uint8Array;
-  readonly offsets: ReadonlyMap<number, CommittedOffset>;
+  readonly left: Iterator<[partition: number, CommittedOffset], unknown>;
+  offsetSum: number;
+  /** NaN where an end is not known: no sum is better than one that is too low. */
+  lagSum: number;
+}
+
+function familiesOf(page: Exposition) {
+  const gauge = (name: string, help: string) => page.gauge(`kafka_consumergroup_${name}`, help);
+  return {
+    members: gauge("members", "Number of members"),
+    offset: gauge("current_offset", "Committed offset"),
+    offsetSum: gauge("current_offset_sum", "Committed offsets of a topic together"),
+    lag: gauge("lag", "Records behind the committed offset"),
+    lagSum: gauge("lag_sum", "Records behind the committed offsets of a topic"),
+  };
 }
 
 /** GroupMetrics: what one page says of the groups that this broker coordinates. It waits for no write. */
 export class GroupMetrics {
-  readonly #page: Exposition;
+  readonly #of: ReturnType<typeof familiesOf>;
   readonly #store: Store;
   readonly #allowed: GroupAllowances;
   readonly #ends: PartitionEnds;
+  readonly #subscriptions: Subscription[] = [];
 
-  constructor(page: Exposition, store: Store, allowed: GroupAllowances) {
-    this.#page = page;
+  constructor(page: Exposition, store: Store, allowed: GroupAllowances, ends: PartitionEnds) {
+    this.#of = familiesOf(page);
     this.#store = store;
     this.#allowed = allowed;
-    this.#ends = new PartitionEnds(store);
+    this.#ends = ends;
   }
 
   async addAll(coordinator: GroupCoordinator, turn: Turn): Promise<void> {
-    const members = this.#page.gauge("kafka_consumergroup_members", "Number of members");
-    const subscriptions: Subscription[] = [];
-    for (const { group: { groupId: consumergroup, memberCount }, committed } of coordinator.loadedGroups()) {
+    for (const { committed, group } of coordinator.loadedGroups()) {
       if (turn.isOver) await turn.next();
-      const isTooLong = consumergroup.length > GROUP_ID_LENGTH_MAX;
-      if (isTooLong) this.#allowed.groups.leftOut++;
-      if (isTooLong || !this.#allowed.groups.take()) continue;
-      members.add(memberCount, { consumergroup });
-      for (const [topic, offsets] of committed ?? []) {
-        if (!this.#allowed.subscriptions.take()) continue;
-        subscriptions.push({ topic, labels: encodeLabels({ consumergroup, topic }), offsets });
-        if (this.#store.peers !== null) this.#ends.want(topic, offsets.keys());
-      }
+      this.#addGroup(group, committed);
     }
     await this.#ends.ask();
-    await this.#addOffsets(subscriptions, turn);
+    for (const subscription of this.#subscriptions) {
+      do if (turn.isOver) await turn.next();
+      while (this.#addSome(subscription));
+    }
   }
 
-  async #addOffsets(subscriptions: readonly Subscription[], turn: Turn): Promise<void> {
-    const gauge = (name: string, help: string) => this.#page.gauge(`kafka_consumergroup_${name}`, help);
-    const current = gauge("current_offset", "Committed offset");
-    const currentSum = gauge("current_offset_sum", "Committed offsets of a topic together");
-    const lag = gauge("lag", "Records behind the committed offset");
-    const lagSum = gauge("lag_sum", "Records behind the committed offsets of a topic");
-    let looked = 0;
-    for (const { labels, offsets, topic } of subscriptions) {
-      let [offsetSum, behindSum] = [0, 0];
-      for (const [partition, { offset }] of offsets) {
-        if (++looked % OFFSETS_A_LOOK === 0 && turn.isOver) await turn.next();
-        if (offset < 0) continue;
-        // NaN where the end is not known: no sum is better than one that is too low.
-        const behind = Math.max(0, (this.#ends.of(topic, partition) ?? NaN) - offset);
-        offsetSum += offset;
-        behindSum += behind;
-        if (!this.#allowed.offsets.take()) continue;
-        current.addOfPartition(offset, partition, labels);
-        if (!Number.isNaN(behind)) lag.addOfPartition(behind, partition, labels);
-      }
-      currentSum.addLabelled(offsetSum, labels);
-      if (!Number.isNaN(behindSum)) lagSum.addLabelled(behindSum, labels);
+  #addGroup(group: Group, committed: ReturnType<OffsetStore["ofGroup"]>): void {
+    const { groupId: consumergroup, memberCount } = group;
+    const isTooLong = consumergroup.length > GROUP_ID_LENGTH_MAX;
+    if (isTooLong) this.#allowed.groups.leftOut++;
+    if (isTooLong || !this.#allowed.groups.take()) return;
+    this.#of.members.add(memberCount, { consumergroup });
+    for (const [topic, offsets] of committed ?? []) {
+      if (!this.#allowed.subscriptions.take()) continue;
+      const labels = encodeLabels({ consumergroup, topic });
+      this.#subscriptions.push({ topic, labels, left: offsets.entries(), offsetSum: 0, lagSum: 0 });
+      if (this.#store.peers !== null) this.#ends.want(topic, offsets.keys());
     }
+  }
+
+  /** False: these were its last. */
+  #addSome(subscription: Subscription): boolean {
+    const { labels, left, topic } = subscription;
+    const ends = this.#ends.knownOf(topic);
+    for (let count = 0; count < OFFSETS_A_LOOK; count++) {
+      const next = left.next();
+      if (next.done === true) {
+        this.#of.offsetSum.addLabelled(subscription.offsetSum, labels);
+        if (!Number.isNaN(subscription.lagSum)) this.#of.lagSum.addLabelled(subscription.lagSum, labels);
+        return false;
+      }
+      const [partition, { offset }] = next.value;
+      if (offset < 0) continue;
+      const lag = Math.max(0, (ends[partition] ?? this.#ends.ofReplica(topic, partition) ?? NaN) - offset);
+      subscription.offsetSum += offset;
+      subscription.lagSum += lag;
+      if (!this.#allowed.offsets.take()) continue;
+      this.#of.offset.addOfPartition(offset, partition, labels);
+      if (!Number.isNaN(lag)) this.#of.lag.addOfPartition(lag, partition, labels);
+    }
+    return true;
   }
 }

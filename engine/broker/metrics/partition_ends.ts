@@ -18,10 +18,17 @@ type Topics = Map<string, Set<number>>;
 export class PartitionEnds {
   readonly #store: Store;
   readonly #wantedByLeader = new Map<number, Topics>();
-  readonly #told = new Map<string, Map<number, number>>();
+  readonly #known = new Map<string, (number | undefined)[]>();
 
   constructor(store: Store) {
     this.#store = store;
+  }
+
+  /** By partition, to read and to fill in. To go to a log a second time costs more than its lines. */
+  knownOf(topic: string): (number | undefined)[] {
+    let ends = this.#known.get(topic);
+    if (ends === undefined) this.#known.set(topic, ends = []);
+    return ends;
   }
 
   /** Before `ask`. */
@@ -44,11 +51,11 @@ export class PartitionEnds {
     await Promise.race([Promise.all(asked), late.promise]).finally(cancel);
   }
 
-  /** Undefined: not known now. */
-  of(topic: string, index: number): number | undefined {
+  /** Undefined: no replica here is in sync. */
+  ofReplica(topic: string, index: number): number | undefined {
     const { image, nodeId, partitions, peers } = this.#store;
     const isInSync = peers === null || image.topic(topic)?.partitions[index]?.isr.includes(nodeId) === true;
-    return isInSync ? partitions.find(topic, index)?.highWatermark : this.#told.get(topic)?.get(index);
+    return isInSync ? partitions.find(topic, index)?.highWatermark : undefined;
   }
 
   async #askLeader(leader: number, wanted: Topics): Promise<void> {
@@ -58,10 +65,9 @@ export class PartitionEnds {
       const request = { replicaId: -1, isolationLevel: 0, topics };
       const answer = await this.#store.peers!.call(leader, LIST_OFFSETS, request);
       for (const { name, partitions } of answer.topics) {
-        const ends = this.#told.get(name) ?? new Map<number, number>();
-        this.#told.set(name, ends);
+        const ends = this.knownOf(name);
         for (const { errorCode, offset, partitionIndex } of partitions) {
-          if (errorCode === ErrorCode.NONE) ends.set(partitionIndex, offset);
+          if (errorCode === ErrorCode.NONE) ends[partitionIndex] = offset;
         }
       }
     } catch (error) {

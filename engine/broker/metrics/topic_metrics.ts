@@ -6,6 +6,7 @@ import type { Store } from "../../store/store.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
+import type { PartitionEnds } from "./partition_ends.ts";
 
 /** Partitions that are added before the clock is looked at. */
 const PARTITIONS_A_LOOK = 16;
@@ -51,12 +52,14 @@ export class TopicMetrics {
   readonly #page: Exposition;
   readonly #store: Store;
   readonly #allowed: TopicAllowances;
+  readonly #ends: PartitionEnds;
   readonly #of: ReturnType<typeof familiesOf>;
   /** It tells of partitions without a leader. */
   readonly #firstBroker: number;
   readonly #counts = { held: 0, led: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 };
 
-  constructor(page: Exposition, store: Store, allowed: TopicAllowances) {
+  constructor(page: Exposition, store: Store, allowed: TopicAllowances, ends: PartitionEnds) {
+    this.#ends = ends;
     this.#page = page;
     this.#store = store;
     this.#allowed = allowed;
@@ -104,6 +107,7 @@ export class TopicMetrics {
     const { nodeId, partitions } = this.#store;
     const end = Math.min(from + PARTITIONS_A_LOOK, topic.partitions.length);
     const config = partitions.openedAt(topic.name, from)?.log.config ?? this.#store.logConfigOf(topic);
+    const ends = this.#ends.knownOf(topic.name);
     for (let index = from; index < end; index++) {
       const image = topic.partitions[index]!;
       if (image.replicas.includes(nodeId)) this.#count(image, config.minInsyncReplicas);
@@ -112,6 +116,7 @@ export class TopicMetrics {
       const opened = partitions.openedAt(topic.name, index);
       const partition = opened ?? partitions.findById(topic.id, index);
       this.#addPartition(image, partition, index, ofTopic);
+      if (image.leader === nodeId) ends[index] = partition?.highWatermark;
       if (opened === undefined) return index + 1; // to open a log takes its time
     }
     return end;
