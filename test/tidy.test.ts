@@ -42,10 +42,11 @@ const FLOORS: Record<string, readonly string[]> = {
     "base", "model", "io", "native", "log", "metadata", "store", "coordinator", "group", "transaction", "share",
   ],
   testing: ["model", "wire", "io", "log", "partition", "metadata", "store", "broker", "node", "client", "embed"],
+  page: ["base", "model", "wire", "io", "metadata", "store", "broker", "client"],
   cli: [
     "backup", "testing",
     "base", "model", "wire", "io", "log", "metadata", "store", "broker", "node", "client", "bench", "embed",
-    "native",
+    "native", "page",
   ],
 };
 
@@ -63,10 +64,10 @@ const ENTRIES = [
 
 /** Token, where it may stand, and what to write instead. */
 const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
-  { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
+  { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
   { token: /\bperformance\.now\(/, allowed: /^engine\/(io|cli)\//, instead: "Clock.monotonicMs()" },
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
-  { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|cli\/launcher\.mjs)/, instead: "Clock" },
+  { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
   { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },
   { token: /\bexport default\b/, allowed: /^$/, instead: "a named export" },

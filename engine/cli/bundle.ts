@@ -20,6 +20,8 @@ import { LaterPart } from "./later_part.ts";
 import type { PartRules } from "./later_part.ts";
 
 const ROOT = join(import.meta.dir, "../..");
+/** Its sources are imported as texts. */
+const BROWSER = join(ROOT, "engine/page/browser/");
 const MAIN = 'await import.meta.require("./serve.js").mayCollect;\n';
 
 async function bundle(folder: string): Promise<void> {
@@ -60,6 +62,7 @@ async function build(source: string, folder: string, name: string, rules: PartRu
       setup(building) {
         if (rules.resolve !== undefined) building.onResolve({ filter: /^\.\.?\// }, rules.resolve);
         building.onLoad({ filter: /\/(engine|native)\/.*\.ts$/ }, async ({ path }) => {
+          if (path.startsWith(BROWSER)) return undefined;
           const text = keepSourcePaths(path, await Bun.file(path).text());
           return { contents: rules.change?.(path, text) ?? text, loader: "ts" };
         });

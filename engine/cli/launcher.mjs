@@ -275,7 +275,7 @@ function hashOfSources() {
       const path = join(folder, entry.name);
       if (entry.isDirectory()) {
         visit(path);
-      } else if (entry.name.endsWith(".ts")) {
+      } else if (/\.(ts|mjs|css|html|svg)$/.test(entry.name)) {
         const { size, mtimeMs, ctimeMs } = statSync(path);
         hash.update(`${path} ${size} ${mtimeMs} ${ctimeMs}\n`);
       }

@@ -36,6 +36,7 @@ import type * as Openings from "./opening.ts";
 import type * as LoneController from "./serve_controller.ts";
 import type * as Membership from "./serve_member.ts";
 import { securedSettings } from "./secure_folder.ts";
+import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
 import { Signals } from "./signals.ts";
 import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
@@ -101,6 +102,7 @@ export const serveCommand: Command = {
     "json-log": { kind: "switch", help: "log lines as JSON" },
     "health-port": { kind: "text", value: "PORT", help: "for GET /health and /metrics; or HOST:PORT" },
     "metrics-port": { kind: "text", value: "PORT", help: "a port for Prometheus alone; or HOST:PORT" },
+    ...PAGE_FLAGS,
   },
   notes: `
 Without --config, secure/server.properties is read if \`millrace secure\` has made it here.
@@ -161,6 +163,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   // Before anything is made: a port in use should not leave a new directory behind.
   Broker.checkAddresses(probe, config.listeners);
   startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
+  const pagePlan = planPage(flags, probe);
   const version = releaseVersion();
   const wasUnused = isUnused(dir) && !flags.switch("adopt");
   const openedMs = clock.monotonicMs();
@@ -199,13 +202,16 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
     throw error;
   }
   const growth = membership === null ? expectOthers(run.start, broker) : null;
+  const page = pagePlan === null ? null : servePage(pagePlan, broker, probe);
   const stopTelling = tellUnheard(logger);
   tellSystemd(`broker ${store.nodeId}`, logger);
-  terminal.out(readyLines(broker, config, [dir, ...others.map((other) => other.dir)].join(", ")));
+  const dirs = [dir, ...others.map((other) => other.dir)].join(", ");
+  terminal.out(readyLines(broker, config, dirs) + (page?.line ?? ""));
   const end = await (membership?.ended ?? Promise.race([signals.first, growth!.config]));
   if (typeof end === "string") logger.info("stopping", { signal: end });
   else logger.info("another node comes: this one opens its data anew, as one of a cluster");
   growth?.stop();
+  page?.stop();
   await membership?.leave();
   await broker.stop();
   // It ends when the disk has taken everything: leaving sooner would only cost the next start a recovery.

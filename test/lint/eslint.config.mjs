@@ -27,6 +27,10 @@ export default tseslint.config(
     },
   },
   {
+    files: ["engine/page/browser/*.ts"],
+    languageOptions: { parserOptions: { project: "engine/page/browser/tsconfig.json" } },
+  },
+  {
     files: ["**/*.{js,mjs}"],
     extends: [js.configs.recommended],
     languageOptions: { globals: globals.node },

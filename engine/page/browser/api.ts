@@ -1,0 +1,255 @@
+/** What the browser asks by `POST api/NAME`, and what it is answered. Types alone: both sides import them. */
+export interface Api {
+  session(ask: Nothing): Session;
+  login(ask: { user: string; password: string; mechanism: string }): { token: string };
+  logout(ask: Nothing): Nothing;
+  overview(ask: { since: number }): Overview;
+  cluster(ask: Nothing): ClusterView;
+  leaders(ask: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }>;
+  topics(ask: ListQuery & { internal: boolean }): Listed<TopicRow>;
+  topic(ask: { topic: string }): TopicRow;
+  partitions(ask: { topic: string; skip: number }): Listed<PartitionRow>;
+  createTopic(ask: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
+  deleteTopic(ask: { topic: string }): Nothing;
+  messages(ask: MessageQuery): Found;
+  message(ask: { topic: string; partition: number; offset: number }): WholeMessage;
+  produce(ask: NewMessage): { partition: number; offset: number };
+  groups(ask: ListQuery & { topic: string | null }): Listed<GroupRow> & { unheard: readonly number[] };
+  group(ask: { group: string }): GroupView;
+  planReset(ask: { group: string; topic: string | null; way: ResetWay; value: number }): readonly Move[];
+  reset(ask: { group: string; moves: readonly Move[] }): Nothing;
+  deleteGroup(ask: { group: string }): Nothing;
+  settings(ask: Resource): readonly Setting[];
+  /** A value of null takes the setting away. */
+  set(ask: Resource & { setting: string; value: string | null }): Nothing;
+}
+
+export type Ask<Name extends keyof Api> = Parameters<Api[Name]>[0];
+export type Answer<Name extends keyof Api> = ReturnType<Api[Name]>;
+export type Nothing = Record<never, never>;
+
+export interface Session {
+  /** How people show who they are. "none": the broker asks in a way that the page cannot pass on. */
+  readonly entry: "token" | "password" | "none";
+  readonly mechanisms: readonly string[];
+  readonly user: string | null;
+  readonly mayChange: boolean;
+  /** Null: nothing is shown before a login. */
+  readonly node: {
+    readonly id: number;
+    readonly version: string;
+    readonly brokers: readonly number[];
+    readonly seesCluster: boolean;
+  } | null;
+}
+
+export interface ListQuery {
+  readonly filter: string;
+  /** A field of the rows. */
+  readonly sort: string;
+  readonly descending: boolean;
+  readonly skip: number;
+}
+
+export interface Listed<Row> {
+  readonly total: number;
+  readonly skip: number;
+  readonly rowsMax: number;
+  readonly rows: readonly Row[];
+}
+
+/** One second of this node. */
+export interface Sample {
+  readonly time: number;
+  readonly messagesIn: number;
+  readonly bytesIn: number;
+  readonly bytesOut: number;
+  readonly connections: number;
+  readonly memoryBytes: number;
+  readonly cpuPercent: number;
+}
+
+export interface Overview {
+  readonly topics: number;
+  readonly partitions: number;
+  readonly brokers: number;
+  readonly brokersInService: number;
+  readonly upMs: number;
+  readonly freeBytes: number;
+  readonly problems: readonly string[];
+  readonly samples: readonly Sample[];
+  readonly busiest: readonly BusyTopic[];
+}
+
+export interface BusyTopic extends Pick<Sample, "messagesIn" | "bytesIn" | "bytesOut"> {
+  readonly name: string;
+}
+
+export interface ClusterView {
+  readonly clusterId: string | null;
+  readonly risks: readonly { readonly kind: string; readonly what: string; readonly advice: string }[];
+  readonly nodes: readonly {
+    readonly id: number;
+    readonly address: string | null;
+    readonly isInService: boolean | null;
+    readonly controller: string | null;
+    readonly leads: number;
+    readonly replicas: number;
+    readonly inSync: number;
+  }[];
+}
+
+export interface Placement {
+  /** -1: nobody. */
+  readonly leader: number;
+  readonly replicas: readonly number[];
+  readonly isr: readonly number[];
+}
+
+/** A figure is null where a leader does not answer, or the user has no right to it. */
+export interface TopicFigures {
+  readonly messages: number | null;
+  readonly bytes: number | null;
+  /** Offsets a second. */
+  readonly rate: number | null;
+}
+
+export interface TopicRow extends TopicFigures {
+  readonly name: string;
+  readonly partitions: number;
+  readonly replicas: number;
+  readonly state: "healthy" | "under-replicated" | "offline";
+}
+
+export interface PartitionRow extends Placement {
+  readonly partition: number;
+  readonly start: number | null;
+  readonly end: number | null;
+  readonly bytes: number | null;
+}
+
+/** What a search has still to read of one partition: offsets [from, to). */
+export interface Stretch {
+  readonly partition: number;
+  readonly from: number;
+  readonly to: number;
+  /** The timestamp where reading goes on; null: not known yet. */
+  readonly time: number | null;
+  /** Offsets of one step backwards. */
+  readonly step: number;
+}
+
+export interface MessageQuery {
+  readonly topic: string;
+  readonly partition: number | null;
+  /** "newest" reads backwards, the others forwards. */
+  readonly start: "newest" | "oldest" | "offset" | "time";
+  readonly at: number;
+  readonly text: string;
+  readonly committed: boolean;
+  /** `rest` of the answer before, to go on. */
+  readonly rest: readonly Stretch[] | null;
+  /** `ends` of an answer before, to get what came since. */
+  readonly after: readonly (number | null)[] | null;
+}
+
+export interface Found {
+  readonly rows: readonly MessageRow[];
+  readonly rest: readonly Stretch[];
+  /** Offsets that this call left behind. */
+  readonly passed: number;
+  /** By partition. */
+  readonly ends: readonly (number | null)[];
+  /** What could not be read. */
+  readonly notes: readonly string[];
+}
+
+export interface MessageRow {
+  readonly partition: number;
+  readonly offset: number;
+  readonly time: number;
+  readonly key: Excerpt | null;
+  readonly value: Excerpt | null;
+  readonly bytes: number;
+}
+
+export interface Excerpt {
+  readonly text: string;
+  readonly isHex: boolean;
+}
+
+/** Bytes in base64. */
+export interface WholeMessage {
+  readonly time: number;
+  readonly key: string | null;
+  readonly value: string | null;
+  readonly headers: readonly { readonly key: string; readonly value: string | null }[];
+  readonly headerCount: number;
+}
+
+export interface NewMessage {
+  readonly topic: string;
+  readonly partition: number | null;
+  readonly key: string | null;
+  readonly value: string | null;
+  readonly headers: readonly { readonly key: string; readonly value: string }[];
+}
+
+export interface GroupFigures {
+  readonly members: number | null;
+  readonly topics: readonly string[];
+  readonly lag: number | null;
+}
+
+export interface GroupRow extends GroupFigures {
+  readonly name: string;
+  readonly type: string;
+  readonly state: string;
+}
+
+export interface GroupView {
+  readonly type: string;
+  readonly state: string;
+  readonly coordinator: string;
+  readonly lag: number | null;
+  readonly members: readonly {
+    readonly id: string;
+    readonly client: string;
+    readonly host: string;
+    readonly partitions: number;
+  }[];
+  readonly offsets: readonly GroupOffset[];
+}
+
+export interface GroupOffset {
+  readonly topic: string;
+  readonly partition: number;
+  readonly committed: number | null;
+  readonly end: number | null;
+  readonly lag: number | null;
+  readonly client: string | null;
+}
+
+export type ResetWay = "earliest" | "latest" | "time" | "offset" | "shift";
+
+export interface Move {
+  readonly topic: string;
+  readonly partition: number;
+  readonly from: number;
+  readonly to: number;
+  readonly end: number;
+}
+
+export interface Resource {
+  readonly kind: "topic" | "broker";
+  readonly name: string;
+}
+
+export interface Setting {
+  readonly name: string;
+  readonly value: string | null;
+  readonly source: string;
+  readonly isReadOnly: boolean;
+  readonly isSensitive: boolean;
+  readonly help: string | null;
+}

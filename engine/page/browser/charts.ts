@@ -1,0 +1,108 @@
+import { h, show, svg } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { UNKNOWN, duration, moment } from "./format.ts";
+
+const SPAN_MS_MIN = 10_000;
+const SPAN_MS_MAX = 15 * 60_000;
+const TREND_POINTS = 20;
+const BOX = { viewBox: "0 0 100 100", preserveAspectRatio: "none" };
+
+interface Point {
+  readonly time: number;
+  readonly value: number;
+}
+
+/** One figure over the last minutes. Under the pointer it tells the value of that moment. */
+export class Chart {
+  readonly element: HTMLElement;
+  readonly #title: string;
+  readonly #format: (value: number) => string;
+  #points: Point[] = [];
+  /** From 0 at the left to 1. */
+  #pointer: number | null = null;
+
+  constructor(title: string, format: (value: number) => string, colour = 0) {
+    this.#title = title;
+    this.#format = format;
+    const point = (place: number | null) => {
+      this.#pointer = place;
+      this.#draw();
+    };
+    this.element = h("figure", {
+      className: `card chart colour${colour}`,
+      onpointerleave: () => point(null),
+      onpointermove: ({ clientX }) => {
+        const { left, width } = this.element.querySelector("svg")!.getBoundingClientRect();
+        point((clientX - left) / width);
+      },
+    });
+    this.#draw();
+  }
+
+  add(points: readonly Point[]): void {
+    const all = [...this.#points, ...points];
+    this.#points = all.filter(({ time }) => time >= all.at(-1)!.time - SPAN_MS_MAX);
+    this.#draw();
+  }
+
+  addNow(value: number | null): void {
+    if (value !== null) this.add([{ time: Date.now(), value }]);
+  }
+
+  #draw(): void {
+    const [points, pointer] = [this.#points, this.#pointer];
+    const end = points.at(-1)?.time ?? 0;
+    const spanMs = Math.max(SPAN_MS_MIN, end - (points.at(0)?.time ?? 0));
+    const xOf = (time: number) => 100 - ((end - time) / spanMs) * 100;
+    const peak = Math.max(0, ...points.map(({ value }) => value));
+    const picked = pointer === null ? undefined : points.find(({ time }) => xOf(time) >= pointer * 100);
+    const told = picked ?? points.at(-1);
+    const aside = picked === undefined ? `peak ${this.#format(peak)}` : moment(picked.time).slice(11, 19);
+    show(
+      this.element,
+      h("figcaption", {}, h("span", {}, this.#title), h("span", {}, aside)),
+      h("strong", {}, told === undefined ? UNKNOWN : this.#format(told.value)),
+      svg(
+        "svg",
+        { ...BOX, "aria-hidden": "true" },
+        svg("path", { class: "grid", d: "M0 0H100M0 50H100M0 100H100" }),
+        curve(
+          points.map(({ time, value }) => [xOf(time), value]),
+          peak,
+        ),
+        picked !== undefined && svg("path", { class: "line", d: `M${xOf(picked.time)} 0V100` }),
+      ),
+      h("div.axis", {}, h("span", {}, `${duration(spanMs)} ago`), h("span", {}, "now")),
+    );
+  }
+}
+
+function curve(points: readonly (readonly [number, number])[], peak: number): Child {
+  if (points.length === 0) return null;
+  const places = points.map(([x, y]) => `${x.toFixed(2)} ${(100 - (y / (peak || 1)) * 100).toFixed(1)}`);
+  const d = `M${places.join("L")}`;
+  return [
+    svg("path", { class: "area", d: `${d}V100H${points[0][0]}Z` }),
+    svg("path", { class: "line", d }),
+    svg("path", { class: "line dot", d: `M${places.at(-1)}h0` }),
+  ];
+}
+
+/** Small curves in a table: each call adds a value to that of a row. */
+export function trends(): (name: string, value: number | null) => Child {
+  const seen = new Map<string, number[]>();
+  return (name, value) => {
+    const values = [...(seen.get(name) ?? []), ...(value === null ? [] : [value])].slice(-TREND_POINTS);
+    seen.set(name, values);
+    const peak = Math.max(0, ...values);
+    return svg(
+      "svg",
+      { ...BOX, class: "trend colour0", "aria-hidden": "true" },
+      peak > 0 &&
+        curve(
+          values.map((each, at) => [(at / (values.length - 1 || 1)) * 100, each]),
+          peak,
+        ),
+    );
+  };
+}

@@ -1,0 +1,95 @@
+import type { Placement } from "./api.ts";
+import { h } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { UNKNOWN, count } from "./format.ts";
+import {
+  badge,
+  bar,
+  filterBox,
+  heading,
+  listQuery,
+  live,
+  nameLink,
+  notice,
+  pagedTable,
+  table,
+} from "./parts.ts";
+import { call } from "./server.ts";
+import type { View } from "./server.ts";
+
+const COLOURS = 6;
+
+/** A node has the same colour everywhere. */
+export function nodeChip(id: number, isInSync = true, title = isInSync ? "" : "not in sync"): Child {
+  const className = `chip ${id < 0 ? "bad" : `colour${id % COLOURS}`}${isInSync ? "" : " behind"}`;
+  return h("span", { className, title }, id < 0 ? "none" : id);
+}
+
+function leaderChip({ isr, leader, replicas }: Placement, partition: number): Child {
+  const title = `partition ${partition}: replicas ${replicas.join(", ")}; in sync ${isr.join(", ")}`;
+  return nodeChip(leader, isr.length >= replicas.length, title);
+}
+
+function service(isInService: boolean | null): Child {
+  return isInService === null
+    ? UNKNOWN
+    : isInService
+      ? badge("good", "in service")
+      : badge("bad", "not there");
+}
+
+export function clusterView(view: View): Child {
+  const top = live(view, async () => {
+    const { clusterId, nodes, risks } = await call("cluster", {}, view.signal);
+    const most = Math.max(...nodes.map(({ leads }) => leads));
+    return [
+      risks.length === 0 && notice("good", "Nothing is at risk."),
+      risks.map(({ advice, kind, what }) =>
+        notice(kind === "down" ? "bad" : "warn", h("b", {}, `${kind}: `), what, h("br"), `→ ${advice}`),
+      ),
+      table(
+        [
+          { title: "Node", cell: ({ id }) => nodeChip(id) },
+          { title: "Address", look: "wide", cell: ({ address }) => h("code", {}, address ?? UNKNOWN) },
+          { title: "Broker", cell: ({ isInService }) => service(isInService) },
+          { title: "Controller", cell: ({ controller }) => controller ?? UNKNOWN },
+          {
+            title: "In sync",
+            look: "number wide",
+            cell: (one) => `${count(one.inSync)} of ${count(one.replicas)}`,
+          },
+          { title: "Leads", look: "number", cell: ({ leads }) => bar(leads, most) },
+        ],
+        nodes,
+        "",
+      ),
+      h("p.faint", {}, "Cluster id ", h("code", {}, clusterId)),
+    ];
+  });
+  const map = live(view, async (refresh) =>
+    pagedTable(
+      [
+        { title: "Topic", sort: "name", look: "third", cell: ({ name }) => nameLink("topics", name) },
+        {
+          title: "Leader of each partition",
+          sort: "partitions",
+          cell: ({ count: all, partitions }) => [
+            partitions.map(leaderChip),
+            all > partitions.length && ` and ${count(all - partitions.length)} more`,
+          ],
+        },
+      ],
+      await call("leaders", listQuery(), view.signal),
+      "No topics yet.",
+      refresh,
+    ),
+  );
+  const legend = h("span.faint", {}, "Dashed: a replica is not in sync.");
+  return [
+    heading("Cluster", null),
+    top.element,
+    h("h2", {}, "Who leads what"),
+    h("div.row", {}, filterBox("Filter topics", map.refresh), legend),
+    map.element,
+  ];
+}

@@ -1,0 +1,82 @@
+import { h, show } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { button, failure, field } from "./parts.ts";
+import { keepToken, knownSession, renewSession } from "./server.ts";
+
+const TOAST_MS = 4_000;
+
+export function openDialog(title: string, className: string, ...content: Child[]): HTMLDialogElement {
+  const close = Object.assign(
+    button("×", () => dialog.close(), "bare close"),
+    { ariaLabel: "Close" },
+  );
+  const dialog: HTMLDialogElement = h(
+    "dialog",
+    { className, ariaLabel: title },
+    h("div.stack", {}, h("h2", {}, title), content, close),
+  );
+  dialog.addEventListener("close", () => dialog.remove());
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+export function toast(text: string): void {
+  document.querySelector(".toast")?.remove();
+  const line = document.body.appendChild(h("p.toast", { role: "status" }, text));
+  setTimeout(() => line.remove(), TOAST_MS);
+}
+
+/** Shows what `submit` rejects with, and keeps what was typed. */
+export function form(content: Child, action: HTMLButtonElement, submit: () => Promise<void>): Child {
+  const trouble = h("div");
+  const onsubmit = (event: Event) => {
+    event.preventDefault();
+    action.disabled = true;
+    submit()
+      .catch((error: unknown) => show(trouble, failure(error)))
+      .finally(() => (action.disabled = false));
+  };
+  return h("form.stack", { onsubmit }, content, trouble, h("div.row.end", {}, action));
+}
+
+export function tokenField(): { readonly content: Child; readonly check: () => Promise<void> } {
+  const input = h("input", { type: "password", required: true, autocomplete: "off" });
+  const hint = "It ends the address that the broker printed at its start, or is MILLRACE_PAGE_TOKEN.";
+  const check = async () => {
+    keepToken(input.value.replace(/.*#token=/, ""));
+    if (!(await renewSession()).mayChange) throw new Error("This is not the token of this broker.");
+  };
+  return { content: [field("Token", input), h("p.faint", {}, hint)], check };
+}
+
+/** Asks for the token as well, where it is missing. `make` resolves with what to tell. */
+export function changeDialog(
+  title: string,
+  content: Child,
+  action: HTMLButtonElement,
+  make: () => Promise<string>,
+): void {
+  const token = knownSession()?.mayChange === true ? null : tokenField();
+  const dialog = openDialog(
+    title,
+    "",
+    form([content, token?.content ?? null], action, async () => {
+      await token?.check();
+      toast(await make());
+      dialog.close();
+    }),
+  );
+}
+
+export function deleteDialog(name: string, loss: string, remove: () => Promise<void>): void {
+  const action = h("button.danger", { disabled: true }, "Delete for good");
+  const typed = h("input", {
+    autocomplete: "off",
+    oninput: () => void (action.disabled = typed.value !== name),
+  });
+  changeDialog(`Delete ${name}`, [h("p", {}, loss), field("Type its name", typed)], action, async () => {
+    await remove();
+    return `${name} is deleted.`;
+  });
+}

@@ -1,0 +1,85 @@
+export const UNKNOWN = "–";
+const DEPTH_MAX = 64;
+
+export function count(value: number | null): string {
+  return value === null ? UNKNOWN : String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ",");
+}
+
+export function counted(value: number, noun: string): string {
+  return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
+function short(value: number): number {
+  return Number(value.toFixed(value < 100 ? 1 : 0));
+}
+
+export function rate(value: number | null): string {
+  return value === null ? UNKNOWN : `${value < 10 ? short(value) : count(value)}/s`;
+}
+
+export function size(bytes: number | null): string {
+  if (bytes === null) return UNKNOWN;
+  const power = Math.min(6, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${short(bytes / 1024 ** power)} ${["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"][power]}`;
+}
+
+export function flow(bytes: number): string {
+  return `${size(bytes)}/s`;
+}
+
+export function duration(ms: number): string {
+  const units = [
+    [86_400_000, "d"],
+    [3_600_000, "h"],
+    [60_000, "min"],
+  ] as const;
+  const [length, name] = units.find(([each]) => ms >= each) ?? [1000, "s"];
+  return `${short(ms / length)} ${name}`;
+}
+
+/** In the zone of the browser: "2026-03-01 17:05:09.120". */
+export function moment(ms: number): string {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
+  return ms < 0 || Number.isNaN(local.getTime())
+    ? String(ms)
+    : local.toISOString().slice(0, -1).replace("T", " ");
+}
+
+export interface Token {
+  readonly kind: "name" | "text" | "literal" | "plain";
+  readonly text: string;
+}
+
+/** JSON with indents; null: it is none. It is never written anew, so that long numbers keep their digits. */
+export function indentedJson(source: string): Token[] | null {
+  let words: string[];
+  try {
+    JSON.parse(source);
+    words = source.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const line = (change: number) => `\n${"  ".repeat(Math.min((depth += change), DEPTH_MAX))}`;
+  return words.map((word, at): Token => {
+    if (word.startsWith('"')) {
+      return { kind: words[at + 1] === ":" ? "name" : "text", text: JSON.stringify(JSON.parse(word)) };
+    }
+    if (word === "{" || word === "[") return { kind: "plain", text: word + line(1) };
+    if (word === "}" || word === "]") return { kind: "plain", text: line(-1) + word };
+    if (word === ",") return { kind: "plain", text: word + line(0) };
+    return word === ":" ? { kind: "plain", text: ": " } : { kind: "literal", text: word };
+  });
+}
+
+export function hexDump(bytes: Uint8Array): string {
+  const hex = (value: number, digits: number) => value.toString(16).padStart(digits, "0");
+  return Array.from({ length: Math.ceil(bytes.length / 16) }, (_, line) => {
+    const row = [...bytes.subarray(line * 16, line * 16 + 16)];
+    const letters = String.fromCharCode(...row).replace(/[^ -~]/g, ".");
+    return `${hex(line * 16, 6)}  ${row
+      .map((byte) => hex(byte, 2))
+      .join(" ")
+      .padEnd(47)}  ${letters}`;
+  }).join("\n");
+}

@@ -1,0 +1,61 @@
+import type { GroupOffset, GroupView } from "./api.ts";
+import { Chart } from "./charts.ts";
+import { deleteDialog } from "./dialogs.ts";
+import { h, show } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { UNKNOWN, count } from "./format.ts";
+import { groupState } from "./groups.ts";
+import { bar, button, figures, heading, live, nameLink, pageOf, pagedTable, table } from "./parts.ts";
+import { linkTo } from "./place.ts";
+import { resetDialog } from "./reset.ts";
+import { call } from "./server.ts";
+import type { View } from "./server.ts";
+
+export function groupView(view: View, group: string): Child {
+  const chart = new Chart("Lag", count, 3);
+  const lists = h("div.stack");
+  const reset = h("button.primary", { disabled: true }, "Reset offsets");
+  const top = live(view, async (refresh) => {
+    const found = await call("group", { group }, view.signal);
+    const { coordinator, lag, members, offsets, state, type } = found;
+    reset.disabled = type === "share" || offsets.every(({ committed }) => committed === null);
+    reset.onclick = () => resetDialog(group, found, refresh);
+    chart.addNow(lag);
+    show(lists, listsOf(found, refresh));
+    const place = h("small", {}, coordinator);
+    return figures({ State: groupState(state), Type: type, Members: members.length, Coordinator: place });
+  });
+  const remove = () => deleteDialog(group, "Its offsets are lost. The messages stay.", async () => {
+    await call("deleteGroup", { group });
+    location.hash = linkTo("groups");
+  });
+  return [heading(group, "Groups", button("Delete", remove), reset), top.element, chart.element, lists];
+}
+
+function listsOf({ members, offsets }: GroupView, refresh: () => void): Child {
+  const most = offsets.reduce((max, { lag }) => Math.max(max, lag ?? 0), 0);
+  return [
+    h("h2", {}, "Offsets"),
+    pagedTable<GroupOffset>([
+      { title: "Topic", cell: ({ topic }) => nameLink("topics", topic) },
+      { title: "Partition", cell: ({ partition }) => partition },
+      { title: "Client", look: "wide", cell: ({ client }) => client ?? UNKNOWN },
+      { title: "Committed", look: "number", cell: nextMessage },
+      { title: "End", look: "number wide", cell: ({ end }) => count(end) },
+      { title: "Lag", look: "number", cell: ({ lag }) => bar(lag, most) },
+    ], pageOf(offsets), "Nothing is committed.", refresh),
+    h("h2", {}, "Members"),
+    table([
+      { title: "Client", cell: ({ client }) => client },
+      { title: "Member", look: "wide", cell: ({ id }) => h("code", {}, id) },
+      { title: "Host", cell: ({ host }) => host.replace(/^\//, "") },
+      { title: "Partitions", look: "number", cell: ({ partitions }) => partitions },
+    ], members, "No consumer is connected."),
+  ];
+}
+
+function nextMessage({ committed, partition, topic }: GroupOffset): Child {
+  if (committed === null) return UNKNOWN;
+  const href = `${linkTo("topics", topic)}?start=offset&partition=${partition}&at=${committed}`;
+  return h("a.name", { href, title: "What the group reads next" }, count(committed));
+}

@@ -1,0 +1,35 @@
+import type { Session } from "./api.ts";
+import { form, tokenField } from "./dialogs.ts";
+import { h } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { field, notice, select } from "./parts.ts";
+import { call, keepToken, renewSession } from "./server.ts";
+
+export function loginView(session: Session): Child {
+  return h("div.card.login.stack", {}, h("h1", {}, "Sign in"), loginForm(session));
+}
+
+function loginForm({ entry, mechanisms }: Session): Child {
+  if (entry === "none") {
+    return notice("warn", "This broker knows its clients by certificates or signed tokens. ",
+      "The page needs a listener that takes passwords: SASL with PLAIN or SCRAM.");
+  }
+  const action = h("button.primary", {}, "Sign in");
+  if (entry === "token") {
+    const { check, content } = tokenField();
+    return form(content, action, check);
+  }
+  const user = h("input", { required: true, autocomplete: "username", autocapitalize: "none" });
+  const password = h("input", { type: "password", required: true, autocomplete: "current-password" });
+  const mechanism = select(mechanisms.map((name) => [name, name]), "PLAIN");
+  return form([
+    h("p.faint", {}, "As a Kafka client would. You see and change what your ACLs allow."),
+    field("User", user),
+    field("Password", password),
+    mechanisms.length > 1 && field("Mechanism", mechanism),
+  ], action, async () => {
+    const ask = { user: user.value, password: password.value, mechanism: mechanism.value };
+    keepToken((await call("login", ask)).token);
+    await renewSession();
+  });
+}

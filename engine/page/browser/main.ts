@@ -1,0 +1,193 @@
+/** The frame of the page: which view is shown, the way to the others, keys, colours. */
+import type { Session } from "./api.ts";
+import { clusterView } from "./cluster.ts";
+import { changeDialog, openDialog } from "./dialogs.ts";
+import { h, show, svg } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { groupView } from "./group.ts";
+import { groupList } from "./groups.ts";
+import { loginView } from "./login.ts";
+import { overviewView } from "./overview.ts";
+import { button, failure, heading, table } from "./parts.ts";
+import { linkTo, path } from "./place.ts";
+import { call, events, keepToken, knownSession, renewSession } from "./server.ts";
+import type { View } from "./server.ts";
+import { settingsView } from "./settings.ts";
+import { topicView } from "./topic.ts";
+import { topicsView } from "./topics.ts";
+
+interface Section {
+  readonly name: string;
+  readonly icon: string;
+  readonly isOfCluster?: true;
+  readonly open: (view: View, item?: string, tab?: string) => Child;
+}
+
+const SECTIONS: readonly Section[] = [
+  { name: "overview", icon: "M2 12h4l3-8 6 16 3-8h4", isOfCluster: true, open: overviewView },
+  {
+    name: "topics",
+    icon: "M3 7l9-4 9 4-9 4zM3 12l9 4 9-4M3 17l9 4 9-4",
+    open: (view, topic, tab) => (topic === undefined ? topicsView(view) : topicView(view, topic, tab)),
+  },
+  {
+    name: "groups",
+    icon: "M5 8a4 4 0 1 0 8 0 4 4 0 1 0-8 0M2 21c0-7 14-7 14 0M17 4c4 2 4 6 0 8M19 16q3 2 3 5",
+    open: (view, group) =>
+      group === undefined ? [heading("Groups", null), groupList(view, null)] : groupView(view, group),
+  },
+  {
+    name: "cluster",
+    icon: "M3 3h18v7H3zM3 14h18v7H3zM7 6.5h1M7 17.5h1",
+    isOfCluster: true,
+    open: clusterView,
+  },
+  {
+    name: "settings",
+    icon: "M3 6h18M3 12h18M3 18h18M8 4v4M16 10v4M10 16v4",
+    isOfCluster: true,
+    open: settingsView,
+  },
+];
+
+const KEYS = [
+  ["1 … 5", "Go to a section"],
+  ["/", "Filter or search"],
+  ["j, k", "Next row, row before"],
+  ["Enter", "Open"],
+  ["Esc", "Close"],
+];
+const THEME_KEY = "millrace.theme";
+
+const [side, main] = [h("aside"), h("main.stack", { tabIndex: -1 })];
+let leaving = new AbortController();
+/** Of the view that is shown; null: there is none yet. */
+let isSignedIn: boolean | null = null;
+
+function sectionsOf({ node }: Session): Section[] {
+  return node === null ? [] : SECTIONS.filter(({ isOfCluster }) => node.seesCluster || isOfCluster !== true);
+}
+
+function currentSection(session: Session): Section | undefined {
+  return SECTIONS.find(({ name }) => name === path()[0]) ?? sectionsOf(session)[0];
+}
+
+function drawSide(session: Session): void {
+  const { mayChange, node, user } = session;
+  const unlock = () =>
+    changeDialog(
+      "Allow changes",
+      null,
+      h("button.primary", {}, "Unlock"),
+      async () => "Changes are allowed.",
+    );
+  const signOut = async () => {
+    await call("logout", {});
+    keepToken("");
+    await renewSession();
+  };
+  const links = sectionsOf(session).map(({ icon, name }) =>
+    h(
+      "a",
+      { href: linkTo(name), ariaCurrent: name === currentSection(session)?.name ? "page" : null },
+      svg("svg", { viewBox: "0 0 24 24", "aria-hidden": "true" }, svg("path", { d: icon })),
+      name,
+    ),
+  );
+  show(
+    side,
+    h(
+      "a.brand",
+      { href: linkTo() },
+      h("img", { src: "icon.svg", alt: "", width: 28, height: 28 }),
+      "Millrace",
+    ),
+    h("nav", { ariaLabel: "Sections" }, links),
+    h(
+      "footer",
+      {},
+      node !== null && !mayChange && button("Read-only · unlock", unlock, "bare"),
+      mayChange && button(user === null ? "Lock changes" : `Sign out ${user}`, signOut, "bare"),
+      button("Light / dark", switchTheme, "bare"),
+      button("Keys", showKeys, "bare wide"),
+      node !== null && h("small.wide", {}, `node ${node.id} · version ${node.version}`),
+    ),
+  );
+}
+
+function drawView(session: Session): void {
+  leaving.abort();
+  leaving = new AbortController();
+  for (const dialog of document.querySelectorAll("dialog")) dialog.remove();
+  const { node } = session;
+  const [, item, tab] = path();
+  isSignedIn = node !== null;
+  drawSide(session);
+  main.replaceChildren();
+  main.focus({ preventScroll: true });
+  const { signal } = leaving;
+  show(main, node === null ? loginView(session) : currentSection(session)!.open({ node, signal }, item, tab));
+  document.title = `${main.querySelector("h1")?.textContent} · Millrace`;
+}
+
+function switchTheme(): void {
+  const { dataset } = document.documentElement;
+  const now = dataset["theme"] || (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
+  localStorage.setItem(THEME_KEY, (dataset["theme"] = now === "dark" ? "light" : "dark"));
+}
+
+function showKeys(): void {
+  openDialog(
+    "Keys",
+    "",
+    table<string[]>(
+      [
+        { title: "Key", cell: ([key]) => h("code", {}, key) },
+        { title: "Does", cell: ([, does]) => does },
+      ],
+      KEYS,
+      "",
+    ),
+  );
+}
+
+function onKey(event: KeyboardEvent): void {
+  const { altKey, ctrlKey, key, metaKey } = event;
+  if (altKey || ctrlKey || metaKey || document.querySelector("dialog") !== null) return;
+  if (document.activeElement?.matches("input, select, textarea") === true) {
+    if (key !== "Escape") return;
+    main.focus({ preventScroll: true });
+  } else if (key === "j" || key === "k") {
+    const rows = [...main.querySelectorAll<HTMLElement>("tbody tr")].flatMap(
+      (row) => row.querySelector<HTMLElement>(".name") ?? [],
+    );
+    rows[rows.findIndex((row) => row === document.activeElement) + (key === "j" ? 1 : -1)]?.focus();
+  } else if (key === "/") main.querySelector<HTMLElement>("[type=search]")?.focus();
+  else if (key === "?") showKeys();
+  else if (/^[1-5]$/.test(key)) side.querySelectorAll<HTMLElement>("nav a")[Number(key) - 1]?.click();
+  else return;
+  event.preventDefault();
+}
+
+function arrive(): void {
+  const token = /^#token=(.*)/.exec(location.hash)?.[1];
+  const session = knownSession();
+  if (token === undefined && session !== null) return drawView(session);
+  if (token !== undefined) {
+    keepToken(token);
+    history.replaceState(null, "", linkTo()); // so that it is not passed on with a link
+  }
+  isSignedIn = null;
+  renewSession().catch((error: unknown) => show(main, failure(error)));
+}
+
+events.addEventListener("session", () => {
+  const session = knownSession()!;
+  if (isSignedIn === (session.node !== null)) drawSide(session);
+  else drawView(session);
+});
+addEventListener("hashchange", arrive);
+addEventListener("keydown", onKey);
+document.documentElement.dataset["theme"] = localStorage.getItem(THEME_KEY) ?? "";
+document.body.append(side, main);
+arrive();

@@ -1,0 +1,210 @@
+import type { Excerpt, Found, MessageQuery, MessageRow } from "./api.ts";
+import { h, show } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { count, counted, moment, size } from "./format.ts";
+import { openMessage } from "./message.ts";
+import { button, failure, field, notice, select, table, timeInput, toggle } from "./parts.ts";
+import { choose, chosen } from "./place.ts";
+import { call, rest } from "./server.ts";
+import type { View } from "./server.ts";
+
+const PAGE_ROWS = 50;
+const ROWS_MAX = 500;
+const FOLLOW_MS = 1_000;
+const STARTS = { newest: "Newest", live: "Live", oldest: "Oldest", offset: "Offset", time: "Time" };
+
+/** How far one search has come. */
+interface Walk {
+  readonly query: MessageQuery;
+  readonly notes: Set<string>;
+  rows: readonly MessageRow[];
+  passed: number;
+  last: Found | null;
+}
+
+/** The messages of a topic. The broker searches for a moment at a time; this asks on until a page is full. */
+export class Messages {
+  readonly content: Child;
+  readonly #view: View;
+  readonly #topic: string;
+  readonly #results = h("div.stack.messages");
+  #running = new AbortController();
+
+  constructor(view: View, topic: string) {
+    this.#view = view;
+    this.#topic = topic;
+    this.content = [this.#form(), this.#results];
+    view.signal.addEventListener("abort", () => this.#running.abort());
+    this.search();
+    const [partition, offset] = chosen("open").split("-").map(Number);
+    if (offset !== undefined) openMessage(topic, partition, offset);
+  }
+
+  search(): void {
+    const query: MessageQuery = {
+      topic: this.#topic,
+      partition: chosen("partition") === "" ? null : Number(chosen("partition")),
+      start: (["oldest", "offset", "time"] as const).find((each) => each === chosen("start")) ?? "newest",
+      at: Number(chosen("at")),
+      text: chosen("text"),
+      committed: chosen("committed") !== "",
+      rest: null,
+      after: null,
+    };
+    void this.#go({ query, notes: new Set(), rows: [], passed: 0, last: null });
+  }
+
+  #form(): Child {
+    const start = select(Object.entries(STARTS), chosen("start"));
+    const offset = h("input", {
+      type: "number",
+      min: "0",
+      value: start.value === "offset" ? chosen("at") : "0",
+    });
+    const time = timeInput(start.value === "time" ? Number(chosen("at")) : undefined);
+    const partition = h("input", {
+      type: "number",
+      min: "0",
+      placeholder: "all",
+      value: chosen("partition"),
+    });
+    const text = h("input", {
+      type: "search",
+      placeholder: "in key, value or headers",
+      value: chosen("text"),
+    });
+    const [offsetField, timeField] = [field("Offset", offset), field("Local time", time)];
+    const arrange = () => {
+      offsetField.hidden = start.value !== "offset";
+      timeField.hidden = start.value !== "time";
+    };
+    const onsubmit = (event?: Event) => {
+      event?.preventDefault();
+      arrange();
+      const at = { offset: offset.value, time: String(Date.parse(time.value) || 0) }[start.value] ?? "";
+      choose({ start: start.value, at, partition: partition.value, text: text.value });
+      this.search();
+    };
+    start.onchange = onsubmit;
+    arrange();
+    return h(
+      "form.row.query",
+      { onsubmit },
+      field("From", start),
+      offsetField,
+      timeField,
+      field("Partition", partition),
+      field("Text", text),
+      toggle("Committed only", "committed", onsubmit),
+      h("button", {}, "Search"),
+    );
+  }
+
+  async #go(walk: Walk): Promise<void> {
+    this.#running.abort();
+    const running = (this.#running = new AbortController());
+    let trouble: Child = null;
+    try {
+      await (chosen("start") === "live"
+        ? this.#follow(walk, running.signal)
+        : this.#fill(walk, running.signal));
+    } catch (error) {
+      if (!running.signal.aborted) trouble = failure(error);
+    }
+    if (running === this.#running && !this.#view.signal.aborted) this.#draw(walk, false, trouble);
+  }
+
+  async #step(walk: Walk, place: Partial<MessageQuery>, signal: AbortSignal): Promise<Found> {
+    const found = await call("messages", { ...walk.query, ...place }, signal);
+    walk.last = found;
+    walk.passed += found.passed;
+    for (const note of found.notes) walk.notes.add(note);
+    return found;
+  }
+
+  async #fill(walk: Walk, signal: AbortSignal): Promise<void> {
+    for (let wanted = PAGE_ROWS; wanted > 0 && walk.last?.rest.length !== 0;) {
+      this.#draw(walk, true);
+      const { rows } = await this.#step(walk, { rest: walk.last?.rest ?? null }, signal);
+      walk.rows = [...walk.rows, ...rows].slice(-ROWS_MAX);
+      wanted -= rows.length;
+    }
+  }
+
+  async #follow(walk: Walk, signal: AbortSignal): Promise<never> {
+    for (this.#draw(walk, true); ; await rest(FOLLOW_MS)) {
+      const after = walk.last?.ends ?? null;
+      let found = await this.#step(walk, { after }, signal);
+      const { ends } = found;
+      // Where partitions are many, one call may only learn which of them come first.
+      while (found.rows.length === 0 && found.rest.some(({ time }) => time === null)) {
+        found = await this.#step(walk, { rest: found.rest }, signal);
+      }
+      walk.last = { ...found, ends };
+      if (after !== null && found.rest.length > 0)
+        walk.notes.add("Too much comes to show it all: these are samples.");
+      walk.rows = [...found.rows, ...walk.rows].slice(0, 2 * PAGE_ROWS);
+      this.#draw(walk, true);
+    }
+  }
+
+  #draw(walk: Walk, isRunning: boolean, trouble: Child = null): void {
+    const {
+      last,
+      notes,
+      passed,
+      query: { text },
+      rows,
+    } = walk;
+    const isLive = chosen("start") === "live";
+    const left = last?.rest.reduce((sum, { from, to }) => sum + to - from, 0) ?? 0;
+    const hasMore = last === null || left > 0;
+    const searched = text === "" || isLive ? "" : ` · ${count(passed)} of ${count(passed + left)} searched`;
+    const open = ({ offset, partition }: MessageRow) =>
+      button(String(offset), () => openMessage(this.#topic, partition, offset), "bare name covers");
+    const control = () =>
+      isRunning
+        ? button(isLive ? "Pause" : "Stop", () => this.#running.abort())
+        : (isLive || hasMore) && button(isLive ? "Resume" : "More", () => this.#go(walk));
+    this.#results.ariaBusy = String(isRunning && !isLive);
+    show(
+      this.#results,
+      h(
+        "div.stack",
+        {},
+        trouble,
+        Array.from(notes, (note) => notice("warn", note)),
+      ),
+      h(
+        "div.row",
+        {},
+        h("span.faint", { role: "status" }, counted(rows.length, "message") + searched),
+        h("progress", { max: passed + left || 1, value: passed, hidden: !isRunning || searched === "" }),
+        (isLive || text !== "") && control(),
+      ),
+      table<MessageRow>(
+        [
+          { title: "Offset", look: "offset", cell: open },
+          { title: "Partition", look: "partition", cell: (row) => row.partition },
+          { title: "Time", look: "time", cell: (row) => moment(row.time) },
+          { title: "Key", look: "key", cell: (row) => excerpt(row.key, text) },
+          { title: "Value", look: "value", cell: (row) => excerpt(row.value, text) },
+          { title: "Size", look: "number wide", cell: (row) => size(row.bytes) },
+        ],
+        rows,
+        isRunning ? "Looking for messages …" : "No messages found.",
+      ),
+      !isLive && rows.length >= PAGE_ROWS && h("div.row.end", {}, control()),
+    );
+  }
+}
+
+function excerpt(part: Excerpt | null, wanted: string): Child {
+  if (part === null) return h("i.faint", {}, "null");
+  const { isHex, text } = part;
+  if (isHex) return h("code.faint", {}, text);
+  const at = wanted === "" ? -1 : text.toLowerCase().indexOf(wanted.toLowerCase());
+  const end = at + wanted.length;
+  const marked = at < 0 ? text : [text.slice(0, at), h("mark", {}, text.slice(at, end)), text.slice(end)];
+  return h("code", { dir: "auto" }, marked);
+}

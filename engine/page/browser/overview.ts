@@ -1,0 +1,63 @@
+import type { BusyTopic } from "./api.ts";
+import { Chart } from "./charts.ts";
+import { h, show } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { count, duration, flow, rate, size } from "./format.ts";
+import { badge, figures, heading, live, nameLink, notice, table } from "./parts.ts";
+import type { Column } from "./parts.ts";
+import { call } from "./server.ts";
+import type { View } from "./server.ts";
+
+const COLUMNS: readonly Column<BusyTopic>[] = [
+  { title: "Topic", cell: ({ name }) => nameLink("topics", name) },
+  { title: "Messages in", look: "number", cell: ({ messagesIn }) => rate(messagesIn) },
+  { title: "Bytes in", look: "number", cell: ({ bytesIn }) => flow(bytesIn) },
+  { title: "Bytes out", look: "number wide", cell: ({ bytesOut }) => flow(bytesOut) },
+];
+
+export function overviewView(view: View): Child {
+  const charts = [
+    ["messagesIn", new Chart("Messages in", rate, 0)],
+    ["bytesIn", new Chart("Bytes in", flow, 1)],
+    ["bytesOut", new Chart("Bytes out", flow, 2)],
+    ["connections", new Chart("Connections", count, 3)],
+    ["cpuPercent", new Chart("Processor", (share) => `${share} %`, 4)],
+    ["memoryBytes", new Chart("Memory", size, 5)],
+  ] as const;
+  const busiest = h("div");
+  let since = 0;
+  const top = live(
+    view,
+    async () => {
+      const { problems, samples, ...now } = await call("overview", { since }, view.signal);
+      since = samples.at(-1)?.time ?? since;
+      for (const [name, chart] of charts)
+        chart.add(samples.map((one) => ({ time: one.time, value: one[name] })));
+      show(busiest, table(COLUMNS, now.busiest, "Nobody writes or reads at the moment."));
+      return [
+        figures({
+          State: problems.length === 0 ? badge("good", "healthy") : badge("warn", "needs care"),
+          Brokers: `${now.brokersInService} of ${now.brokers}`,
+          Topics: count(now.topics),
+          Partitions: count(now.partitions),
+          "Free on disk": size(now.freeBytes),
+          "Running for": duration(now.upMs),
+        }),
+        problems.map((line) => notice("warn", line)),
+      ];
+    },
+    1_000,
+  );
+  return [
+    heading("Overview", null),
+    top.element,
+    h("h2", {}, `Live on node ${view.node.id}`),
+    h(
+      "div.charts",
+      {},
+      charts.map(([, chart]) => chart.element),
+    ),
+    h("h2", {}, "Busiest topics"),
+    busiest,
+  ];
+}

@@ -1,0 +1,32 @@
+/** The address says what is shown, `#/topics/orders/messages?text=x`: it can be kept and passed on. */
+export function path(): string[] {
+  try {
+    return location.hash.split("?")[0].split("/").slice(1).map(decodeURIComponent);
+  } catch {
+    return [];
+  }
+}
+
+export function linkTo(...parts: readonly string[]): string {
+  return `#/${parts.map(encodeURIComponent).join("/")}`;
+}
+
+function query(): URLSearchParams {
+  return new URLSearchParams(location.hash.split("?")[1]);
+}
+
+export function chosen(name: string): string {
+  return query().get(name) ?? "";
+}
+
+/** Changes the address, and neither the view nor the history. */
+export function choose(values: Readonly<Record<string, string>>): void {
+  const pairs = Object.entries({ ...Object.fromEntries(query()), ...values }).filter(
+    ([, text]) => text !== "",
+  );
+  history.replaceState(
+    null,
+    "",
+    linkTo(...path()) + (pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : ""),
+  );
+}

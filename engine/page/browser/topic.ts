@@ -1,0 +1,119 @@
+import type { PartitionRow } from "./api.ts";
+import { Chart } from "./charts.ts";
+import { nodeChip } from "./cluster.ts";
+import { changeDialog, deleteDialog } from "./dialogs.ts";
+import { h } from "./dom.ts";
+import type { Child } from "./dom.ts";
+import { count, rate, size } from "./format.ts";
+import { groupList } from "./groups.ts";
+import { Messages } from "./messages.ts";
+import { bar, button, field, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
+import { linkTo } from "./place.ts";
+import { call } from "./server.ts";
+import type { View } from "./server.ts";
+import { settingList } from "./settings.ts";
+import { topicState } from "./topics.ts";
+
+export function topicView(view: View, topic: string, tab = "messages"): Child {
+  const [rates, sizes] = [new Chart("Messages in", rate), new Chart("Size", size, 1)];
+  const top = live(view, async () => {
+    const row = await call("topic", { topic }, view.signal);
+    rates.addNow(row.rate);
+    sizes.addNow(row.bytes);
+    return figures({
+      State: topicState(row),
+      Messages: count(row.messages),
+      Size: size(row.bytes),
+      Rate: rate(row.rate),
+      Partitions: count(row.partitions),
+      Replicas: row.replicas,
+    });
+  });
+  let messages: Messages | null = null;
+  const tabs = new Map<string, () => Child>([
+    ["messages", () => (messages = new Messages(view, topic)).content],
+    ["partitions", () => [h("div.charts.two", {}, rates.element, sizes.element), partitionList(view, topic)]],
+    ["groups", () => groupList(view, topic)],
+    ["settings", () => settingList(view, { kind: "topic", name: topic })],
+  ]);
+  const remove = () =>
+    deleteDialog(topic, "All its messages are lost. This cannot be undone.", async () => {
+      await call("deleteTopic", { topic });
+      location.hash = linkTo("topics");
+    });
+  const produce = () => produceDialog(topic, () => messages?.search());
+  return [
+    heading(topic, "Topics", button("Delete", remove), button("Produce", produce, "primary")),
+    top.element,
+    h(
+      "nav.tabs",
+      { ariaLabel: "Topic" },
+      Array.from(tabs.keys(), (name) =>
+        h("a", { href: linkTo("topics", topic, name), ariaCurrent: name === tab ? "page" : null }, name),
+      ),
+    ),
+    tabs.get(tab)?.() ?? null,
+  ];
+}
+
+function partitionList(view: View, topic: string): Child {
+  const held = ({ end, start }: PartitionRow) => (end === null || start === null ? null : end - start);
+  const link = ({ partition }: PartitionRow) =>
+    h("a.name", { href: `${linkTo("topics", topic)}?partition=${partition}` }, partition);
+  return live(view, async (refresh) => {
+    const page = await call("partitions", { topic, skip: listQuery().skip }, view.signal);
+    const most = Math.max(...page.rows.map((row) => held(row) ?? 0));
+    return pagedTable<PartitionRow>(
+      [
+        { title: "Partition", cell: link },
+        { title: "Leader", cell: ({ leader }) => nodeChip(leader) },
+        {
+          title: "Replicas",
+          cell: ({ isr, replicas }) => replicas.map((id) => nodeChip(id, isr.includes(id))),
+        },
+        { title: "First offset", look: "number wide", cell: ({ start }) => count(start) },
+        { title: "End offset", look: "number wide", cell: ({ end }) => count(end) },
+        { title: "Size", look: "number wide", cell: ({ bytes }) => size(bytes) },
+        { title: "Messages", look: "number", cell: (row) => bar(held(row), most) },
+      ],
+      page,
+      "",
+      refresh,
+    );
+  }).element;
+}
+
+function produceDialog(topic: string, done: () => void): void {
+  const key = h("input", { placeholder: "none", dir: "auto" });
+  const partition = h("input", { type: "number", min: "0", placeholder: "by key" });
+  const value = h("textarea", { rows: 7, dir: "auto", spellcheck: false });
+  const headers = h("textarea", { rows: 2, placeholder: "name: value, one a line", spellcheck: false });
+  const isNull = h("input", { type: "checkbox", onchange: () => void (value.disabled = isNull.checked) });
+  changeDialog(
+    `Produce to ${topic}`,
+    [
+      h("div.row.even", {}, field("Key", key), field("Partition", partition)),
+      field("Value", value),
+      h("label.toggle", {}, isNull, "Tombstone"),
+      field("Headers", headers),
+    ],
+    h("button.primary", {}, "Send"),
+    async () => {
+      const written = await call("produce", {
+        topic,
+        partition: partition.value === "" ? null : Number(partition.value),
+        key: key.value || null,
+        value: isNull.checked ? null : value.value,
+        headers: headers.value
+          .split("\n")
+          .filter((line) => line.trim() !== "")
+          .map((line) => {
+            const [name, ...others] = line.split(":");
+            return { key: name.trim(), value: others.join(":").trim() };
+          }),
+      });
+      done();
+      return `Written to partition ${written.partition} at offset ${written.offset}.`;
+    },
+  );
+}

@@ -1,0 +1,19 @@
+const STATUS = {
+  bad: "400 Bad Request",
+  stranger: "401 Unauthorized",
+  forbidden: "403 Forbidden",
+  missing: "404 Not Found",
+  conflict: "409 Conflict",
+  busy: "429 Too Many Requests",
+  away: "503 Service Unavailable",
+} as const;
+
+/** Why the page does not do what it is asked. The message is shown to the user. */
+export class Refusal extends Error {
+  readonly status: string;
+
+  constructor(kind: keyof typeof STATUS, message: string) {
+    super(message);
+    this.status = STATUS[kind];
+  }
+}
