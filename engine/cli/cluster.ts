@@ -42,7 +42,7 @@ function tell(flags: Flags, terminal: Terminal): Promise<number> {
     const risks = risksOf(state);
     terminal.out(flags.switch("json")
       ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
-      : `${stateText(state)}\n${risksText(risks)}`);
+      : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`);
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
   });
 }
@@ -96,4 +96,14 @@ function stateText(state: State): string {
 function risksText(risks: readonly Risk[]): string {
   if (risks.length === 0) return "Nothing is at risk.\n";
   return risks.map(({ advice, kind, what }) => `${kind}: ${what}\n  -> ${advice}\n`).join("");
+}
+
+/** For a node that cannot simply be started again. */
+function lossText(state: State): string {
+  const away = summaryOf(state).nodes
+    .find((node) => node.isInService === false || node.controller === "silent");
+  const there = state.brokers.find(({ address }) => address !== null);
+  if (away === undefined || there === undefined) return "";
+  return `\nIf node ${away.id} has lost its disk, add --join ${there.address} --replace ${away.id}\n` +
+    `If it is gone for good: millrace cluster remove ${away.id}\n`;
 }

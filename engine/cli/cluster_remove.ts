@@ -6,7 +6,6 @@ import { describeQuorum } from "../client/described_quorum.ts";
 import { SystemClock, pause } from "../io/clock.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
-import { metadataRequest, metadataResponse } from "../wire/api/03_metadata.ts";
 import { electLeadersRequest, electLeadersResponse } from "../wire/api/43_elect_leaders.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../wire/api/64_unregister_broker.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../wire/api/81_remove_raft_voter.ts";
@@ -15,7 +14,7 @@ import type { Flags, Terminal } from "./command.ts";
 import { withCluster } from "./connection_flags.ts";
 import { Progress } from "./progress.ts";
 import type { PartitionName } from "./reassignment_file.ts";
-import { currentReassignments, reassign } from "./reassignments.ts";
+import { allPartitions, currentReassignments, reassign } from "./reassignments.ts";
 import { checkVotes, planRemoval } from "./removal_plan.ts";
 import type { LedPartition, Removal } from "./removal_plan.ts";
 
@@ -86,7 +85,10 @@ async function moveOn(cluster: Cluster, removal: Removal): Promise<number> {
     const { removingReplicas, replicas } = moving.get(keyOf(each)) ?? { ...each, removingReplicas: [-1] };
     return { ...each, replicas: replicas.filter((id) => !removingReplicas.includes(id)) };
   });
-  const moves = planRemoval(wanted, await allBrokers(cluster), removal);
+  // An unclean election does not complete a move: to ask for it once more does.
+  const stuck = wanted.filter((each) => removal.allowsLoss && moving.has(keyOf(each)) && !isThere(each) &&
+    each.replicas.every((id) => each.isr.includes(id)));
+  const moves = [...planRemoval(wanted, await allBrokers(cluster), removal), ...stuck];
   for (let at = 0; at < moves.length; at += MOVES_AT_ONCE) {
     await reassign(cluster, moves.slice(at, at + MOVES_AT_ONCE), true);
   }
@@ -100,20 +102,6 @@ async function moveOn(cluster: Cluster, removal: Removal): Promise<number> {
 
 function keyOf({ partition, topic }: PartitionName): string {
   return `${topic}-${partition}`;
-}
-
-async function allPartitions(cluster: Cluster): Promise<LedPartition[]> {
-  const { topics } = await cluster.any(
-    { request: metadataRequest, response: metadataResponse },
-    { topics: null, allowAutoTopicCreation: false },
-  );
-  return topics.flatMap(({ name, partitions }) => partitions.map((each) => ({
-    topic: name!,
-    partition: each.partitionIndex,
-    leader: each.leaderId,
-    replicas: each.replicaNodes,
-    isr: each.isrNodes,
-  })));
 }
 
 async function electAnybody(cluster: Cluster, partitions: readonly PartitionName[]): Promise<void> {

@@ -75,7 +75,7 @@ export async function joinByProperties(start: NodeStart, at: HostAndPort): Promi
   const isFixed = config.list("controller.quorum.voters").length > 0;
   if (found !== null && isNew) {
     if (replaced === undefined) checkUnused(found, nodeId);
-    else checkReplaceable(found, nodeId);
+    else await checkReplaceable(target, found, nodeId);
     if (replaced === undefined && isFixed && config.listeners.controllers.length > 0) {
       throw new UsageError(`--join: node ${nodeId} has no vote there: leave out controller.quorum.voters`);
     }
@@ -99,7 +99,7 @@ async function enter(start: NodeStart, target: JoinTarget, draft: Seat) {
   const found = await target.describe();
   const replaced = flags.number("replace");
   const nodeId = replaced ?? newId(config, found, draft.address);
-  if (replaced !== undefined) checkReplaceable(found, replaced);
+  if (replaced !== undefined) await checkReplaceable(target, found, replaced);
   await target.open(found, draft.address.port);
   const host = config.isSet("listeners") ? nodeListener(config).host : draft.address.host;
   // Nodes of this machine that do not run now want their ports again.

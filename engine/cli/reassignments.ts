@@ -83,3 +83,17 @@ export async function replicasOf(
   }
   return found;
 }
+
+export async function allPartitions(cluster: Pick<Cluster, "any">) {
+  const { topics } = await cluster.any(
+    { request: metadataRequest, response: metadataResponse },
+    { topics: null, allowAutoTopicCreation: false },
+  );
+  return topics.flatMap(({ name, partitions }) => partitions.map((each) => ({
+    topic: name!,
+    partition: each.partitionIndex,
+    leader: each.leaderId,
+    replicas: each.replicaNodes,
+    isr: each.isrNodes,
+  })));
+}

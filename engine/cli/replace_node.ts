@@ -10,20 +10,29 @@ import { addRaftVoterRequest, addRaftVoterResponse } from "../wire/api/80_add_ra
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../wire/api/81_remove_raft_voter.ts";
 import { hasFixedVoters, isFollowing } from "../client/described_quorum.ts";
 import type { FoundCluster, JoinTarget } from "./join_target.ts";
+import { allPartitions } from "./reassignments.ts";
 
 const LOOK_MS = 250;
 const CHANGE_MS_MAX = 5_000;
 /** By then a node has caught up, if nothing is wrong. */
 const WARN_AT_TURN = 60;
 
-/** Throws UsageError unless an empty directory can be this node now, without harm to the others. */
-export function checkReplaceable(found: FoundCluster, nodeId: number): void {
+/** Rejects with UsageError unless an empty directory can be this node now, without harm to the others. */
+export async function checkReplaceable(target: JoinTarget, found: FoundCluster, nodeId: number) {
   const refuse = (why: string) => new UsageError(`--replace ${nodeId}: ${why}`);
   const broker = found.brokers.find(({ brokerId }) => brokerId === nodeId);
   const voter = found.voters.find(({ id }) => id === nodeId);
   if (broker === undefined && voter === undefined) throw refuse("no such node: `millrace cluster` names all");
   if (broker === undefined ? isFollowing(found, voter!) : !broker.isFenced) {
     throw refuse("that node is in service: stop it, and wait until `millrace cluster` misses it");
+  }
+  // As their last leader it would lead them again, and the others would cut their logs to its empty one.
+  const runs = (id: number) => found.brokers.some(({ brokerId, isFenced }) => brokerId === id && !isFenced);
+  const waiting = (await target.ask((client) => allPartitions({ any: client.call.bind(client) })))
+    .find(({ leader, replicas }) => leader < 0 && replicas.includes(nodeId) && replicas.some(runs));
+  if (waiting !== undefined) {
+    const advice = "start its other replicas, or run `millrace elect-leaders --election-type unclean` first";
+    throw refuse(`${waiting.topic}-${waiting.partition} has no leader, and would begin empty: ${advice}`);
   }
   if (voter === undefined || !hasFixedVoters(found)) return;
   // A fixed voter votes at once, without the records that it has promised to keep.

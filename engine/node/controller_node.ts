@@ -95,9 +95,7 @@ export class ControllerNode {
     // It judges only those whom it has reached.
     if (config.flag("fast.failover.enable")) quorum.onImage((image) => watch.follow(image));
     quorum.onLeadership(role);
-    const others = [...quorum.controllers].filter(([id]) => id !== config.nodeId).map(([, each]) => each);
-    const asked = quorum.voters.length > 0 ? others : quorumPlace(config).servers;
-    this.#sameCluster = new SameCluster({ ...options, others: asked, connect });
+    this.#sameCluster = new SameCluster({ ...options, others: otherControllers(options, quorum), connect });
     this.#growth = !config.flag("controller.quorum.auto.grow.enable") ? [] : [
       new VoteGiver({ ...options, quorum, role }),
       new InternalCopies({ ...options, role, image: () => quorum.image }),
@@ -160,6 +158,13 @@ export class ControllerNode {
     const [isWhole] = await Promise.all([this.quorum.close(), this.#listener.stop()]);
     return isWhole;
   }
+}
+
+/** The other voters; where none are known yet, those whom it may ask. */
+function otherControllers({ config, hostName }: ControllerNodeOptions, { controllers }: MetadataQuorum) {
+  if (controllers.size > 0) return [...controllers].flatMap(([id, at]) => (id === config.nodeId ? [] : at));
+  const [own] = controllerEndpoints(config, hostName);
+  return quorumPlace(config).servers.filter(({ host, port }) => host !== own!.host || port !== own!.port);
 }
 
 function openQuorum(options: ControllerNodeOptions, connect: ConnectController): MetadataQuorum {

@@ -60,7 +60,7 @@ test("the first may die, and all come back with their old commands, or without -
 
 test("an empty directory replaces a lost disk, and gets its vote", async () => {
   await a.loseDisk();
-  await b.until("cluster", /^1 .* not there/m);
+  expect(await b.until("cluster", /^1 .* not there/m)).toContain("millrace cluster remove 1");
   expect(await a.refusal(...b.join)).toContain("if its disk is lost, add --replace 1");
   await a.start(...b.join, "--replace", "1");
   const { voters } = await b.untilVoters(1, 2, 3);
