@@ -7,7 +7,9 @@ import { alterConfigsRequest } from "../wire/api/33_alter_configs.ts";
 import { incrementalAlterConfigsRequest } from "../wire/api/44_incremental_alter_configs.ts";
 import { joinFrame } from "../wire/frame_splitter.ts";
 import type { Frame } from "../wire/frame_splitter.ts";
+import { CLUSTER_DENIED } from "./access/guard.ts";
 import type { Call } from "./call.ts";
+import { ALTER_CLUSTER_CONFIGS } from "./needs.ts";
 
 interface Resource {
   readonly resourceType: number;
@@ -29,7 +31,7 @@ export interface ConfigRequest {
 
 /** Null: the request is about something else. */
 export function configRequest(call: Call, frame: Frame, bodyAt: number): ConfigRequest | null {
-  const { api, services: { random, store }, version } = call;
+  const { api, services: { access, random, store }, version } = call;
   const { bytes, end, start } = joinFrame(frame);
   const at = bodyAt - frame.start + start;
   const context = {
@@ -42,10 +44,14 @@ export function configRequest(call: Call, frame: Frame, bodyAt: number): ConfigR
     resourceType === ConfigResourceType.BROKER && ["", String(store.nodeId)].includes(resourceName);
   const without = <Asked extends Resource>(
     resources: readonly Asked[],
-    results: readonly AlteredResource[],
+    judge: (own: readonly Asked[]) => readonly AlteredResource[],
     bodyOf: (rest: readonly Asked[]) => Uint8Array,
   ): ConfigRequest => {
-    const refused = results.filter(({ errorCode }) => errorCode !== ErrorCode.NONE);
+    const own = resources.filter(isJudged);
+    // Rights first: what is wrong with a value may tell of other values.
+    const refused = own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
+      ? judge(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));
     const gone = new Set(refused.map(resourceKey));
     const rest = resources.filter((resource) => !gone.has(resourceKey(resource)));
     return {
@@ -56,15 +62,13 @@ export function configRequest(call: Call, frame: Frame, bodyAt: number): ConfigR
   };
   if (api.key === alterConfigsRequest.apiKey) {
     const request = decode(alterConfigsRequest, version, bytes, at, end);
-    const { results } = planAlterConfigs(context, request.resources.filter(isJudged));
-    return without(request.resources, results, (resources) =>
+    return without(request.resources, (own) => planAlterConfigs(context, own).results, (resources) =>
       encode(alterConfigsRequest, version, { ...request, resources }));
   }
   if (api.key === incrementalAlterConfigsRequest.apiKey) {
     const request = decode(incrementalAlterConfigsRequest, version, bytes, at, end);
-    const { results } = planIncrementalAlterConfigs(context, request.resources.filter(isJudged));
-    return without(request.resources, results, (resources) =>
-      encode(incrementalAlterConfigsRequest, version, { ...request, resources }));
+    return without(request.resources, (own) => planIncrementalAlterConfigs(context, own).results, (rest) =>
+      encode(incrementalAlterConfigsRequest, version, { ...request, resources: rest }));
   }
   return null;
 }

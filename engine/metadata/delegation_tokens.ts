@@ -6,8 +6,8 @@
 import { isSameSecret } from "../base/constant_time.ts";
 import { INT64_MAX } from "../base/int64.ts";
 import { hmac } from "../io/hmac.ts";
+import type { BrokerConfig } from "../model/broker_config.ts";
 import { ErrorCode } from "../model/error_code.ts";
-import type { ConfigTexts } from "../model/member_config.ts";
 import { USER, formatPrincipal } from "../model/principal.ts";
 import type { Principal } from "../model/principal.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
@@ -48,7 +48,7 @@ export interface TokenOutcome extends Outcome {
 const SWEPT_TOKENS_MAX = 10_000;
 
 /** Null: there is no secret, and so there are no tokens. */
-export function tokenSettings(config: ConfigTexts): TokenSettings | null {
+export function tokenSettings(config: Pick<BrokerConfig, "effectiveText">): TokenSettings | null {
   const text = (name: string) => config.effectiveText(`delegation.token.${name}`);
   const secret = text("secret.key") ?? "";
   return secret === "" ? null : {

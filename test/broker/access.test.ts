@@ -13,6 +13,9 @@ import { produceRequest, produceResponse } from "../../engine/wire/api/00_produc
 import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../engine/wire/api/20_delete_topics.ts";
+import { createPartitionsRequest, createPartitionsResponse } from "../../engine/wire/api/37_create_partitions.ts";
+import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../engine/wire/api/49_alter_client_quotas.ts";
 import { describeClusterRequest, describeClusterResponse } from "../../engine/wire/api/60_describe_cluster.ts";
 import {
   consumerGroupHeartbeatRequest,
@@ -259,4 +262,36 @@ test("settings that name no authorizer or no principal are refused", () => {
   expect(problems("authorizer.class.name", "com.example.Mine")).toContain("there is one authorizer");
   expect(problems("super.users", "alice")).toContain("User:alice");
   expect(problems("super.users", "User:a;User:CN=b,O=c;")).toBe("");
+});
+
+describe("a topic that is named twice, without the right,", () => {
+  test("is not deleted, in whichever two ways it is named", async () => {
+    const { broker, client } = await start();
+    await addTopics(broker, "closed");
+    const { id } = broker.store.image.topic("closed")!;
+    const ways = ["closed", id, null].flatMap((name) => [id, ZERO_UUID].map((topicId) => ({ name, topicId })));
+    for (const topics of ways.flatMap((one) => ways.map((other) => [one, other]))) {
+      await client.call({ request: deleteTopicsRequest, response: deleteTopicsResponse }, { topics, timeoutMs: 30_000 });
+      expect([topics, broker.store.image.topicCount]).toEqual([topics, 1]);
+    }
+  });
+
+  test.each(["created", "grown"])("is not %s when a quota holds one of the two back", async (change) => {
+    const { broker, client } = await start();
+    await addTopics(broker, "closed");
+    await allow(broker, rule(Operation.ALTER_CONFIGS, "kafka-cluster", CLUSTER));
+    const ops = [{ key: "controller_mutation_rate", value: 0.001, remove: false }];
+    await client.call({ request: alterClientQuotasRequest, response: alterClientQuotasResponse }, {
+      entries: [{ entity: [{ entityType: "user", entityName: null }], ops }], validateOnly: false,
+    });
+    const twice = <Topic>(topic: Topic) => ({ topics: [topic, topic], timeoutMs: 30_000, validateOnly: false });
+    if (change === "created") {
+      const topic = { name: "new", numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] };
+      await client.call({ request: createTopicsRequest, response: createTopicsResponse }, twice(topic));
+    } else {
+      const topic = { name: "closed", count: 3, assignments: null };
+      await client.call({ request: createPartitionsRequest, response: createPartitionsResponse }, twice(topic));
+    }
+    expect([...broker.store.image.topics()].map(({ partitions }) => partitions.length)).toEqual([1]);
+  });
 });

@@ -69,7 +69,10 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
     if (made.errorCode === ErrorCode.NONE) await eventually(() => sees(admin, made), Boolean);
     return { ...made, hmac: made.hmac.slice() };
   };
-  const renew = (client: Client, { hmac }: Token, renewPeriodMs = -1) => client.call(RENEW, { hmac, renewPeriodMs });
+  // Kafka's controller finds a token a little later than it has made it.
+  const isFound = ({ errorCode }: { readonly errorCode: number }) => errorCode !== ErrorCode.DELEGATION_TOKEN_NOT_FOUND;
+  const renew = (client: Client, { hmac }: Token, renewPeriodMs = -1) =>
+    eventually(() => client.call(RENEW, { hmac, renewPeriodMs }), isFound);
   const expire = (client: Client, { hmac }: Token, ms = -1) => client.call(EXPIRE, { hmac, expiryTimePeriodMs: ms });
 
   const own = await create(alice, { maxLifetimeMs: 30 * DAY_MS });
@@ -126,6 +129,6 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
 
   expect((await expire(alice, own)).expiryTimestampMs).toBeWithin(own.issueTimestampMs, own.expiryTimestampMs);
   await eventually(() => elsewhere(withToken(own)).then((client) => client.close(), String), Boolean);
-  expect((await renew(alice, own)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_NOT_FOUND);
+  await eventually(() => expire(alice, own), (answer) => !isFound(answer));
   for (const client of [admin, alice, bob, worker, deputy]) client.close();
 }

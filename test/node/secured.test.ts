@@ -7,7 +7,9 @@ import { Client } from "../../engine/client/client.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { readClientSecurity } from "../../engine/client/client_security.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
+import { ErrorCode } from "../../engine/model/error_code.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
+import { alterConfigsRequest, alterConfigsResponse } from "../../engine/wire/api/33_alter_configs.ts";
 import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
 import { USERS, TRUST, credentials } from "../broker/secured.ts";
 import { WITH_TOKENS, overTls, tellTokenStory } from "../broker/token_story.ts";
@@ -57,4 +59,13 @@ test("nodes find each other, and replicate", async () => {
 
 test("a delegation token of one node holds at another", async () => {
   await tellTokenStory(overTls(nodes.node(1).port), overTls(nodes.node(3).port));
+}, 180_000);
+
+test("a broker looks at rights before it looks at the values of its configs", async () => {
+  const alice = await overTls(nodes.node(1).port)(credentials("PLAIN", "alice", "wonder land"));
+  const resources = [{ resourceType: 4, resourceName: "1", configs: [{ name: "log.retention.ms", value: "soon" }] }];
+  const call = { request: alterConfigsRequest, response: alterConfigsResponse };
+  const { responses } = await alice.call(call, { resources, validateOnly: false });
+  expect(responses).toMatchObject([{ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }]);
+  alice.close();
 }, 180_000);

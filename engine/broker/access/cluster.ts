@@ -77,24 +77,25 @@ import {
   DESCRIBE_GROUP_CONFIGS,
   DESCRIBE_TOPIC_CONFIGS,
 } from "../needs.ts";
-import { CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, eachAllowed, guard } from "./guard.ts";
+import { CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, guard } from "./guard.ts";
 import { narrowed } from "./operations.ts";
+import { onCluster, onEach } from "./rows.ts";
 
 const { errorCode: DENIED } = CLUSTER_DENIED;
 
-const describeAcls = guard<typeof describeAclsRequest, typeof describeAclsResponse>(
-  (request, { go, rights }) =>
-    rights.allow(DESCRIBE_CLUSTER) ? go(request) : { ...CLUSTER_DENIED, resources: [] },
+const describeAcls = onCluster<typeof describeAclsRequest, typeof describeAclsResponse>(
+  DESCRIBE_CLUSTER,
+  () => ({ ...CLUSTER_DENIED, resources: [] }),
 );
 
-const createAcls = guard<typeof createAclsRequest, typeof createAclsResponse>((request, { go, rights }) =>
-  rights.allow(ALTER_CLUSTER) ? go(request) : { results: request.creations.map(() => CLUSTER_DENIED) },
+const createAcls = onCluster<typeof createAclsRequest, typeof createAclsResponse>(
+  ALTER_CLUSTER,
+  (request) => ({ results: request.creations.map(() => CLUSTER_DENIED) }),
 );
 
-const deleteAcls = guard<typeof deleteAclsRequest, typeof deleteAclsResponse>((request, { go, rights }) =>
-  rights.allow(ALTER_CLUSTER)
-    ? go(request)
-    : { filterResults: request.filters.map(() => ({ ...CLUSTER_DENIED, matchingAcls: [] })) },
+const deleteAcls = onCluster<typeof deleteAclsRequest, typeof deleteAclsResponse>(
+  ALTER_CLUSTER,
+  (request) => ({ filterResults: request.filters.map(() => ({ ...CLUSTER_DENIED, matchingAcls: [] })) }),
 );
 
 interface ConfigNeeds {
@@ -120,71 +121,32 @@ interface ConfigResource {
 }
 
 /** Before anything about the resource is looked at: values, too, are for those who may set them. */
-class Refusals {
-  readonly #rights: Rights;
-  readonly #needs: ConfigNeeds;
-
-  constructor(rights: Rights, needs: ConfigNeeds) {
-    this.#rights = rights;
-    this.#needs = needs;
-  }
-
-  isAllowed({ resourceName, resourceType }: ConfigResource): boolean {
-    const { cluster, group, topic } = this.#needs;
-    if (resourceType === ConfigResourceType.TOPIC) return this.#rights.allow(topic, resourceName);
-    if (resourceType === ConfigResourceType.GROUP) return this.#rights.allow(group, resourceName);
-    return this.#rights.allow(cluster);
-  }
-
-  of({ resourceType }: ConfigResource) {
-    if (resourceType === ConfigResourceType.TOPIC) return TOPIC_DENIED;
-    return resourceType === ConfigResourceType.GROUP ? GROUP_DENIED : CLUSTER_DENIED;
-  }
+function mayUse({ cluster, group, topic }: ConfigNeeds) {
+  return ({ resourceName, resourceType }: ConfigResource, rights: Rights): boolean => {
+    if (resourceType === ConfigResourceType.TOPIC) return rights.allow(topic, resourceName);
+    if (resourceType === ConfigResourceType.GROUP) return rights.allow(group, resourceName);
+    return rights.allow(cluster);
+  };
 }
 
-const describeConfigs = guard<typeof describeConfigsRequest, typeof describeConfigsResponse>(
-  async (request, { call, go, rights }) => {
-    const refusals = new Refusals(rights, DESCRIBE_CONFIGS);
-    const results = await eachAllowed(
-      call.services,
-      request.resources,
-      (resource) => refusals.isAllowed(resource),
-      {
-        go: async (resources) => (await go({ ...request, resources })).results,
-        refuse: (resource) => {
-          const { resourceName, resourceType } = resource;
-          return { ...refusals.of(resource), resourceName, resourceType, configs: [] };
-        },
-      },
-    );
-    return { results };
-  },
-);
-
-/** AlterConfigs and IncrementalAlterConfigs. */
-function alterConfigsOf<
-  Request extends typeof alterConfigsRequest | typeof incrementalAlterConfigsRequest,
->() {
-  return guard<Request, typeof alterConfigsResponse | typeof incrementalAlterConfigsResponse>(
-    async (request, { call, go, rights }) => {
-      const { resources } = request as { readonly resources: readonly ConfigResource[] };
-      const refusals = new Refusals(rights, ALTER_CONFIGS);
-      const responses = await eachAllowed(
-        call.services,
-        resources,
-        (resource) => refusals.isAllowed(resource),
-        {
-          go: async (allowed) => (await go({ ...request, resources: allowed })).responses,
-          refuse: (resource) => {
-            const { resourceName, resourceType } = resource;
-            return { ...refusals.of(resource), resourceName, resourceType };
-          },
-        },
-      );
-      return { responses };
-    },
-  );
+function refusalOf({ resourceName, resourceType }: ConfigResource) {
+  const resource = { resourceName, resourceType };
+  if (resourceType === ConfigResourceType.TOPIC) return { ...resource, ...TOPIC_DENIED };
+  return { ...resource, ...(resourceType === ConfigResourceType.GROUP ? GROUP_DENIED : CLUSTER_DENIED) };
 }
+
+const describeConfigs = onEach<
+  typeof describeConfigsRequest,
+  typeof describeConfigsResponse
+>()("resources", "results", {
+  isAllowed: mayUse(DESCRIBE_CONFIGS),
+  refuse: (resource) => ({ ...refusalOf(resource), configs: [] }),
+});
+
+const alterConfigs = onEach<
+  typeof alterConfigsRequest | typeof incrementalAlterConfigsRequest,
+  typeof alterConfigsResponse | typeof incrementalAlterConfigsResponse
+>()("resources", "responses", { isAllowed: mayUse(ALTER_CONFIGS), refuse: refusalOf });
 
 const alterReplicaLogDirs = guard<typeof alterReplicaLogDirsRequest, typeof alterReplicaLogDirsResponse>(
   (request, { go, rights }) => {
@@ -199,9 +161,9 @@ const alterReplicaLogDirs = guard<typeof alterReplicaLogDirsRequest, typeof alte
   },
 );
 
-const describeLogDirs = guard<typeof describeLogDirsRequest, typeof describeLogDirsResponse>(
-  (request, { go, rights }) =>
-    rights.allow(DESCRIBE_CLUSTER) ? go(request) : { errorCode: DENIED, results: [] },
+const describeLogDirs = onCluster<typeof describeLogDirsRequest, typeof describeLogDirsResponse>(
+  DESCRIBE_CLUSTER,
+  () => ({ errorCode: DENIED, results: [] }),
 );
 
 const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersResponse>(
@@ -216,55 +178,43 @@ const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersRespon
   },
 );
 
-const alterPartitionReassignments = guard<
+const alterPartitionReassignments = onCluster<
   typeof alterPartitionReassignmentsRequest,
   typeof alterPartitionReassignmentsResponse
->((request, { go, rights }) =>
-  rights.allow(ALTER_CLUSTER)
-    ? go(request)
-    : {
-        ...CLUSTER_DENIED,
-        responses: request.topics.map(({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex }) => ({ ...CLUSTER_DENIED, partitionIndex })),
-        })),
-      },
-);
+>(ALTER_CLUSTER, (request) => ({
+  ...CLUSTER_DENIED,
+  responses: request.topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex }) => ({ ...CLUSTER_DENIED, partitionIndex })),
+  })),
+}));
 
-const listPartitionReassignments = guard<
+const listPartitionReassignments = onCluster<
   typeof listPartitionReassignmentsRequest,
   typeof listPartitionReassignmentsResponse
->((request, { go, rights }) =>
-  rights.allow(DESCRIBE_CLUSTER) ? go(request) : { ...CLUSTER_DENIED, topics: [] },
+>(DESCRIBE_CLUSTER, () => ({ ...CLUSTER_DENIED, topics: [] }));
+
+const describeClientQuotas = onCluster<
+  typeof describeClientQuotasRequest,
+  typeof describeClientQuotasResponse
+>(DESCRIBE_CLUSTER_CONFIGS, () => ({ ...CLUSTER_DENIED, entries: null }));
+
+const alterClientQuotas = onCluster<typeof alterClientQuotasRequest, typeof alterClientQuotasResponse>(
+  ALTER_CLUSTER_CONFIGS,
+  (request) => ({ entries: request.entries.map(({ entity }) => ({ ...CLUSTER_DENIED, entity })) }),
 );
 
-const describeClientQuotas = guard<typeof describeClientQuotasRequest, typeof describeClientQuotasResponse>(
-  (request, { go, rights }) =>
-    rights.allow(DESCRIBE_CLUSTER_CONFIGS) ? go(request) : { ...CLUSTER_DENIED, entries: null },
-);
-
-const alterClientQuotas = guard<typeof alterClientQuotasRequest, typeof alterClientQuotasResponse>(
-  (request, { go, rights }) =>
-    rights.allow(ALTER_CLUSTER_CONFIGS)
-      ? go(request)
-      : { entries: request.entries.map(({ entity }) => ({ ...CLUSTER_DENIED, entity })) },
-);
-
-const describeUserScramCredentials = guard<
+const describeUserScramCredentials = onCluster<
   typeof describeUserScramCredentialsRequest,
   typeof describeUserScramCredentialsResponse
->((request, { go, rights }) =>
-  rights.allow(DESCRIBE_CLUSTER)
-    ? go(request)
-    : {
-        ...CLUSTER_DENIED,
-        results: (request.users ?? []).map(({ name: user }) => ({
-          user,
-          ...CLUSTER_DENIED,
-          credentialInfos: [],
-        })),
-      },
-);
+>(DESCRIBE_CLUSTER, (request) => ({
+  ...CLUSTER_DENIED,
+  results: (request.users ?? []).map(({ name: user }) => ({
+    user,
+    ...CLUSTER_DENIED,
+    credentialInfos: [],
+  })),
+}));
 
 const alterUserScramCredentials = guard<
   typeof alterUserScramCredentialsRequest,
@@ -275,14 +225,14 @@ const alterUserScramCredentials = guard<
   return { results: [...users].map((user) => ({ user, ...CLUSTER_DENIED })) };
 });
 
-const describeQuorum = guard<typeof describeQuorumRequest, typeof describeQuorumResponse>(
-  (request, { go, rights }) =>
-    rights.allow(DESCRIBE_CLUSTER) ? go(request) : { ...CLUSTER_DENIED, topics: [], nodes: [] },
+const describeQuorum = onCluster<typeof describeQuorumRequest, typeof describeQuorumResponse>(
+  DESCRIBE_CLUSTER,
+  () => ({ ...CLUSTER_DENIED, topics: [], nodes: [] }),
 );
 
-const updateFeatures = guard<typeof updateFeaturesRequest, typeof updateFeaturesResponse>(
-  (request, { go, rights }) =>
-    rights.allow(ALTER_CLUSTER) ? go(request) : { ...CLUSTER_DENIED, results: [] },
+const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeaturesResponse>(
+  ALTER_CLUSTER,
+  () => ({ ...CLUSTER_DENIED, results: [] }),
 );
 
 /** Anybody may ask for the brokers; what he may do is told to who may see the cluster. */
@@ -297,21 +247,24 @@ const describeCluster = guard<typeof describeClusterRequest, typeof describeClus
   },
 );
 
-const unregisterBroker = guard<typeof unregisterBrokerRequest, typeof unregisterBrokerResponse>(
-  (request, { go, rights }) => (rights.allow(ALTER_CLUSTER) ? go(request) : CLUSTER_DENIED),
+const unregisterBroker = onCluster<typeof unregisterBrokerRequest, typeof unregisterBrokerResponse>(
+  ALTER_CLUSTER,
+  () => CLUSTER_DENIED,
 );
 
-const listConfigResources = guard<typeof listConfigResourcesRequest, typeof listConfigResourcesResponse>(
-  (request, { go, rights }) =>
-    rights.allow(DESCRIBE_CLUSTER_CONFIGS) ? go(request) : { errorCode: DENIED, configResources: [] },
+const listConfigResources = onCluster<typeof listConfigResourcesRequest, typeof listConfigResourcesResponse>(
+  DESCRIBE_CLUSTER_CONFIGS,
+  () => ({ errorCode: DENIED, configResources: [] }),
 );
 
-const addRaftVoter = guard<typeof addRaftVoterRequest, typeof addRaftVoterResponse>(
-  (request, { go, rights }) => (rights.allow(ALTER_CLUSTER) ? go(request) : CLUSTER_DENIED),
+const addRaftVoter = onCluster<typeof addRaftVoterRequest, typeof addRaftVoterResponse>(
+  ALTER_CLUSTER,
+  () => CLUSTER_DENIED,
 );
 
-const removeRaftVoter = guard<typeof removeRaftVoterRequest, typeof removeRaftVoterResponse>(
-  (request, { go, rights }) => (rights.allow(ALTER_CLUSTER) ? go(request) : CLUSTER_DENIED),
+const removeRaftVoter = onCluster<typeof removeRaftVoterRequest, typeof removeRaftVoterResponse>(
+  ALTER_CLUSTER,
+  () => CLUSTER_DENIED,
 );
 
 export const CLUSTER_ACCESS = {
@@ -319,11 +272,11 @@ export const CLUSTER_ACCESS = {
   CreateAcls: createAcls,
   DeleteAcls: deleteAcls,
   DescribeConfigs: describeConfigs,
-  AlterConfigs: alterConfigsOf<typeof alterConfigsRequest>(),
+  AlterConfigs: alterConfigs,
   AlterReplicaLogDirs: alterReplicaLogDirs,
   DescribeLogDirs: describeLogDirs,
   ElectLeaders: electLeaders,
-  IncrementalAlterConfigs: alterConfigsOf<typeof incrementalAlterConfigsRequest>(),
+  IncrementalAlterConfigs: alterConfigs,
   AlterPartitionReassignments: alterPartitionReassignments,
   ListPartitionReassignments: listPartitionReassignments,
   DescribeClientQuotas: describeClientQuotas,

@@ -17,7 +17,6 @@ import type { listGroupsRequest, listGroupsResponse } from "../../wire/api/16_li
 import type { deleteGroupsRequest, deleteGroupsResponse } from "../../wire/api/42_delete_groups.ts";
 import type { offsetDeleteRequest, offsetDeleteResponse } from "../../wire/api/47_offset_delete.ts";
 import type { ValueOf } from "../../wire/schema.ts";
-import { ResourceType } from "../../model/acl.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { everythingOnce, forGroups, once } from "../turns.ts";
 import {
@@ -40,7 +39,8 @@ import {
   inTurns,
   judge,
 } from "./guard.ts";
-import { narrowed } from "./operations.ts";
+import { withGroupOperations } from "./operations.ts";
+import { onEach } from "./rows.ts";
 
 const { errorCode: NO_GROUP } = GROUP_DENIED;
 const { errorCode: NO_TOPIC } = TOPIC_DENIED;
@@ -222,37 +222,15 @@ const syncGroup = guard<typeof syncGroupRequest, typeof syncGroupResponse>(
   },
 );
 
-const describeGroups = guard<typeof describeGroupsRequest, typeof describeGroupsResponse>(
-  async (request, { call, go, rights }) => {
-    type Group = AnswerOf<typeof describeGroupsResponse>["groups"][number];
-    const groups = await eachAllowed<string, Group>(
-      call.services,
-      request.groups,
-      (id) => rights.allow(DESCRIBE_GROUP, id),
-      {
-        go: async (allowed) =>
-          (await go({ ...request, groups: allowed })).groups.map((group) => ({
-            ...group,
-            authorizedOperations: narrowed(
-              group.authorizedOperations,
-              rights,
-              ResourceType.GROUP,
-              group.groupId,
-            ),
-          })),
-        refuse: (groupId) => ({
-          errorCode: NO_GROUP,
-          groupId,
-          groupState: "",
-          protocolType: "",
-          protocolData: "",
-          members: [],
-        }),
-      },
-    );
-    return { groups };
-  },
-);
+const describeGroups = onEach<
+  typeof describeGroupsRequest,
+  typeof describeGroupsResponse
+>()("groups", "groups", {
+  isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
+  refuse: (groupId) =>
+    ({ errorCode: NO_GROUP, groupId, groupState: "", protocolType: "", protocolData: "", members: [] }),
+  narrow: withGroupOperations,
+});
 
 const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(
   async (request, { call, go, rights }) => {

@@ -1,6 +1,5 @@
 /** Rights for the APIs of groups whose members the broker assigns, and of share groups. */
 import { ZERO_UUID } from "../../base/uuid.ts";
-import { ResourceType } from "../../model/acl.ts";
 import { ErrorCode } from "../../model/error_code.ts";
 import { isInternalTopic, topicNameInvalidReason } from "../../model/topic_name.ts";
 import type {
@@ -81,30 +80,23 @@ import {
   judge,
   eachAllowed,
 } from "./guard.ts";
-import { narrowed } from "./operations.ts";
+import { withGroupOperations } from "./operations.ts";
+import type { DescribedGroup } from "./operations.ts";
+import { onCluster, onEach } from "./rows.ts";
+import type { ItemRule } from "./rows.ts";
 
 function mayDescribe(rights: Rights, topics: readonly string[] | null): boolean {
   return topics === null || topics.every((topic) => rights.allow(DESCRIBE_TOPIC, topic));
 }
 
-const consumerGroupHeartbeat = guard<
-  typeof consumerGroupHeartbeatRequest,
-  typeof consumerGroupHeartbeatResponse
+const subscribersHeartbeat = guard<
+  typeof consumerGroupHeartbeatRequest | typeof shareGroupHeartbeatRequest,
+  typeof consumerGroupHeartbeatResponse | typeof shareGroupHeartbeatResponse
 >((request, { go, rights }) => {
   const nothing = { memberEpoch: 0, heartbeatIntervalMs: 0 };
   if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
   return mayDescribe(rights, request.subscribedTopicNames) ? go(request) : { ...TOPIC_DENIED, ...nothing };
 });
-
-const shareGroupHeartbeat = guard<typeof shareGroupHeartbeatRequest, typeof shareGroupHeartbeatResponse>(
-  (request, { go, rights }) => {
-    const nothing = { memberEpoch: 0, heartbeatIntervalMs: 0 };
-    if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
-    return mayDescribe(rights, request.subscribedTopicNames)
-      ? go(request)
-      : { ...TOPIC_DENIED, ...nothing };
-  },
-);
 
 interface Subtopology {
   readonly sourceTopics: readonly string[];
@@ -150,87 +142,52 @@ const HIDDEN = {
   errorMessage: "The group uses topics that the client has no right to describe.",
 } as const;
 
-const consumerGroupDescribe = guard<
+const NO_DESCRIPTION =
+  { ...GROUP_DENIED, groupId: "", groupState: "", groupEpoch: 0, assignmentEpoch: 0, members: [] };
+
+type GroupOf<Response> = AnswerOf<Response> extends { groups: readonly (infer Group)[] } ? Group : never;
+
+/** A group is described to whoever may see it and all of its topics. */
+function describing<Group extends DescribedGroup>(
+  denied: Group,
+  topicsIn: (group: Group) => readonly string[],
+): ItemRule<string, Group> {
+  return {
+    isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
+    refuse: (groupId) => ({ ...denied, groupId }),
+    narrow: (group, rights) => mayDescribe(rights, [...new Set(topicsIn(group))])
+      ? withGroupOperations(group, rights)
+      : { ...denied, ...HIDDEN, groupId: group.groupId },
+  };
+}
+
+function assigned(assignment: { readonly topicPartitions: readonly { topicName: string }[] }): string[] {
+  return assignment.topicPartitions.map(({ topicName }) => topicName);
+}
+
+const consumerGroupDescribe = onEach<
   typeof consumerGroupDescribeRequest,
   typeof consumerGroupDescribeResponse
->(async (request, { call, go, rights }) => {
-  const nothing = { groupState: "", groupEpoch: 0, assignmentEpoch: 0, assignorName: "", members: [] };
-  type Group = AnswerOf<typeof consumerGroupDescribeResponse>["groups"][number];
-  const groups = await eachAllowed<string, Group>(
-    call.services,
-    request.groupIds,
-    (id) => rights.allow(DESCRIBE_GROUP, id),
-    {
-      go: async (groupIds) =>
-        (await go({ ...request, groupIds })).groups.map((group) => {
-          const topics = group.members.flatMap(({ assignment, targetAssignment }) =>
-            [...assignment.topicPartitions, ...targetAssignment.topicPartitions].map(
-              ({ topicName }) => topicName,
-            ),
-          );
-          if (!mayDescribe(rights, [...new Set(topics)]))
-            return { ...nothing, groupId: group.groupId, ...HIDDEN };
-          return { ...group, authorizedOperations: ofGroup(group, rights) };
-        }),
-      refuse: (groupId) => ({ ...GROUP_DENIED, ...nothing, groupId }),
-    },
-  );
-  return { groups };
-});
+>()("groupIds", "groups", describing<GroupOf<typeof consumerGroupDescribeResponse>>(
+  { ...NO_DESCRIPTION, assignorName: "" },
+  ({ members }) => members.flatMap((one) => [one.assignment, one.targetAssignment].flatMap(assigned)),
+));
 
-const shareGroupDescribe = guard<typeof shareGroupDescribeRequest, typeof shareGroupDescribeResponse>(
-  async (request, { call, go, rights }) => {
-    const nothing = { groupState: "", groupEpoch: 0, assignmentEpoch: 0, assignorName: "", members: [] };
-    type Group = AnswerOf<typeof shareGroupDescribeResponse>["groups"][number];
-    const groups = await eachAllowed<string, Group>(
-      call.services,
-      request.groupIds,
-      (id) => rights.allow(DESCRIBE_GROUP, id),
-      {
-        go: async (groupIds) =>
-          (await go({ ...request, groupIds })).groups.map((group) => {
-            const topics = group.members.flatMap(({ assignment }) =>
-              assignment.topicPartitions.map(({ topicName }) => topicName),
-            );
-            if (!mayDescribe(rights, [...new Set(topics)]))
-              return { ...nothing, groupId: group.groupId, ...HIDDEN };
-            return { ...group, authorizedOperations: ofGroup(group, rights) };
-          }),
-        refuse: (groupId) => ({ ...GROUP_DENIED, ...nothing, groupId }),
-      },
-    );
-    return { groups };
-  },
-);
+const shareGroupDescribe = onEach<
+  typeof shareGroupDescribeRequest,
+  typeof shareGroupDescribeResponse
+>()("groupIds", "groups", describing<GroupOf<typeof shareGroupDescribeResponse>>(
+  { ...NO_DESCRIPTION, assignorName: "" },
+  ({ members }) => members.flatMap(({ assignment }) => assigned(assignment)),
+));
 
-const streamsGroupDescribe = guard<typeof streamsGroupDescribeRequest, typeof streamsGroupDescribeResponse>(
-  async (request, { call, go, rights }) => {
-    const nothing = { groupState: "", groupEpoch: 0, assignmentEpoch: 0, topology: null, members: [] };
-    type Group = AnswerOf<typeof streamsGroupDescribeResponse>["groups"][number];
-    const groups = await eachAllowed<string, Group>(
-      call.services,
-      request.groupIds,
-      (id) => rights.allow(DESCRIBE_GROUP, id),
-      {
-        go: async (groupIds) =>
-          (await go({ ...request, groupIds })).groups.map((group) => {
-            if (!mayDescribe(rights, topicsOf(group.topology)))
-              return { ...nothing, groupId: group.groupId, ...HIDDEN };
-            return { ...group, authorizedOperations: ofGroup(group, rights) };
-          }),
-        refuse: (groupId) => ({ ...GROUP_DENIED, ...nothing, groupId }),
-      },
-    );
-    return { groups };
-  },
-);
-
-function ofGroup(
-  group: { readonly groupId: string; readonly authorizedOperations?: number | undefined },
-  rights: Rights,
-): number {
-  return narrowed(group.authorizedOperations, rights, ResourceType.GROUP, group.groupId);
-}
+const streamsGroupDescribe = onEach<
+  typeof streamsGroupDescribeRequest,
+  typeof streamsGroupDescribeResponse
+>()("groupIds", "groups", describing<GroupOf<typeof streamsGroupDescribeResponse>>(
+  { ...NO_DESCRIPTION, topology: null },
+  ({ topology }) => topicsOf(topology),
+));
 
 /** Topics are judged by the handler, one acknowledgement after the other. */
 const shareAcknowledge = guard<typeof shareAcknowledgeRequest, typeof shareAcknowledgeResponse>(
@@ -256,35 +213,30 @@ function refuseState<Rest extends object>({ topics }: StateRequest, rest: Rest) 
   return { results };
 }
 
-const initializeShareGroupState = guard<
+const initializeShareGroupState = onCluster<
   typeof initializeShareGroupStateRequest,
   typeof initializeShareGroupStateResponse
->((request, { go, rights }) => (rights.allow(ACT_IN_CLUSTER) ? go(request) : refuseState(request, {})));
+>(ACT_IN_CLUSTER, (request) => refuseState(request, {}));
 
-const readShareGroupState = guard<typeof readShareGroupStateRequest, typeof readShareGroupStateResponse>(
-  (request, { go, rights }) =>
-    rights.allow(ACT_IN_CLUSTER)
-      ? go(request)
-      : refuseState(request, { stateEpoch: 0, startOffset: 0, stateBatches: [] }),
+const readShareGroupState = onCluster<typeof readShareGroupStateRequest, typeof readShareGroupStateResponse>(
+  ACT_IN_CLUSTER,
+  (request) => refuseState(request, { stateEpoch: 0, startOffset: 0, stateBatches: [] }),
 );
 
-const writeShareGroupState = guard<typeof writeShareGroupStateRequest, typeof writeShareGroupStateResponse>(
-  (request, { go, rights }) => (rights.allow(ACT_IN_CLUSTER) ? go(request) : refuseState(request, {})),
-);
+const writeShareGroupState = onCluster<
+  typeof writeShareGroupStateRequest,
+  typeof writeShareGroupStateResponse
+>(ACT_IN_CLUSTER, (request) => refuseState(request, {}));
 
-const deleteShareGroupState = guard<
+const deleteShareGroupState = onCluster<
   typeof deleteShareGroupStateRequest,
   typeof deleteShareGroupStateResponse
->((request, { go, rights }) => (rights.allow(ACT_IN_CLUSTER) ? go(request) : refuseState(request, {})));
+>(ACT_IN_CLUSTER, (request) => refuseState(request, {}));
 
-const readShareGroupStateSummary = guard<
+const readShareGroupStateSummary = onCluster<
   typeof readShareGroupStateSummaryRequest,
   typeof readShareGroupStateSummaryResponse
->((request, { go, rights }) =>
-  rights.allow(ACT_IN_CLUSTER)
-    ? go(request)
-    : refuseState(request, { stateEpoch: 0, leaderEpoch: 0, startOffset: 0 }),
-);
+>(ACT_IN_CLUSTER, (request) => refuseState(request, { stateEpoch: 0, leaderEpoch: 0, startOffset: 0 }));
 
 const describeShareGroupOffsets = guard<
   typeof describeShareGroupOffsetsRequest,
@@ -369,9 +321,9 @@ const deleteShareGroupOffsets = guard<
 });
 
 export const NEW_GROUP_ACCESS = {
-  ConsumerGroupHeartbeat: consumerGroupHeartbeat,
+  ConsumerGroupHeartbeat: subscribersHeartbeat,
   ConsumerGroupDescribe: consumerGroupDescribe,
-  ShareGroupHeartbeat: shareGroupHeartbeat,
+  ShareGroupHeartbeat: subscribersHeartbeat,
   ShareGroupDescribe: shareGroupDescribe,
   ShareAcknowledge: shareAcknowledge,
   InitializeShareGroupState: initializeShareGroupState,

@@ -1,4 +1,5 @@
-import type { OperationSet, ResourceType } from "../../model/acl.ts";
+import { ResourceType } from "../../model/acl.ts";
+import type { OperationSet } from "../../model/acl.ts";
 import type { Rights } from "../authorizer.ts";
 import { OPERATIONS_NOT_ASKED } from "../cluster_view.ts";
 
@@ -12,4 +13,14 @@ export function narrowed(
   return all === undefined || all === OPERATIONS_NOT_ASKED
     ? OPERATIONS_NOT_ASKED
     : all & rights.operations(type, name);
+}
+
+export interface DescribedGroup {
+  readonly groupId: string;
+  readonly authorizedOperations?: number | undefined;
+}
+
+export function withGroupOperations<Group extends DescribedGroup>(group: Group, rights: Rights): Group {
+  const { authorizedOperations: all, groupId } = group;
+  return { ...group, authorizedOperations: narrowed(all, rights, ResourceType.GROUP, groupId) };
 }

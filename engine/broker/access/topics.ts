@@ -1,6 +1,6 @@
 /** Rights for the APIs of topics, their partitions and their configs. */
 import { ZERO_UUID } from "../../base/uuid.ts";
-import { separateDuplicates } from "../../metadata/plan.ts";
+import { UNKNOWN_TOPIC_NAME } from "../../metadata/plan.ts";
 import { CLUSTER_NAME, ResourceType } from "../../model/acl.ts";
 import { ErrorCode } from "../../model/error_code.ts";
 import { isInternalTopic } from "../../model/topic_name.ts";
@@ -42,26 +42,17 @@ import {
 import { TOPIC_DENIED, eachAllowed, guard, inTurns } from "./guard.ts";
 import { mapInTurns } from "../turns.ts";
 import { narrowed } from "./operations.ts";
+import { onEach } from "./rows.ts";
 
 const { errorCode: DENIED } = TOPIC_DENIED;
 
-const listOffsets = guard<typeof listOffsetsRequest, typeof listOffsetsResponse>(
-  async (request, { call, go, rights }) => {
-    const topics = await eachAllowed(
-      call.services,
-      request.topics,
-      ({ name }) => rights.allow(DESCRIBE_TOPIC, name),
-      {
-        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
-        refuse: ({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: DENIED })),
-        }),
-      },
-    );
-    return { topics };
-  },
-);
+const listOffsets = onEach<typeof listOffsetsRequest, typeof listOffsetsResponse>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.allow(DESCRIBE_TOPIC, name),
+  refuse: ({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: DENIED })),
+  }),
+});
 
 const CREATION_IS_A_CHOICE_SINCE = 4;
 const TOPIC_IDS_SINCE = 12;
@@ -150,25 +141,15 @@ const CREATION_DENIED = {
   configs: null,
 } as const;
 
-const createTopics = guard<typeof createTopicsRequest, typeof createTopicsResponse>(
-  async (request, { call, go, rights }) => {
-    const { repeated } = separateDuplicates(request.topics.map(({ name }) => name));
-    const mayCreateAll = rights.has(CREATE_IN_CLUSTER);
-    const isAllowed = ({ name }: { readonly name: string }): boolean =>
-      mayCreateAll || repeated.has(name) || rights.allow(CREATE_TOPIC, name);
-    const topics = await eachAllowed(call.services, request.topics, isAllowed, {
-      go: async (allowed) =>
-        (await go({ ...request, topics: allowed })).topics.map((topic) => {
-          if (topic.errorCode !== ErrorCode.NONE || rights.has(DESCRIBE_TOPIC_CONFIGS, topic.name))
-            return topic;
-          const { errorCode, errorMessage, name, topicId } = topic;
-          return { name, topicId, errorCode, errorMessage, configs: [], topicConfigErrorCode: DENIED };
-        }),
-      refuse: ({ name }) => ({ name, ...CREATION_DENIED }),
-    });
-    return { topics };
+const createTopics = onEach<typeof createTopicsRequest, typeof createTopicsResponse>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, name),
+  refuse: ({ name }) => ({ name, ...CREATION_DENIED }),
+  narrow: (topic, rights) => {
+    const { errorCode, errorMessage, name, topicId } = topic;
+    if (errorCode !== ErrorCode.NONE || rights.has(DESCRIBE_TOPIC_CONFIGS, name)) return topic;
+    return { name, topicId, errorCode, errorMessage, configs: [], topicConfigErrorCode: DENIED };
   },
-);
+});
 
 const NAMES_AND_IDS_SINCE = 6;
 
@@ -180,105 +161,72 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
     const asked: AskedTopic[] = byName
       ? request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
       : [...request.topics];
-    const { repeated } = separateDuplicates(asked.map(({ name, topicId }) => name ?? topicId));
-    /** A missing topic is told as missing to whoever may see it. */
-    const isAllowed = ({ name, topicId }: AskedTopic): boolean => {
-      const known = name ?? image.topicById(topicId)?.name;
-      if (known === undefined || repeated.has(name ?? topicId) || (name !== null && topicId !== ZERO_UUID))
-        return true;
-      if (name !== null && !rights.allow(DESCRIBE_TOPIC, name)) return false;
-      return (name !== null && image.topic(name) === undefined) || rights.allow(DELETE_TOPIC, known);
+    const nameOf = ({ name, topicId }: AskedTopic) => name ?? image.topicById(topicId)?.name;
+    const isAllowed = (topic: AskedTopic): boolean => {
+      const known = nameOf(topic);
+      if (known === undefined) return true; // an id that no topic has, or will have
+      if (topic.name !== null && !rights.allow(DESCRIBE_TOPIC, known)) return false;
+      return rights.allow(DELETE_TOPIC, known);
     };
     const responses = await eachAllowed(call.services, asked, isAllowed, {
       go: async (allowed) => {
         const topicNames = allowed.map(({ name }) => name ?? "");
         return (await go(byName ? { ...request, topicNames } : { ...request, topics: allowed })).responses;
       },
-      refuse: ({ name, topicId }) => {
-        const known = name ?? image.topicById(topicId)!.name;
-        return {
-          ...TOPIC_DENIED,
-          topicId,
-          name: name ?? (rights.has(DESCRIBE_TOPIC, known) ? known : null),
-        };
+      refuse: (topic) => {
+        const known = nameOf(topic)!;
+        if (!rights.has(DESCRIBE_TOPIC, known)) return { ...topic, ...TOPIC_DENIED };
+        // Not left to the handler: by then the topic may be there.
+        const outcome = image.topic(known) === undefined ? UNKNOWN_TOPIC_NAME : TOPIC_DENIED;
+        return { ...topic, ...outcome, name: known };
       },
     });
     return { responses };
   },
 );
 
-const deleteRecords = guard<typeof deleteRecordsRequest, typeof deleteRecordsResponse>(
-  async (request, { call, go, rights }) => {
-    const topics = await eachAllowed(
-      call.services,
-      request.topics,
-      ({ name }) => rights.allow(DELETE_TOPIC, name),
-      {
-        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
-        refuse: ({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex }) => ({
-            partitionIndex,
-            lowWatermark: -1,
-            errorCode: DENIED,
-          })),
-        }),
-      },
-    );
-    return { topics };
-  },
-);
+const deleteRecords = onEach<
+  typeof deleteRecordsRequest,
+  typeof deleteRecordsResponse
+>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.allow(DELETE_TOPIC, name),
+  refuse: ({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex }) =>
+      ({ partitionIndex, lowWatermark: -1, errorCode: DENIED })),
+  }),
+});
 
-const offsetForLeaderEpoch = guard<typeof offsetForLeaderEpochRequest, typeof offsetForLeaderEpochResponse>(
-  async (request, { call, go, rights }) => {
-    const isBroker = rights.has(ACT_IN_CLUSTER);
-    const isAllowed = ({ topic }: { readonly topic: string }): boolean =>
-      isBroker || rights.allow(DESCRIBE_TOPIC, topic);
-    const topics = await eachAllowed(call.services, request.topics, isAllowed, {
-      go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
-      refuse: ({ partitions, topic }) => ({
-        topic,
-        partitions: partitions.map(({ partition }) => ({ partition, errorCode: DENIED })),
-      }),
-    });
-    return { topics };
-  },
-);
+const offsetForLeaderEpoch = onEach<
+  typeof offsetForLeaderEpochRequest,
+  typeof offsetForLeaderEpochResponse
+>()("topics", "topics", {
+  isAllowed: ({ topic }, rights) => rights.has(ACT_IN_CLUSTER) || rights.allow(DESCRIBE_TOPIC, topic),
+  refuse: ({ partitions, topic }) => ({
+    topic,
+    partitions: partitions.map(({ partition }) => ({ partition, errorCode: DENIED })),
+  }),
+});
 
-const createPartitions = guard<typeof createPartitionsRequest, typeof createPartitionsResponse>(
-  async (request, { call, go, rights }) => {
-    const { repeated } = separateDuplicates(request.topics.map(({ name }) => name));
-    const isAllowed = ({ name }: { readonly name: string }): boolean =>
-      repeated.has(name) || rights.allow(ALTER_TOPIC, name);
-    const results = await eachAllowed(call.services, request.topics, isAllowed, {
-      go: async (allowed) => (await go({ ...request, topics: allowed })).results,
-      refuse: ({ name }) => ({ name, errorCode: DENIED, errorMessage: null }),
-    });
-    return { results };
-  },
-);
+const createPartitions = onEach<
+  typeof createPartitionsRequest,
+  typeof createPartitionsResponse
+>()("topics", "results", {
+  isAllowed: ({ name }, rights) => rights.allow(ALTER_TOPIC, name),
+  refuse: ({ name }) => ({ name, errorCode: DENIED, errorMessage: null }),
+});
 
-const describeProducers = guard<typeof describeProducersRequest, typeof describeProducersResponse>(
-  async (request, { call, go, rights }) => {
-    const topics = await eachAllowed(
-      call.services,
-      request.topics,
-      ({ name }) => rights.allow(READ_TOPIC, name),
-      {
-        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
-        refuse: ({ name, partitionIndexes }) => ({
-          name,
-          partitions: partitionIndexes.map((partitionIndex) => ({
-            ...TOPIC_DENIED,
-            partitionIndex,
-            activeProducers: [],
-          })),
-        }),
-      },
-    );
-    return { topics };
-  },
-);
+const describeProducers = onEach<
+  typeof describeProducersRequest,
+  typeof describeProducersResponse
+>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.allow(READ_TOPIC, name),
+  refuse: ({ name, partitionIndexes }) => ({
+    name,
+    partitions: partitionIndexes.map((partitionIndex) =>
+      ({ ...TOPIC_DENIED, partitionIndex, activeProducers: [] })),
+  }),
+});
 
 const describeTopicPartitions = guard<
   typeof describeTopicPartitionsRequest,

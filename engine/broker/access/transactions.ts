@@ -48,6 +48,7 @@ import {
   guard,
   inTurns,
 } from "./guard.ts";
+import { onEach } from "./rows.ts";
 
 const { errorCode: NO_ID } = ID_DENIED;
 const { errorCode: NO_GROUP } = GROUP_DENIED;
@@ -154,34 +155,24 @@ const txnOffsetCommit = guard<typeof txnOffsetCommitRequest, typeof txnOffsetCom
   },
 );
 
-const describeTransactions = guard<typeof describeTransactionsRequest, typeof describeTransactionsResponse>(
-  async (request, { call, go, rights }) => {
-    const { transactionalIds } = request;
-    const transactionStates = await eachAllowed(
-      call.services,
-      transactionalIds,
-      (id) => rights.allow(DESCRIBE_ID, id),
-      {
-        go: async (allowed) =>
-          (await go({ ...request, transactionalIds: allowed })).transactionStates.map((state) => ({
-            ...state,
-            topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)),
-          })),
-        refuse: (transactionalId) => ({
-          errorCode: NO_ID,
-          transactionalId,
-          transactionState: "",
-          transactionTimeoutMs: 0,
-          transactionStartTimeMs: 0,
-          producerId: 0,
-          producerEpoch: 0,
-          topics: [],
-        }),
-      },
-    );
-    return { transactionStates };
-  },
-);
+const describeTransactions = onEach<
+  typeof describeTransactionsRequest,
+  typeof describeTransactionsResponse
+>()("transactionalIds", "transactionStates", {
+  isAllowed: (id, rights) => rights.allow(DESCRIBE_ID, id),
+  refuse: (transactionalId) => ({
+    errorCode: NO_ID,
+    transactionalId,
+    transactionState: "",
+    transactionTimeoutMs: 0,
+    transactionStartTimeMs: 0,
+    producerId: 0,
+    producerEpoch: 0,
+    topics: [],
+  }),
+  narrow: (state, rights) =>
+    ({ ...state, topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)) }),
+});
 
 const listTransactions = guard<typeof listTransactionsRequest, typeof listTransactionsResponse>(
   async (request, { call, go, rights }) => {

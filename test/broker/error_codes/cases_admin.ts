@@ -267,7 +267,7 @@ export const ADMIN_CASES: readonly ErrorCase[] = [
 
 const STATIC_QUORUM = "the quorum is static: every change of voters is UNSUPPORTED_VERSION";
 const NO_TOKENS =
-  "a plain connection may not ask about tokens at all: DELEGATION_TOKEN_REQUEST_NOT_ALLOWED";
+  "a plain connection may not ask about tokens at all: delegation_tokens.test.ts logs in for these";
 
 const NO_SASL = "no listener asks for SASL: every call is ILLEGAL_SASL_STATE";
 

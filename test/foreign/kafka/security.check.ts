@@ -2,7 +2,7 @@
  * Apache Kafka 4.3.1's own tools and brokers where nothing goes in the clear: its tools log in to a cluster of its
  * controller, a broker of its own and one of ours, which copy from each other.
  */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -51,19 +51,26 @@ function client(name: string, mechanism: string, user: string, password: string)
   return path;
 }
 
-test.skipIf(WHY_NOT !== null)("nodes of both kinds, and clients with passwords and tokens", async () => {
+const [port, ourPort, openPort] = freePorts(3);
+
+beforeAll(async () => {
+  if (WHY_NOT !== null) return;
   const controller = await startController(root, SECURED);
-  const [port, ourPort, openPort] = freePorts(3);
-  await startNode(join(root, "kafka"), { ...brokerProperties(controller, 1, port!), ...SECURED });
+  const kafka = startNode(join(root, "kafka"), { ...brokerProperties(controller, 1, port!), ...SECURED });
   const listeners = `PLAINTEXT://127.0.0.1:${ourPort},OPEN://127.0.0.1:${openPort}`;
   const member = await Member.create(root, controller, 2, { ...SECURED, listeners, "advertised.listeners": listeners });
-  await member.start();
-  // Delegation tokens of each kind of broker hold at the other, and both answer alike.
+  await Promise.all([kafka, member.start()]);
+}, TIMEOUT_MS);
+
+test.skipIf(WHY_NOT !== null)("delegation tokens of each kind of broker hold at the other, and both answer alike", async () => {
   await tellTokenStory(overTls(port!), overTls(ourPort!));
   await tellTokenStory(overTls(ourPort!), overTls(port!));
   const nameless = await connectAt(openPort!, {});
   expect((await nameless.call(CREATE, OWN_TOKEN)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
   nameless.close();
+}, TIMEOUT_MS);
+
+test.skipIf(WHY_NOT !== null)("nodes of both kinds, and clients with passwords", async () => {
   const ours = ["--bootstrap-server", `127.0.0.1:${ourPort}`];
   const admin = client("admin", "PLAIN", "node", "n");
   const scram = "SCRAM-SHA-512=[password=s3cret]";
