@@ -73,6 +73,7 @@ export class ClusterMember {
   readonly #options: MemberOptions;
   readonly #peers: Peers;
   #epoch = -1;
+  #registration: BrokerRegistration | null = null;
   #metadata: FollowedMetadata | null = null;
   #wantsFence = true;
   /** Its disk takes nothing any more, and others can go on without it. */
@@ -106,7 +107,7 @@ export class ClusterMember {
   async join({ directories, directory, previousEpoch }: Joining): Promise<Joined> {
     const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
     const incarnationId = random.uuid();
-    this.#epoch = await this.#register({
+    this.#registration = {
       brokerId: nodeId,
       clusterId,
       incarnationId,
@@ -115,7 +116,8 @@ export class ClusterMember {
       rack,
       logDirs: directories.ids,
       previousEpoch,
-    });
+    };
+    this.#epoch = await this.#register(this.#registration);
     const metadata = await this.#options.followMetadata();
     this.#metadata = metadata;
     // Of another disk than that with the metadata log the controller hears, and takes its partitions alone.
@@ -172,6 +174,19 @@ export class ClusterMember {
     }
   }
 
+  /**
+   * The registration of a process that died can arrive after that of this one. Nobody else who lives has
+   * these directories and these addresses.
+   */
+  #isDisplaced(): boolean {
+    const { brokerId, endpoints, logDirs } = this.#registration!;
+    const other = this.#metadata!.image.brokers.get(brokerId);
+    if (other === undefined || other.epoch <= this.#epoch || !other.fenced) return false;
+    const isOwn = ({ host, port }: EndpointImage) =>
+      endpoints.some((own) => own.host === host && own.port === port);
+    return other.logDirs.includes(logDirs[0]!) && other.endpoints.every(isOwn);
+  }
+
   async #beat(): Promise<void> {
     this.#hasNews = this.#isBeating;
     if (this.#isBeating || this.#isStopped) return;
@@ -182,6 +197,10 @@ export class ClusterMember {
     this.#peers.hangUp((id) => this.#metadata!.image.brokers.get(id)?.fenced !== false);
     this.#heardMs ??= clock.monotonicMs();
     try {
+      if (this.#isDisplaced()) {
+        this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
+        this.#options.logger.warn("registered again: a late request of an earlier process took this place");
+      }
       const answer = await controller.heartbeat({
         brokerId: nodeId,
         brokerEpoch: this.#epoch,

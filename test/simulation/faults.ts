@@ -61,7 +61,7 @@ const LATE_REQUESTS = [0, 1, 24, 26, 27, 27, 27, 27];
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
 const LATE_MS_MIN = 2_000;
 /** Its lower byte, in a frame. */
-const API_KEY_AT = 5;
+export const API_KEY_AT = 5;
 
 export class Faults {
   readonly #options: FaultsOptions;

@@ -1,0 +1,27 @@
+/** A process sends its registration and dies; the request arrives when the next process has registered. */
+import { expect, test } from "bun:test";
+import { brokerRegistrationRequest } from "../../engine/wire/api/62_broker_registration.ts";
+import { API_KEY_AT } from "./faults.ts";
+import { WholeHarness } from "./whole_harness.ts";
+
+test("the process that lives takes its place back", () => {
+  const harness = new WholeHarness({ isApart: true });
+  const { cluster, world: { network } } = harness;
+  const node = cluster.nodes[2]!;
+  const registered = () => cluster.image.brokers.get(node.id)!;
+  harness.createTopic("t", [3, 1, 2]);
+  node.kill();
+  network.delayOf = (_, bytes) => {
+    if (bytes[API_KEY_AT] !== brokerRegistrationRequest.apiKey) return 0;
+    network.delayOf = null;
+    return 3_000;
+  };
+  void node.start();
+  harness.until(() => network.delayOf === null);
+  node.kill();
+  harness.world.wait(node.start());
+  const { incarnationId } = registered();
+  harness.until(() => registered().incarnationId !== incarnationId);
+  harness.until(() => cluster.image.topic("t")!.partitions[0]!.leader === node.id, 10_000);
+  expect(registered()).toMatchObject({ incarnationId, fenced: false, epoch: node.member!.epoch });
+}, 60_000);
