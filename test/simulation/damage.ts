@@ -3,6 +3,7 @@
  * of a cluster that is whole. Two kinds of damage are left out, because a broker does not notice them: that below
  * the place where recovery begins to read, and that of a leader epoch, which no checksum covers.
  */
+import { METADATA_LOG_DIRECTORY } from "../../engine/log/directory_names.ts";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf } from "../../engine/model/record_batch.ts";
 import type { Chance } from "../support/chance.ts";
@@ -30,7 +31,7 @@ export function damage(node: WholeNode, chance: Chance): string {
     return `${node.name} has a new disk`;
   }
   const { index } = chance.one(logs);
-  const dir = `${DATA_DIR}/${TOPIC}-${index}`;
+  const dir = `${DATA_DIR}/${chance.is(0.3) ? METADATA_LOG_DIRECTORY : `${TOPIC}-${index}`}`;
   const names = node.disk.exists(dir) ? node.disk.list(dir) : [];
   const name = names.findLast((each) => each.endsWith(".log"));
   const readFrom = Number.parseInt(names.findLast((each) => each.endsWith(".snapshot")) ?? "0", 10);

@@ -222,7 +222,10 @@ class Story {
     const { time } = this.#world;
     const endMs = time.nowMs + LIVENESS_MS_MAX;
     for (let missing = this.#whatIsMissing(); missing !== ""; missing = this.#whatIsMissing()) {
-      if (time.nowMs > endMs) throw new Violation(`no end within ${LIVENESS_MS_MAX} ms of calm: ${missing}`);
+      if (time.nowMs > endMs) {
+        this.#tellPartitions();
+        throw new Violation(`no end within ${LIVENESS_MS_MAX} ms of calm: ${missing}`);
+      }
       for (const lookMs = time.nowMs + LOOK_MS; time.nowMs < lookMs;) this.#step();
     }
     this.#judge();
@@ -310,12 +313,18 @@ class Story {
     this.#options.tell?.(`${(this.#world.time.nowMs / 1000).toFixed(3).padStart(8)} s  ${line}`);
   }
 
+  #tellPartitions(): void {
+    for (const { name, partitions } of this.#cluster.image.topics()) {
+      partitions.forEach(({ directories: _, ...state }, index) => this.#tell(`${name}-${index}: ${JSON.stringify(state)}`));
+    }
+  }
+
   // The end
 
   /** Empty: all replicas are in sync, and every transaction has ended. */
   #whatIsMissing(): string {
-    if (this.#busy.size > 0) return `${[...this.#busy].join(", ")} still waits`;
-    return (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack();
+    const waiting = this.#busy.size === 0 ? "" : `${[...this.#busy].join(", ")} still waits`;
+    return (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack() || waiting;
   }
 
   #whatReplicasLack(): string {

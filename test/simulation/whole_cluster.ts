@@ -38,6 +38,7 @@ const TIMES = {
   "controller.quorum.election.timeout.ms": 700,
   "controller.quorum.fetch.timeout.ms": 1_200,
   "controller.quorum.retry.backoff.ms": 100,
+  "metadata.max.idle.interval.ms": 3_000,
   "leader.imbalance.check.interval.seconds": 3,
   "unclean.leader.election.interval.ms": 10_000,
 };
