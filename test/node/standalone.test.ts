@@ -2,11 +2,14 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { metaOf } from "../../engine/cli/node_directory.ts";
+import { Client } from "../../engine/client/client.ts";
 import { formatProperties } from "../../engine/model/properties.ts";
+import { isRefused } from "../../engine/quorum/peers.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
 import { printed } from "../cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "./machines.ts";
 import type { Machine } from "./machines.ts";
-import { CLUSTER_ID } from "./nodes.ts";
+import { CLUSTER_ID, ask } from "./nodes.ts";
 
 const machine = machines();
 const all = [machine(), machine(), machine()] as const;
@@ -34,4 +37,23 @@ test("others join a standalone node by themselves, and one command replaces its 
   await first.start(...flagsOf(first), ...second.join, "--replace", "1");
   const { voters } = await first.untilVoters(1, 2, 3);
   expect(voters.map(({ directoryId }) => directoryId)).toContain(metaOf(first.dir)!.directoryId!);
+}, TIMEOUT_MS);
+
+test("a secured node opens its controller's port only when it is told to", async () => {
+  await killAll(...all);
+  const node = machine();
+  const start = (...more: string[]) => node.start(...[
+    "process.roles=broker,controller", "node.id=1", `controller.quorum.voters=1@127.0.0.1:${node.port + 1}`,
+    `listeners=PLAINTEXT://${node.address},CONTROLLER://127.0.0.1:${node.port + 1}`, "controller.listener.names=CONTROLLER",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", ...more,
+  ].flatMap((property) => ["--set", property]));
+  const connect = () => Client.connect({ host: "127.0.0.1", port: node.port + 1, clientId: "test" });
+  await start();
+  expect(isRefused(await connect().catch((error: unknown) => error))).toBe(true);
+  await killAll(node);
+  await start("controller.listener.enable=true", "controller.quorum.auto.grow.enable=true");
+  (await connect()).close();
+  // Because it grows, groups do not wait for three brokers.
+  await ask(node.port, findCoordinatorRequest, findCoordinatorResponse, { coordinatorKeys: ["g"] });
+  await node.until("topics --describe --topic __consumer_offsets", /ReplicationFactor: 1/);
 }, TIMEOUT_MS);

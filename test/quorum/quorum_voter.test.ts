@@ -31,8 +31,8 @@ test("goes on when the leader is killed, and takes it back", () => {
 });
 
 test("misses a leader that was killed much sooner than one that is silent", () => {
-  const after = (end: (node: VoterNode) => void) => {
-    const quorum = new Quorum().start();
+  const after = (end: (node: VoterNode) => void, waitsForSilence = false) => {
+    const quorum = new Quorum({ waitsForSilence }).start();
     const first = quorum.leader();
     quorum.until(() => quorum.nodes.every(({ image }) => image.position.offset >= 0), "all follow");
     end(first);
@@ -41,6 +41,7 @@ test("misses a leader that was killed much sooner than one that is silent", () =
     return quorum.world.time.nowMs - sinceMs;
   };
   expect(after((node) => node.kill())).toBeLessThan(500);
+  expect(after((node) => node.kill(), true)).toBeGreaterThan(1500);
   expect(after((node) => node.powerOff())).toBeGreaterThan(1500);
 });
 

@@ -45,6 +45,7 @@ export interface QuorumOptions {
   readonly joining?: number;
   /** Voters that lost their vote ask for it again. */
   readonly areFaithful?: boolean;
+  readonly waitsForSilence?: boolean;
   readonly settings?: Partial<MetadataLogSettings>;
   readonly quorum?: Partial<QuorumSettings>;
   readonly logger?: (id: number) => Logger;
@@ -160,6 +161,7 @@ export class VoterNode {
       directoryId: this.directoryId,
       listenerName: "CONTROLLER",
       voters: new Map(addresses),
+      waitsForSilence: options.waitsForSilence ?? false,
       ...(options.areFaithful === true && { joinsAlone: true }),
       ...(isJoining && { servers: [addressOf(1)], address: addressOf(this.id), joinsAlone: true }),
       quorum: { ...QUORUM, ...options.quorum },
