@@ -58,7 +58,9 @@ export class LiveNode {
 
   /** Also those that are on their way between two directories. */
   places(): Place[] {
-    return [...new Map(this.#folders().map((place) => [nameOf(place), place])).values()];
+    // Twice: a partition may move into a directory that is listed already.
+    const folders = [...this.#folders(), ...this.#folders()];
+    return [...new Map(folders.map((place) => [nameOf(place), place])).values()];
   }
 
   /** Null: it was deleted. Throws Unsteady. */

@@ -26,7 +26,7 @@ export interface SavedBatch {
 
 export function* batchesOfChunk(bytes: Uint8Array): Generator<SavedBatch> {
   const described = new Uint8Array(format.BATCH_HEADER_BYTES);
-  for (let start = 0, end = 0; start < bytes.length; start = end) {
+  for (let start = 0, end: number; start < bytes.length; start = end) {
     end = start + Math.max(format.batchBytesOf(bytes, start), format.LOG_OVERHEAD_BYTES);
     const isLegacy = format.magicOf(bytes, start) < format.MAGIC_V2;
     if (isLegacy) describeLegacy(bytes, start, described, 0);

@@ -73,6 +73,7 @@ test("a cluster: one node comes back, all come back, one goes on alone", async (
     await eventually(() => printed(["topics", "--bootstrap-server", brokers[0]!, "--create", "--if-not-exists", "--topic", "t"]));
     await inSync();
     await commit(brokers, "saved");
+    await inSync();
     await Promise.all(nodes.all.map(({ config }, at) => printed(["backup", "--config", config, backups[at]!])));
     await write("later");
     await nodes.node(3).kill();

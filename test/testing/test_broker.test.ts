@@ -3,7 +3,7 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { testBroker } from "../../engine/testing/index.ts";
 import type { TestBroker } from "../../engine/testing/index.ts";
 import { until } from "../broker/harness.ts";
-import { adminAt, producerAt } from "./clients.ts";
+import { adminAt, connected, kafkaAt, producerAt } from "./clients.ts";
 
 setDefaultTimeout(120_000);
 const DAY_MS = 86_400_000;
@@ -122,4 +122,22 @@ test("mistakes are told, and change nothing", async () => {
   expect([await values(broker), broker.pendingFaults]).toEqual([[], 0]);
   await broker.close();
   expect(await failure(broker.records("t"))).toContain("closed");
+});
+
+test("a consumer group reads on across a leap, a lost commit and a new leader", async () => {
+  await using broker = await testBroker({ brokers: 2, topics: { t: ["before"] } });
+  await using consumer = await connected(kafkaAt(broker.brokers).consumer({ groupId: "g", maxWaitTimeInMs: 50, heartbeatInterval: 50 }));
+  const seen = new Set<string>();
+  let joins = 0;
+  consumer.on(consumer.events.GROUP_JOIN, () => joins++);
+  broker.loseNextAnswer({ api: "OffsetCommit" });
+  await consumer.subscribe({ topic: "t", fromBeginning: true });
+  await consumer.run({ eachMessage: (got) => Promise.resolve(void seen.add(String(got.message.value))) });
+  await until(() => broker.pendingFaults === 0, "the commit");
+  await broker.clock.advance(DAY_MS);
+  await until(() => joins > 1, "the end of its session");
+  await broker.moveLeader("t");
+  await broker.produce("t", ["after"]);
+  await until(() => seen.has("after"), "the new leader's record");
+  expect([...seen]).toEqual(["before", "after"]);
 });
