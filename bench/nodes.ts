@@ -1,0 +1,135 @@
+/** Three Millrace nodes beside three of Apache Kafka: start, acks=all, and what applications notice when nodes go. */
+import { parseArgs } from "node:util";
+import { kafkaCommand, kafkaFormatCommand, kafkaLibs } from "../engine/bench/kafka_side.ts";
+import { median } from "../engine/bench/statistics.ts";
+import { SystemProcessHost } from "../engine/io/process_host.ts";
+import { kafkaLibraries } from "../test/foreign/kafka/kafka.ts";
+import { Program } from "../test/foreign/support/process.ts";
+import { CLUSTER_ID } from "../test/node/nodes.ts";
+import { type Line, lineOf } from "./load/lines.ts";
+import { machineFacts, machineLine } from "./load/machine.ts";
+import { shortNumber } from "./load/report.ts";
+import { bundledEntry, newDir } from "./load/targets.ts";
+import { EVENTS, type Figure, LOADS, type Row, START, WARMING } from "./nodes/rows.ts";
+import { type Kind, Trio } from "./nodes/trio.ts";
+
+const ROW_NAMES = [START, ...LOADS, ...EVENTS].map(({ name }) => name);
+const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
+  --vs kafka           three nodes of Apache Kafka beside, samples in turn
+  --warm-seconds N     of Kafka, before acks=all is measured (default 240); Millrace gets an eighth
+  --samples N          of each row and side, in place of the row's own numbers
+  --set KEY=VALUE      a property of Millrace's (flush.mode is os, as Kafka does not sync); may be repeated
+  --json               a line of JSON for each figure, with its samples`;
+
+const { positionals: names, values: flags } = parseArgs({
+  allowPositionals: true,
+  options: {
+    "vs": { type: "string" }, "warm-seconds": { type: "string", default: "240" }, "samples": { type: "string" },
+    "set": { type: "string", multiple: true, default: [] }, "json": { type: "boolean" }, "help": { type: "boolean" },
+  },
+});
+
+type Samples = Record<Kind["name"], (readonly number[])[]>;
+const trios = new Map<Kind["name"], Trio>();
+
+function millrace(): Kind {
+  const bun = [process.execPath, process.env["MILLRACE_ENTRY"] ?? bundledEntry(newDir(null, "bundle"))];
+  const given = flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]);
+  return {
+    name: "millrace",
+    properties: { "flush.mode": "os", ...Object.fromEntries(given) },
+    ready: /^millrace ready/m,
+    format: (file) => [...bun, "format", "--cluster-id", CLUSTER_ID, "--config", file],
+    serve: (file) => [...bun, "serve", "--config", file],
+  };
+}
+
+async function kafka(): Promise<Kind> {
+  const given = process.env["KAFKA_LIB"] ?? kafkaLibraries();
+  const libs = await kafkaLibs({ host: new SystemProcessHost(), kafkaLibs: given, tell });
+  const logging = `-Dlog4j2.configurationFile=${import.meta.dir}/../test/foreign/kafka/log4j2.properties`;
+  return {
+    name: "kafka",
+    properties: {},
+    ready: /Kafka Server started/,
+    format: (file) => kafkaFormatCommand(libs, file),
+    serve: (file) => kafkaCommand(libs, file).toSpliced(1, 0, logging),
+  };
+}
+
+function tell(line: string): void {
+  console.error(`    [${Math.round(performance.now() / 1_000)} s] ${line}`);
+}
+
+function printCells(label: string, numbers: readonly string[], goal: string): void {
+  console.log(`${label.padEnd(66)}${numbers.map((cell) => cell.padStart(10)).join("")}  ${goal}`);
+}
+
+function print({ goal, label, unit }: Figure, ours: number[], theirs: number[], pick: (values: number[]) => number): void {
+  const of = (values: number[]) => (values.length === 0 ? null : pick(values));
+  const better: Line["better"] = goal?.bound === "at least" ? "more" : "less";
+  const found = { figure: label, label: [label, unit, better] as const, millrace: of(ours), kafka: of(theirs), floor: null };
+  const line = lineOf(found, goal === undefined ? [] : [{ figure: label, ...goal }]);
+  if (flags.json === true) return console.log(JSON.stringify({ ...line, samples: { millrace: ours, kafka: theirs } }));
+  const numbers = [line.millrace, line.kafka, line.toKafka?.median ?? null].map((value) => (value === null ? "-" : shortNumber(value)));
+  const verdicts = line.verdicts.map((verdict) => `${verdict.met ? "met" : "MISSED"}${verdict.goal.slice(label.length)}`);
+  printCells(`${label}, ${unit}`, numbers, verdicts.join());
+}
+
+async function takeSamples(row: Row): Promise<Samples> {
+  const samples: Samples = { millrace: [], kafka: [] };
+  const countOf = (side: Kind["name"]) => (row === START ? 1 : Number(flags.samples ?? row.samples[side]));
+  for (let index = 0; index < countOf("millrace"); index++) {
+    for (const [side, trio] of [...trios].filter(([name]) => index < countOf(name))) {
+      try {
+        const values = await row.sample(trio, index);
+        samples[side].push(values);
+        tell(`${row.name}, ${side}: ${values.map(shortNumber).join("  ")}`);
+      } catch (error) {
+        tell(`${row.name}, ${side} FAILED: ${(error as Error).message}\n${trio.nodes.map(({ log }) => log.slice(-600)).join("\n")}`);
+        process.exitCode = 1;
+      }
+      await trio.makeWhole();
+    }
+  }
+  return samples;
+}
+
+async function measure(row: Row): Promise<void> {
+  const samples = await takeSamples(row);
+  for (const [at, figure] of row.figures.entries()) {
+    const valuesOf = (side: Kind["name"]) => samples[side].map((values) => values[at]!).filter(Number.isFinite);
+    print(figure, valuesOf("millrace"), valuesOf("kafka"), median);
+    if (figure.worstMax === undefined) continue;
+    const worst: Figure = { label: "  at worst", unit: figure.unit, goal: { of: null, bound: "at most", value: figure.worstMax } };
+    print(worst, valuesOf("millrace"), valuesOf("kafka"), (values) => Math.max(...values));
+  }
+}
+
+/** A Java that has just begun may leave the generator without an answer for so long that it gives up. */
+async function warm(loads: readonly Row[]): Promise<void> {
+  for (const [side, trio] of [...trios].reverse()) {
+    const endMs = performance.now() + Number(flags["warm-seconds"]) * 1_000 / (side === "kafka" ? 1 : 8);
+    for (let turn = 0; turn < loads.length || performance.now() < endMs; turn++) {
+      const row = loads[turn % loads.length]!;
+      const values = await row.sample(trio, WARMING).catch(() => []);
+      if (row === loads.at(-1)) tell(`warming ${side}, ${row.name}: ${values.map(shortNumber).join("  ")}`);
+    }
+  }
+}
+
+if (flags.help === true || names.some((name) => !ROW_NAMES.includes(name))) {
+  console.log(USAGE);
+  process.exit(flags.help === true ? 0 : 2);
+}
+const wanted = (rows: readonly Row[]) => rows.filter(({ name }) => names.length === 0 || names.includes(name));
+try {
+  for (const kind of flags.vs === "kafka" ? [millrace(), await kafka()] : [millrace()]) trios.set(kind.name, await Trio.format(kind));
+  console.log(flags.json === true ? JSON.stringify(machineFacts()) : machineLine(machineFacts()));
+  if (flags.json !== true) printCells("medians", ["millrace", "kafka", "ratio"], "goal");
+  await measure(START);
+  if (wanted(LOADS).length > 0) await warm(wanted(LOADS));
+  for (const row of wanted([...LOADS, ...EVENTS])) await measure(row);
+} finally {
+  await Program.killAll();
+}

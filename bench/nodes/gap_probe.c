@@ -1,0 +1,73 @@
+/*
+ * An application on librdkafka that writes all the time, idempotent and with acks=all, to every partition of a topic.
+ *
+ *   gap_probe SERVERS TOPIC
+ *
+ * After SIGUSR1 it waits until each partition has acknowledged a record sent after the signal. Then it prints
+ * "report N: MS FAILED": the longest time that a partition went without an acknowledgement since the last report, and
+ * how many records have failed.
+ */
+#include <rdkafka.h>
+#include <signal.h>
+#include <stdio.h>
+#include <time.h>
+
+enum { PARTITIONS = 3, EVERY_MS = 5, VALUE_BYTES = 100 };
+
+static volatile sig_atomic_t asked;
+static long acknowledged_ms[PARTITIONS], answered[PARTITIONS], gap_ms, failed;
+
+static long now_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void ask(int signal) { asked++; }
+
+static void delivered(rd_kafka_t *producer, const rd_kafka_message_t *message, void *unused) {
+  if (message->err) {
+    failed++;
+    return;
+  }
+  long now = now_ms(), *last = &acknowledged_ms[message->partition];
+  if (*last > 0 && now - *last > gap_ms) gap_ms = now - *last;
+  *last = now;
+  answered[message->partition] = (long)message->_private;
+}
+
+int main(int count, char **words) {
+  if (count != 3) return fputs("gap_probe SERVERS TOPIC\n", stderr), 2;
+  const char *settings[][2] = {
+      {"bootstrap.servers", words[1]}, {"enable.idempotence", "true"}, {"linger.ms", "0"}, {"log_level", "2"},
+      {"retry.backoff.ms", "20"}, {"retry.backoff.max.ms", "100"},
+      {"reconnect.backoff.ms", "20"}, {"reconnect.backoff.max.ms", "100"},
+      /* Or it would wait half a minute for a frozen broker, whoever leads by then. */
+      {"request.timeout.ms", "1000"}, {"socket.timeout.ms", "1000"}, {"socket.connection.setup.timeout.ms", "1000"},
+      {"topic.metadata.refresh.interval.ms", "1000"},
+  };
+  char problem[512], value[VALUE_BYTES] = {0};
+  rd_kafka_conf_t *conf = rd_kafka_conf_new();
+  for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
+    if (rd_kafka_conf_set(conf, settings[i][0], settings[i][1], problem, sizeof problem)) return puts(problem), 1;
+  }
+  rd_kafka_conf_set_dr_msg_cb(conf, delivered);
+  rd_kafka_t *producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, problem, sizeof problem);
+  if (producer == NULL) return puts(problem), 1;
+  rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, words[2], NULL);
+  signal(SIGUSR1, ask);
+  setlinebuf(stdout);
+  puts("ready");
+  for (long reported = 0;;) {
+    int is_due = 1;
+    for (int partition = 0; partition < PARTITIONS; partition++) {
+      if (rd_kafka_produce(topic, partition, 0, value, sizeof value, NULL, 0, (void *)(long)asked)) failed++;
+      if (answered[partition] <= reported) is_due = 0;
+    }
+    if (is_due) {
+      printf("report %ld: %ld %ld\n", ++reported, gap_ms, failed);
+      gap_ms = 0;
+    }
+    for (long end = now_ms() + EVERY_MS, left; (left = end - now_ms()) > 0;) rd_kafka_poll(producer, left);
+  }
+}

@@ -1,0 +1,41 @@
+/** How long an application waits while something happens to its cluster: see gap_probe.c. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { librdkafkaFolder, obtainLibrdkafka } from "../../test/conformance/librdkafka/obtain.ts";
+import { Program, mustRun } from "../../test/foreign/support/process.ts";
+import type { Trio } from "./trio.ts";
+
+const REPORT_MS_MAX = 60_000;
+const BEFORE_MS = 500;
+
+async function build(dir: string): Promise<string> {
+  const program = join(dir, "gap_probe");
+  if (existsSync(program)) return program;
+  const absent = await obtainLibrdkafka(console.error);
+  if (absent !== null) throw new Error(`no librdkafka: ${absent}`);
+  const library = join(librdkafkaFolder(), "src");
+  const source = join(import.meta.dir, "gap_probe.c");
+  await mustRun(["cc", "-O2", `-I${library}`, "-o", program, source, `-L${library}`, `-Wl,-rpath,${library}`, "-lrdkafka"]);
+  return program;
+}
+
+/** Seconds, from before `event` until every partition of `topic` takes records after it. Rejects when a record failed. */
+export async function longestGap(trio: Trio, topic: string, event: () => Promise<void> | void): Promise<number> {
+  const probe = Program.start([await build(trio.dir), trio.nodes.map(({ port }) => `127.0.0.1:${port}`).join(), topic]);
+  const report = async (number: number) => {
+    probe.signal("SIGUSR1");
+    const [, ms, failed] = await probe.waitFor(new RegExp(`^report ${number}: (\\d+) (\\d+)\n`, "m"), REPORT_MS_MAX);
+    if (failed !== "0") throw new Error(`${failed} records failed`);
+    return Number(ms) / 1_000;
+  };
+  try {
+    await probe.waitFor(/^ready/m, REPORT_MS_MAX);
+    // At any place between the ticks of the client's timers.
+    await Bun.sleep(BEFORE_MS * 2 * Math.random());
+    await report(1);
+    await event();
+    return await report(2);
+  } finally {
+    await probe.kill();
+  }
+}

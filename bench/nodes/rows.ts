@@ -1,0 +1,213 @@
+/** What is measured of three nodes: for each row how one sample is taken, and the goals. */
+import { ErrorCode } from "../../engine/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
+import { ask, eventually } from "../../test/node/nodes.ts";
+import { deleteTopic } from "../load/admin.ts";
+import { STEADY, bringBack, failUnlessWhole, load } from "../load/cluster_scenario.ts";
+import type { Goal } from "../load/lines.ts";
+import { processCpuSeconds, processMemory, touchMemory } from "../load/machine.ts";
+import { oneRecord } from "../load/many_partitions.ts";
+import { longestGap } from "./gap_probe.ts";
+import type { Trio, TrioNode } from "./trio.ts";
+
+export interface Figure {
+  readonly label: string;
+  readonly unit: string;
+  /** Of the median. */
+  readonly goal?: Omit<Goal, "figure">;
+  /** With it the worst sample is shown, too. */
+  readonly worstMax?: number;
+}
+
+export interface Row {
+  readonly name: string;
+  readonly figures: readonly Figure[];
+  /** Kafka has fewer where one takes it many seconds. */
+  readonly samples: { readonly millrace: number; readonly kafka: number };
+  /** A value for each figure; NaN where this sample says nothing of it. */
+  sample(trio: Trio, index: number): Promise<readonly number[]>;
+}
+
+/** As the index of a sample that does not count. */
+export const WARMING = -1;
+const SPREAD = "spread";
+const MANY = 3_000;
+const SLICE_MS = 1_500;
+const IDLE_MS = 3_000;
+const RECORD = [oneRecord(100)];
+let topicsMade = 0;
+
+const atMost = (value: number, of: Goal["of"] = null) => ({ bound: "at most", value, of }) as const;
+
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  await work();
+  return (performance.now() - startMs) / 1_000;
+}
+
+/** Until each partition has acknowledged a record with acks=all, from whoever leads it as `informer` says. */
+async function writeToAll(trio: Trio, name: string, count: number, informer: TrioNode): Promise<void> {
+  const done = new Set<number>();
+  await eventually(async () => {
+    const { topics } = await ask(informer.port, metadataRequest, metadataResponse, { topics: [{ name }] });
+    const { partitions, topicId } = topics[0]!;
+    await Promise.allSettled(trio.nodes.map(async ({ id, port }) => {
+      const partitionData = partitions.filter(({ leaderId, partitionIndex }) => leaderId === id && !done.has(partitionIndex))
+        .map(({ partitionIndex }) => ({ index: partitionIndex, records: RECORD }));
+      if (partitionData.length === 0) return;
+      const body = { acks: -1, timeoutMs: 30_000, topicData: [{ name, topicId, partitionData }] };
+      const { responses } = await ask(port, produceRequest, produceResponse, body);
+      for (const { errorCode, index } of responses[0]!.partitionResponses) if (errorCode === ErrorCode.NONE) done.add(index);
+    }));
+  }, () => done.size === count);
+}
+
+export const START: Row = {
+  name: "start",
+  figures: [
+    { label: "exec until a first topic has taken records on three replicas", unit: "s", goal: atMost(2) },
+    { label: "memory of the largest node then", unit: "MiB", goal: atMost(80) },
+  ],
+  samples: { millrace: 1, kafka: 1 },
+  async sample(trio) {
+    const seconds = await secondsOf(async () => {
+      await Promise.all(trio.nodes.map((node) => node.start()));
+      await trio.spread(SPREAD, 3);
+      await trio.makeWhole();
+      await writeToAll(trio, SPREAD, 3, trio.nodes[0]!);
+    });
+    await Bun.sleep(IDLE_MS);
+    return [seconds, Math.max(...trio.nodes.map(({ pid }) => processMemory(pid).residentMib))];
+  },
+};
+
+type Settings = Readonly<Record<string, number>>;
+
+/** On a new topic of one partition. */
+async function slice(trio: Trio, settings: Settings) {
+  const topic = `slice-${topicsMade++}`;
+  await trio.createTopic(topic, {});
+  await writeToAll(trio, topic, 1, trio.nodes[0]!);
+  const cpuSeconds = () => trio.nodes.reduce((sum, { pid }) => sum + processCpuSeconds(pid), 0);
+  const before = cpuSeconds();
+  const measured = await load(trio, topic, { ...settings, "warmup-ms": 0, "duration-ms": SLICE_MS });
+  const cpuUs = (cpuSeconds() - before) * 1e6 / measured.requests;
+  await deleteTopic(trio.leader.port, topic);
+  failUnlessWhole(measured);
+  return { ...measured, cpuUs };
+}
+
+function rateRow(name: string, label: string, unit: "MB/s" | "/s", settings: Settings): Row {
+  return {
+    name,
+    figures: [
+      { label: `acks=all, ${label}`, unit, goal: { bound: "at least", value: 3, of: "kafka" } },
+      { label: "  CPU of all nodes, a request", unit: "us", goal: atMost(0.35, "kafka") },
+    ],
+    samples: { millrace: 3, kafka: 3 },
+    async sample(trio, index) {
+      if (unit === "MB/s" && index !== WARMING) touchMemory();
+      const { cpuUs, megabytesPerSecond, requestsPerSecond } = await slice(trio, settings);
+      return [unit === "/s" ? requestsPerSecond : megabytesPerSecond!, cpuUs];
+    },
+  };
+}
+
+const ONE_RECORD = { "batch-bytes": 180, "value-bytes": 100 };
+
+/** Nodes are warmed with these, too. */
+export const LOADS: readonly Row[] = [
+  rateRow("1m", "batches of 1 MiB", "MB/s", { "batch-bytes": 2 ** 20, "in-flight": 5 }),
+  rateRow("256k", "batches of 256 KiB", "MB/s", { "batch-bytes": 2 ** 18, "in-flight": 5 }),
+  rateRow("16k", "batches of 16 KiB", "MB/s", { "batch-bytes": 2 ** 14, "in-flight": 5 }),
+  rateRow("100b", "100 B, 100 connections", "/s", { ...ONE_RECORD, connections: 100 }),
+  {
+    name: "latency",
+    figures: ["p50", "p99"].map((name) => ({ label: `one record in flight, ${name}`, unit: "us", goal: atMost(0.5, "kafka") })),
+    samples: { millrace: 3, kafka: 3 },
+    async sample(trio) {
+      const { latencyUs } = await slice(trio, ONE_RECORD);
+      return [latencyUs.p50, latencyUs.p99];
+    },
+  },
+];
+
+/** The active controller and another node take turns. */
+async function victimOf(trio: Trio, index: number): Promise<TrioNode> {
+  const active = await trio.activeController();
+  return index % 2 === 0 ? active : trio.after(active);
+}
+
+/** After the loads: a Java that was started again is cold. */
+export const EVENTS: readonly Row[] = [
+  {
+    name: "freeze",
+    figures: ["that is the active controller", "that is not"].map((which) =>
+      ({ label: `leader frozen ${which}: longest wait`, unit: "s", goal: atMost(1, "kafka") })),
+    samples: { millrace: 2, kafka: 2 },
+    async sample(trio, index) {
+      const { pid } = await victimOf(trio, index);
+      const gap = await longestGap(trio, SPREAD, () => void process.kill(pid, "SIGSTOP")).finally(() => process.kill(pid, "SIGCONT"));
+      return index % 2 === 0 ? [gap, NaN] : [NaN, gap];
+    },
+  },
+  {
+    name: "restart",
+    figures: [{ label: "rolling restart: longest wait", unit: "s", goal: atMost(0.3), worstMax: 0.7 }],
+    samples: { millrace: 6, kafka: 3 },
+    sample: async (trio, index) => [await longestGap(trio, SPREAD, async () => {
+      await trio.nodes[index % trio.nodes.length]!.stop();
+      await trio.makeWhole();
+    })],
+  },
+  {
+    name: "kill",
+    figures: [
+      { label: "leader killed: longest wait", unit: "s", goal: atMost(0.5), worstMax: 1.5 },
+      { label: "active controller killed: until a topic is made", unit: "s", goal: atMost(0.7), worstMax: 2 },
+    ],
+    samples: { millrace: 10, kafka: 3 },
+    async sample(trio, index) {
+      const victim = await victimOf(trio, index);
+      let made = NaN;
+      const gap = await longestGap(trio, SPREAD, async () => {
+        made = await secondsOf(async () => {
+          await victim.kill();
+          await trio.spread(`made-${topicsMade++}`, 1, trio.after(victim));
+        });
+      });
+      return [gap, index % 2 === 0 ? made : NaN];
+    },
+  },
+  {
+    name: "catch-up",
+    figures: [
+      { label: "a follower missed 1 GiB: start until in sync", unit: "s" },
+      { label: "  a producer's p99 meanwhile", unit: "ms" },
+      { label: "  through its p99 before", unit: "x", goal: atMost(1.5) },
+    ],
+    samples: { millrace: 1, kafka: 0 },
+    async sample(trio, index) {
+      await trio.spread(STEADY.topic, 1);
+      const { inSyncSeconds, p99AloneMs, p99BesideMs } = await bringBack(trio, index);
+      return [inSyncSeconds, p99BesideMs, p99BesideMs / p99AloneMs];
+    },
+  },
+  {
+    name: "partitions",
+    figures: [{ label: "leader of 1,000 of 3,000 partitions killed: all take records", unit: "s", goal: atMost(2) }],
+    samples: { millrace: 2, kafka: 0 },
+    async sample(trio, index) {
+      await trio.spread("many", MANY);
+      await writeToAll(trio, "many", MANY, trio.nodes[0]!);
+      await trio.makeWhole();
+      await Bun.sleep(IDLE_MS);
+      const victim = await victimOf(trio, index);
+      return [await secondsOf(async () => {
+        await victim.kill();
+        await writeToAll(trio, "many", MANY, trio.after(victim));
+      })];
+    },
+  },
+];

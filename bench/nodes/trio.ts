@@ -1,0 +1,137 @@
+/** Three nodes of one kind on this machine, each broker and controller, with the default timeouts. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ErrorCode } from "../../engine/model/error_code.ts";
+import { formatProperties } from "../../engine/model/properties.ts";
+import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
+import { electLeadersRequest, electLeadersResponse } from "../../engine/wire/api/43_elect_leaders.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../engine/wire/api/55_describe_quorum.ts";
+import { Program, freePorts, mustRun } from "../../test/foreign/support/process.ts";
+import { ask, eventually } from "../../test/node/nodes.ts";
+import { BenchCluster, type ClusterBroker } from "../load/clusters.ts";
+import { newDir } from "../load/targets.ts";
+
+const IDS = [1, 2, 3];
+const TIMEOUT_MS = 120_000;
+
+/** How nodes of Millrace or of Apache Kafka are run, given their properties file. */
+export interface Kind {
+  readonly name: "millrace" | "kafka";
+  readonly properties: Readonly<Record<string, string>>;
+  readonly ready: RegExp;
+  format(file: string): readonly string[];
+  serve(file: string): readonly string[];
+}
+
+export class TrioNode implements ClusterBroker {
+  readonly id: number;
+  readonly port: number;
+  readonly #kind: Kind;
+  readonly #file: string;
+  #program: Program | null = null;
+
+  constructor(kind: Kind, id: number, port: number, file: string) {
+    this.#kind = kind;
+    this.id = id;
+    this.port = port;
+    this.#file = file;
+  }
+
+  get pid(): number {
+    return this.#program!.pid;
+  }
+
+  get log(): string {
+    return this.#program?.output ?? "";
+  }
+
+  /** Unless it runs. */
+  async start(): Promise<void> {
+    if (this.#program?.hasExited === false) return;
+    this.#program = Program.start(this.#kind.serve(this.#file));
+    await this.#program.waitFor(this.#kind.ready, TIMEOUT_MS);
+  }
+
+  async stop(): Promise<void> {
+    await this.#program?.stop();
+  }
+
+  async kill(): Promise<void> {
+    await this.#program?.kill();
+  }
+}
+
+export class Trio extends BenchCluster {
+  readonly dir: string;
+  readonly nodes: readonly TrioNode[];
+
+  /** Nothing runs yet. The folder goes when this process ends. */
+  static async format(kind: Kind): Promise<Trio> {
+    const dir = newDir(null, kind.name);
+    const [ports, controllerPorts] = [freePorts(IDS.length), freePorts(IDS.length)];
+    const nodes = await Promise.all(IDS.map(async (id, index) => {
+      const file = join(dir, `${id}.properties`);
+      writeFileSync(file, formatProperties(Object.entries({
+        "process.roles": "broker,controller",
+        "node.id": String(id),
+        "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
+        "controller.listener.names": "CONTROLLER",
+        "listeners": `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}`,
+        "log.dirs": join(dir, String(id)),
+        "min.insync.replicas": "2",
+        "auto.create.topics.enable": "false",
+        "auto.leader.rebalance.enable": "false",
+        // Or the warming fills the disk.
+        "log.segment.delete.delay.ms": "100",
+        ...kind.properties,
+      })));
+      await mustRun(kind.format(file));
+      return new TrioNode(kind, id, ports[index]!, file);
+    }));
+    return new Trio(kind.name, dir, nodes);
+  }
+
+  private constructor(name: string, dir: string, nodes: readonly TrioNode[]) {
+    super(name, nodes, null);
+    this.dir = dir;
+    this.nodes = nodes;
+  }
+
+  /** The next in the circle. */
+  after({ id }: TrioNode): TrioNode {
+    return this.nodes[id % IDS.length]!;
+  }
+
+  async activeController(): Promise<TrioNode> {
+    const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
+    const answer = await ask(this.leader.port, describeQuorumRequest, describeQuorumResponse, { topics });
+    return this.nodes[answer.topics[0]!.partitions[0]!.leaderId - 1]!;
+  }
+
+  /** Each node leads a third of it. Asks again until it is made. */
+  async spread(name: string, partitions: number, { port } = this.leader): Promise<void> {
+    const assignments = Array.from({ length: partitions }, (_, partitionIndex) =>
+      ({ partitionIndex, brokerIds: IDS.map((_id, at) => IDS[(partitionIndex + at) % IDS.length]!) }));
+    const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
+    await eventually(
+      async () => (await ask(port, createTopicsRequest, createTopicsResponse, { topics, timeoutMs: TIMEOUT_MS })).topics[0]!,
+      ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
+    );
+  }
+
+  /** All nodes run and are in sync, and the first replica of each partition leads. */
+  async makeWhole(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.start()));
+    for (const { port } of this.nodes) {
+      await eventually(async () => {
+        const { topics } = await ask(port, metadataRequest, metadataResponse, { topics: null });
+        const partitions = topics.flatMap((topic) => topic.partitions);
+        if (partitions.some(({ isrNodes }) => isrNodes.length < IDS.length)) return false;
+        if (partitions.every(({ leaderId, replicaNodes }) => leaderId === replicaNodes[0])) return true;
+        await ask(port, electLeadersRequest, electLeadersResponse, { electionType: 0, topicPartitions: null });
+        return false;
+      }, Boolean);
+    }
+  }
+}
