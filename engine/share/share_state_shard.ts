@@ -7,6 +7,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import type { Offset } from "../model/offsets.ts";
 import { WireError } from "../wire/wire_error.ts";
+import { RecordState } from "./in_flight.ts";
 import type { StoredSpan } from "./in_flight.ts";
 import { parseShareRecord, snapshotRecord, stateTombstone, updateRecord } from "./share_records.ts";
 import type { ShareRecord } from "./share_records.ts";
@@ -57,6 +58,7 @@ interface Slot {
  * Invariants:
  *  S1  a state is that of its last snapshot, with the updates behind it applied
  *  S2  leader and state epoch of a share partition never go back
+ *  S3  no write moves the start offset back, or makes a record available that is done
  *
  * Owner: a Coordinator. Errors: none; a damaged record is told and left out. Plans change nothing.
  */
@@ -153,7 +155,7 @@ export class ShareStateShard implements StateMachine {
     const slot = this.#slots.get(shareKeyText(key));
     if (slot === undefined) return uninitialized("Write");
     return this.#fence(slot.state, write.stateEpoch, write.leaderEpoch) ?? this.#refuseUnknown(key)
-      ?? [this.#changeRecord(slot, write, slot.state.leaderEpoch)];
+      ?? [this.#changeRecord(slot, onlyForward(write, slot.state), slot.state.leaderEpoch)];
   }
 
   /** A new leader epoch is stored, so that who works with an older one is fenced. */
@@ -283,6 +285,24 @@ function notBack(state: ShareState, known: ShareState | undefined): ShareState {
     leaderEpoch: Math.max(state.leaderEpoch, known.leaderEpoch),
     stateEpoch: Math.max(state.stateEpoch, known.stateEpoch),
   };
+}
+
+/** S3: a write that its sender gave up on a broken network may arrive after those that followed it. */
+function onlyForward(write: ShareWrite, known: ShareState): ShareWrite {
+  const { deliveryCompleteCount, startOffset } = known;
+  const spans = withoutRevivals(write.spans, known.spans);
+  const isLate = write.startOffset !== UNINITIALIZED && write.startOffset < startOffset;
+  return isLate ? { ...write, spans, startOffset, deliveryCompleteCount } : { ...write, spans };
+}
+
+/** With a span that is left out only a delivery goes uncounted, as when a leader dies. */
+function withoutRevivals(changes: readonly StoredSpan[], known: readonly StoredSpan[]): StoredSpan[] {
+  const done = known.filter(({ state }) => state >= RecordState.ACKNOWLEDGED);
+  let at = 0;
+  return changes.toSorted((one, other) => one.first - other.first).filter(({ first, last, state }) => {
+    while (at < done.length && done[at]!.last < first) at++;
+    return state >= RecordState.ACKNOWLEDGED || at === done.length || done[at]!.first > last;
+  });
 }
 
 function refusePartition({ partition }: ShareKey): Refusal | null {
