@@ -131,10 +131,10 @@ test.skipIf(NO_DEVICES !== null).each(["full", "failed"])("a %s disk under the m
     expect(a.program!.output).toContain("this node is no part of the quorum any more");
     await writer.goesOn();
     await b.says("topics --create --topic meanwhile --replication-factor 3");
-    if (kind === "failed") disk!.mend();
-    else rmSync(`${mountPoint}/filler`);
-    await a.start();
-    await a.untilVoters(1, 2, 3);
-    expect(await a.untilWell()).toMatch(/^1 .* 2 of 2$/m);
+    if (kind === "full") rmSync(`${mountPoint}/filler`);
+    await b.until("cluster", /^1 .*not there/m);
+    await (kind === "full" ? a.start() : machine().start(...b.join, "--replace", "1"));
+    await b.untilVoters(1, 2, 3);
+    expect(await b.untilWell()).toMatch(/^1 .* 2 of 2$/m);
   });
 }, TIMEOUT_MS);
