@@ -1,0 +1,32 @@
+/**
+ * What TLS, logins and ACLs cost: the figures of docs/security.md.
+ *
+ *   bun bench/security.ts [acls] [tls] [handshakes] [start] [strangers] [--vs-kafka] [--rounds 10] [--json]
+ */
+import { parseArgs } from "node:util";
+import { bundledEntry } from "./load/targets.ts";
+import type { Run } from "./security/pairs.ts";
+import { acls, handshakes, start, tls } from "./security/speed.ts";
+import { strangers } from "./security/strangers.ts";
+
+const ROWS = new Map(Object.entries({ acls, tls, handshakes, start, strangers }));
+
+const { positionals, values } = parseArgs({
+  allowPositionals: true,
+  options: { "vs-kafka": { type: "boolean" }, rounds: { type: "string", default: "10" }, json: { type: "boolean" } },
+});
+const rounds = Number(values.rounds);
+if (!positionals.every((name) => ROWS.has(name)) || !(rounds >= 1)) {
+  console.error(`name some of ${[...ROWS.keys()].join(", ")}, and 1 or more --rounds`);
+  process.exit(2);
+}
+const run: Run = {
+  rounds,
+  hasKafka: values["vs-kafka"] === true,
+  entry: process.env["MILLRACE_ENTRY"] ?? bundledEntry(),
+  tell(row, figures) {
+    const cells = Object.entries(figures).map(([name, value]) => `${name} ${Number(value.toPrecision(3))}`);
+    console.log(values.json === true ? JSON.stringify({ row, ...figures }) : `${row.padEnd(52)} ${cells.join(", ")}`);
+  },
+};
+for (const name of positionals.length > 0 ? positionals : ROWS.keys()) await ROWS.get(name)!(run);

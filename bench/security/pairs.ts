@@ -1,0 +1,114 @@
+/** Brokers with a plain listener and a secured one, and measurements of several sides in turn. */
+import { freePorts } from "../../test/foreign/support/process.ts";
+import { certificatePath } from "../../test/support/certificates.ts";
+import { createTopic, waitForLeader } from "../load/admin.ts";
+import { generatorCommand, measureWith } from "../load/generator.ts";
+import { figuresOf } from "../load/measurement.ts";
+import type { Figures, Measured, Slice } from "../load/measurement.ts";
+import type { Program } from "../load/native_build.ts";
+import { pairedRatio } from "../load/paired_ratio.ts";
+import { bootstrapMedian } from "../load/statistics.ts";
+import { startKafka, startMillrace } from "../load/targets.ts";
+import type { BrokerOptions, Target } from "../load/targets.ts";
+
+export interface Run {
+  readonly rounds: number;
+  readonly hasKafka: boolean;
+  /** What Bun runs. */
+  readonly entry: string;
+  tell(row: string, figures: Readonly<Record<string, number>>): void;
+}
+
+export type Properties = Readonly<Record<string, string>>;
+
+export interface SecuredTarget extends Target {
+  readonly securedPort: number;
+}
+
+/** Where a load goes. */
+export interface Side {
+  readonly name: string;
+  readonly target: Target;
+  readonly port: number;
+}
+
+const WARMUP_MS = 100;
+/** How long one load runs. */
+export const SLICE_MS = 600;
+
+export const KEYS = { "ssl.keystore.type": "PEM", "ssl.keystore.location": certificatePath("server") };
+
+export function brokerOptions({ entry }: Run, properties: Properties): BrokerOptions {
+  return { flush: "os", dirRoot: null, environment: {}, bunArguments: [], entry, properties };
+}
+
+export async function startSecured(
+  run: Run,
+  kind: "millrace" | "kafka",
+  protocol: "SSL" | "SASL_SSL",
+  properties: Properties = {},
+): Promise<SecuredTarget> {
+  const [port, securedPort, controller] = freePorts(3);
+  const [plain, secured] = [`PLAINTEXT://127.0.0.1:${port}`, `${protocol}://127.0.0.1:${securedPort}`];
+  const all = { ...KEYS, "listeners": `${plain},${secured}`, "log.segment.delete.delay.ms": "0", ...properties };
+  const target = kind === "millrace" ? await startMillrace(brokerOptions(run, all)) : await startKafka(brokerOptions(run, {
+    ...all,
+    "listeners": `${all.listeners},CONTROLLER://127.0.0.1:${controller}`,
+    "advertised.listeners": `${secured},${plain}`,
+    "controller.quorum.voters": `1@127.0.0.1:${controller}`,
+    "listener.security.protocol.map": `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,${protocol}:${protocol}`,
+  }));
+  return { ...target, securedPort: securedPort! };
+}
+
+let topicCount = 0;
+
+export async function newTopic({ port }: Target): Promise<string> {
+  const name = `load-${topicCount++}`;
+  await createTopic(port, { name, partitions: 1, configs: {} });
+  await waitForLeader(port, name);
+  return name;
+}
+
+export async function load(
+  { port, target }: Omit<Side, "name">,
+  settings: Readonly<Record<string, string | number>>,
+  program: Program = port === target.port ? "generator" : "tls_generator",
+): Promise<Measured> {
+  const all = { port, pid: target.pid, "warmup-ms": WARMUP_MS, "duration-ms": SLICE_MS - WARMUP_MS, ...settings };
+  const measured = await measureWith(generatorCommand(all, program));
+  if (measured.errors !== 0) throw new Error(`${target.name}: ${measured.firstProblem}`);
+  return measured;
+}
+
+export function median(values: readonly number[]): number {
+  return bootstrapMedian(values, 1).median;
+}
+
+/** Tells the medians of each side, and the ratios of the first to each other one within a round. */
+export async function inPairs(
+  run: Run,
+  { metrics, row }: { readonly row: string; readonly metrics: readonly (keyof Figures)[] },
+  sides: readonly Side[],
+  measure: (side: Side) => Promise<Measured>,
+): Promise<void> {
+  const slices: Slice[] = [];
+  // Rounds below 0 do not count: Java takes that long to compile.
+  for (let round = -3 * run.rounds; round < run.rounds; round++) {
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+      if (round < -3 && side.target.name === "millrace") continue;
+      const measured = await measure(side);
+      if (round >= 0) slices.push({ target: side.name, round, measured, thrownOut: null });
+    }
+  }
+  for (const { name } of sides) {
+    const own = slices.filter(({ target }) => target === name).map(({ measured }) => figuresOf(measured));
+    run.tell(`${row}: ${name}`, Object.fromEntries(metrics.map((metric) => [metric, median(own.map((one) => one[metric]))])));
+  }
+  for (const { name } of sides.slice(1)) {
+    for (const metric of metrics) {
+      const { high, low, median: ratio } = pairedRatio(slices, [sides[0]!.name, name], metric, 1);
+      run.tell(`${row}: ${sides[0]!.name} / ${name}`, { [metric]: ratio, low, high });
+    }
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * What clients that never log in cost a broker of this run: its memory for each of them, and the p99 of a producer
+ * while they come, over that just before.
+ */
+import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { USERS } from "../../test/broker/secured.ts";
+import { STRANGERS } from "../../test/broker/strangers.ts";
+import type { Stranger } from "../../test/broker/strangers.ts";
+import { identityProvider } from "../../test/support/identity_provider.ts";
+import { newDir } from "../load/targets.ts";
+import { SLICE_MS, load, median, newTopic, startSecured } from "./pairs.ts";
+import type { Run, SecuredTarget } from "./pairs.ts";
+
+const HELD = 1_000;
+const STRANGERS_A_SECOND = 500;
+const PRODUCER = { "mode": "produce", "batch-bytes": 170, "value-bytes": 100, "rate": 5_000, "in-flight": 100 };
+
+export async function strangers(run: Run): Promise<void> {
+  const properties = {
+    ...identityProvider(newDir(null, "keys")).propertiesFor("sasl_ssl"),
+    "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
+    "listener.name.sasl_ssl.plain.sasl.jaas.config": USERS,
+  };
+  for (const [name, stranger] of Object.entries(STRANGERS)) {
+    const target = await startSecured(run, "millrace", "SASL_SSL", properties);
+    const kibEach = await memoryOfEach(target, stranger);
+    run.tell(`stranger: ${name}`, { kibEach, ...await delayOfOthers(run, target, stranger) });
+    await target.kill();
+  }
+}
+
+async function memoryOfEach({ pid, securedPort }: SecuredTarget, stranger: Stranger): Promise<number> {
+  const sockets: Socket[] = [];
+  const kibWith = async (count: number) => {
+    for (let made = 0; made < count; made++) sockets.push(await stranger(securedPort));
+    return Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
+  };
+  // The first ones make the broker load and compile its code.
+  const [before, after] = [await kibWith(HELD / 5), await kibWith(HELD)];
+  for (const socket of sockets) socket.destroy();
+  return (after - before) / HELD;
+}
+
+async function delayOfOthers({ rounds }: Run, target: SecuredTarget, stranger: Stranger) {
+  const topic = await newTopic(target);
+  const p99 = async () => (await load({ target, port: target.port }, { ...PRODUCER, topic })).latencyUs.p99;
+  await p99();
+  const pairs: [number, number][] = [];
+  while (pairs.length < rounds) {
+    const usual = await p99();
+    const [beside, sockets] = await Promise.all([p99(), stream(() => stranger(target.securedPort))]);
+    for (const socket of sockets) socket.destroy();
+    pairs.push([usual, beside]);
+  }
+  return {
+    usualP99Us: median(pairs.map(([usual]) => usual)),
+    p99Us: median(pairs.map(([, beside]) => beside)),
+    ratio: median(pairs.map(([usual, beside]) => beside / usual)),
+  };
+}
+
+async function stream(come: () => Promise<Socket>): Promise<Socket[]> {
+  const sockets: Promise<Socket>[] = [];
+  const began = performance.now();
+  for (let ms = 0; ms < SLICE_MS; ms = performance.now() - began) {
+    while (sockets.length < (ms * STRANGERS_A_SECOND) / 1000) sockets.push(come());
+    await Bun.sleep(1);
+  }
+  return Promise.all(sockets);
+}
