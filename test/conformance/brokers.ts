@@ -4,6 +4,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { formatProperties } from "../../engine/model/properties.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { Kafka, KAFKA_VERSION, formatKafka, whyNoKafka } from "../foreign/kafka/kafka.ts";
 import { Millrace } from "../foreign/support/millrace.ts";
@@ -46,10 +47,10 @@ const COMMON_PROPERTIES: Readonly<Record<string, string>> = {
 export async function startBroker(
   choice: BrokerChoice,
   dir: string,
-  { brokerProperties, needsCluster }: Pick<Suite, "brokerProperties" | "needsCluster">,
+  { brokerProperties, needsCluster, prepareMillrace }: Pick<Suite, "brokerProperties" | "needsCluster" | "prepareMillrace">,
 ): Promise<OwnedBroker> {
   if (choice.kind === "address") return new GivenBroker(choice.host, choice.port);
-  const all = { ...COMMON_PROPERTIES, ...brokerProperties };
+  const all = { ...COMMON_PROPERTIES, ...brokerProperties, ...prepareMillrace?.(dir) };
   if (needsCluster === true) return startCluster(choice.kind, dir, all);
   const dataDir = join(dir, "data");
   const starter = choice.kind === "kafka" ? await kafkaStarter(dataDir, all) : millraceStarter(dir, dataDir, all);
@@ -63,7 +64,8 @@ type Starter = (port: number | null) => Promise<RunningBroker>;
 
 function millraceStarter(dir: string, dataDir: string, properties: Readonly<Record<string, string>>): Starter {
   const file = join(dir, "server.properties");
-  writeFileSync(file, Object.entries(properties).map(([key, value]) => `${key}=${value}\n`).join(""));
+  writeFileSync(file, formatProperties(Object.entries(properties)));
+  if ("listeners" in properties) return () => Millrace.start({ dataDir, args: ["--config", file], hasListeners: true });
   return (port) =>
     Millrace.start({ dataDir, args: ["--config", file, ...(port === null ? [] : ["--port", String(port)])] });
 }

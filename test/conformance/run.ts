@@ -69,6 +69,10 @@ async function main(): Promise<number> {
   for (const suite of SUITES) {
     const wanted = selections.filter((selection) => selection.suite === suite.name);
     if (wanted.length === 0 || given.quick && hasNoQuickCase(suite)) continue;
+    if (suite.prepareMillrace !== undefined && given.broker.kind !== "millrace") {
+      say(`skipped: ${suite.name}: it sets up a Millrace of its own`);
+      continue;
+    }
     const run = await runSuite(suite, wanted, given);
     runs.push(run);
     // Written after each suite: what is done is not lost when a later one is interrupted.

@@ -67,6 +67,8 @@ export interface Suite {
   readonly version: string;
   /** Properties of server.properties that the suite expects of a broker, over those of brokers.ts. */
   readonly brokerProperties: Readonly<Record<string, string>>;
+  /** Further properties, listeners among them, with their files in `dir`. Such a suite runs against Millrace alone. */
+  readonly prepareMillrace?: (dir: string) => Readonly<Record<string, string>>;
   /** True: it wants a cluster of three brokers (cluster.ts), for topics with as many replicas. */
   readonly needsCluster?: boolean;
   /** The suite of the same cases whose lists hold here as well; absent: it has its own. */

@@ -5,6 +5,7 @@ import {
   librdkafka, librdkafkaAcls, librdkafkaConsumer, librdkafkaNoAutoCreate, librdkafkaShare,
 } from "./librdkafka/suite.ts";
 import { librdkafkaCluster } from "./librdkafka_cluster/suite.ts";
+import { logins } from "./logins/suite.ts";
 import { aiokafka, confluentKafka, kafkaPython } from "./python/suite.ts";
 import type { Suite } from "./suite.ts";
 
@@ -23,6 +24,7 @@ export const SUITES: readonly Suite[] = [
   confluentKafka,
   kafkaPython,
   aiokafka,
+  logins,
   librdkafkaCluster,
   franzGoCluster,
   javaCluster,

@@ -59,7 +59,16 @@ async function obtain(say: (line: string) => void): Promise<string | null> {
   return null;
 }
 
-async function runKgo(broker: BrokerUnderTest, options: RunOptions, replicas: number): Promise<void> {
+export function franzGoSource(): string {
+  return join(cacheDir(), FOLDER, "source");
+}
+
+export async function runKgo(
+  broker: BrokerUnderTest,
+  options: RunOptions,
+  replicas: number,
+  env: Readonly<Record<string, string>> = {},
+): Promise<void> {
   const binary = join(cacheDir(), FOLDER, BINARY);
   const listed = await run([binary, "-test.list", "."], { env: { KGO_SEEDS: broker.address } });
   const names = listed.stdout.split("\n").filter((line) => /^Test\w+$/.test(line));
@@ -80,6 +89,7 @@ async function runKgo(broker: BrokerUnderTest, options: RunOptions, replicas: nu
         KGO_TEST_RF: String(replicas),
         KGO_TEST_RECORDS: String(options.quick ? QUICK_RECORDS : RECORDS),
         KGO_LOG_LEVEL: "none",
+        ...env,
       },
     },
   );

@@ -19,6 +19,8 @@ export interface TestChoice {
   readonly quickMode: boolean;
   /** False: the broker can pass every test whole, so none is run once more in parts. */
   readonly inParts?: boolean;
+  /** Of its clients, in the place of the broker's plain address. */
+  readonly settings?: Readonly<Record<string, string>>;
   has(test: DeclaredTest): boolean;
 }
 
@@ -54,7 +56,8 @@ export async function runTests(
   choice: TestChoice,
 ): Promise<void> {
   const conf = join(options.workDir, "test.conf");
-  writeFileSync(conf, `bootstrap.servers=${broker.address}\ntest.timeout.multiplier=${TIMEOUT_MULTIPLIER}\n`);
+  const settings = { "bootstrap.servers": broker.address, "test.timeout.multiplier": TIMEOUT_MULTIPLIER, ...choice.settings };
+  writeFileSync(conf, Object.entries(settings).map(([name, value]) => `${name}=${value}\n`).join(""));
   const processes = planProcesses(readDeclaredTests().filter((test) => choice.has(test)), choice.inParts)
     .flatMap((process) => wantedPart(process, options.wants) ?? []);
   const oneReplica = join(options.workDir, "one_replica.so");

@@ -41,6 +41,11 @@ async function obtain(say: (line: string) => void): Promise<string | null> {
   }
 }
 
+/** The one that has the clients. */
+export function python(): string {
+  return join(cacheDir(), FOLDER, "bin/python3");
+}
+
 function pythonSuite(name: string, title: string, version: string): Suite {
   return {
     name,
@@ -55,7 +60,7 @@ function pythonSuite(name: string, title: string, version: string): Suite {
     obtain,
     run: (broker, options) =>
       runCases({
-        command: [join(cacheDir(), FOLDER, "bin/python3"), join(import.meta.dir, `${name}_client.py`)],
+        command: [python(), join(import.meta.dir, `${name}_client.py`)],
         runArguments: ["--bootstrap", broker.address],
         logName: name,
         timeoutMs: RUN_TIMEOUT_MS,

@@ -15,6 +15,8 @@ export function hasMillrace(): boolean {
 }
 
 export interface ServeOptions {
+  /** Its properties say where it listens; `port` is that of the first listener. */
+  readonly hasListeners?: boolean;
   readonly dataDir: string;
   /** After `serve --port 0 --dir DIR`. */
   readonly args?: readonly string[];
@@ -31,7 +33,7 @@ export class Millrace {
   static async start(options: ServeOptions): Promise<Millrace> {
     const command = [
       ...(options.wrapper ?? []),
-      ...[process.execPath, MAIN, "serve", "--port", "0", "--dir", options.dataDir],
+      ...[process.execPath, MAIN, "serve", ...(options.hasListeners === true ? [] : ["--port", "0"]), "--dir", options.dataDir],
       ...(options.args ?? []),
     ];
     const program = Program.start(command, options.env === undefined ? {} : { env: options.env });
