@@ -4,6 +4,7 @@
  */
 import type { PointOutcome } from "../../engine/io/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/metadata/image.ts";
+import { DiskFault } from "../../engine/model/errors.ts";
 import { findApi } from "../../engine/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
@@ -59,6 +60,7 @@ const NEWS_MS_MIN = 1_000;
 const LATE_REQUESTS = [0, 1, 24, 26, 27, 27, 27, 27];
 /** Vote, BeginQuorumEpoch, EndQuorumEpoch, AlterPartition, BrokerRegistration, BrokerHeartbeat. */
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
+const LATE_REQUESTS_MAX = 4;
 const LATE_MS_MIN = 2_000;
 /** Its lower byte, in a frame. */
 export const API_KEY_AT = 5;
@@ -243,13 +245,14 @@ export class Faults {
 
   // Aimed
 
-  /** The next request of one kind arrives when its sender has given it up, or was replaced. */
+  /** The next requests of one kind arrive when their senders have given them up, or were replaced. */
   #delayRequest(): void {
     const { chance, cluster: { machines, world: { network } } } = this.#options;
     const key = chance.one(this.#strikeQuorum === null ? LATE_REQUESTS : [...LATE_REQUESTS, ...LATE_TO_CONTROLLERS]);
+    let left = 1 + chance.below(LATE_REQUESTS_MAX);
     network.delayOf = (from, bytes) => {
       if (this.#isCalm || bytes[API_KEY_AT] !== key) return 0;
-      network.delayOf = null;
+      if (--left === 0) network.delayOf = null;
       const sender = machines.find(({ hosts }) => hosts.includes(from));
       const isKilled = sender !== undefined && chance.is(0.7);
       const ms = LATE_MS_MIN + chance.below(CUT_MS_MAX);
@@ -428,7 +431,13 @@ export class Faults {
     if (!this.#down.delete(node)) return;
     this.#tell(`start ${node.name}`);
     node.powerOn();
-    node.start().catch(this.#options.failed);
+    node.start().catch((error: unknown) => {
+      // Without room for what its journal holds it must not start.
+      if (!(error instanceof DiskFault && error.systemCode === "ENOSPC")) return this.#options.failed(error);
+      node.kill();
+      this.#down.add(node);
+      this.#options.cluster.world.time.after(STEP_MS_MAX, () => this.#bringBack(node));
+    });
   }
 
   #tell(line: string): void {
