@@ -18,6 +18,12 @@ const COPY_BYTES = 256 * 1024;
 /** Filled and written within one call, by all connections. */
 let copyBuffer: Uint8Array | null = null;
 
+/**
+ * Bun keeps what it has made of PEM texts only while a socket refers to it, be it a closed one. Without one,
+ * a quiet listener would lose the key by which clients resume their sessions.
+ */
+const LATEST = new WeakMap<TlsListening, BunSocket<undefined>>();
+
 /** Bun knows both for servers, its types do not. */
 interface ServerUpgrade {
   readonly isServer: true;
@@ -65,6 +71,7 @@ export function acceptTls(
     remotePort: plain.remotePort,
   };
   const [, bun] = plain.upgradeTLS<undefined>(upgrade as unknown as Bun.TLSUpgradeOptions<undefined>);
+  LATEST.set(listening, bun);
   const socket: TlsSocket = new TlsSocket(bun, address);
   const handler = options.accept(socket);
   if (handler === null) socket.cut();

@@ -166,8 +166,17 @@ test.each(["trusted.p12", "trusted.jks"])("Java's %s tells whose certificates ar
   await expect(visit(port, shown("stranger"))).rejects.toThrow();
 });
 
-test("a client who resumes his session is still known", async () => {
-  const port = listen(tellSubject, "required");
+test.each([
+  ["required", "CN=alice,OU=People,O=Example"],
+  ["none", "nobody"],
+] as const)("a client resumes his session after a quiet time, and is still known: certificates %s", async (clientAuth, answer) => {
+  let gone = Promise.withResolvers<void>();
+  const port = listen((socket) => ({ ...tellSubject(socket), onEnd: () => socket.close(), onClose: () => gone.resolve() }), clientAuth);
+  const quiet = async () => {
+    await gone.promise;
+    gone = Promise.withResolvers<void>();
+    for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate).then(() => Bun.gc(true));
+  };
   for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
     const options = { ...shown("client"), maxVersion, ca: certificateText("authority") };
     const session = await new Promise<Buffer>((resolve, reject) => {
@@ -178,10 +187,12 @@ test("a client who resumes his session is still known", async () => {
       });
       peer.on("error", reject);
     });
+    await quiet();
     const again = await visit(port, { ...options, session });
-    expect(again).toMatchObject({ answer: "CN=alice,OU=People,O=Example", isReused: true });
+    expect(again).toMatchObject({ answer, isReused: true });
+    await quiet();
   }
-});
+}, 120_000);
 
 test("nothing reaches the handler from who speaks in the clear, and the connection ends", async () => {
   let closed = 0;
