@@ -13,9 +13,9 @@ COPY --from=build /src/build/millrace /usr/local/bin/millrace
 USER 1000
 ENV KAFKA_LOG_DIRS=/var/lib/millrace MILLRACE_DEFAULT_LISTENERS=PLAINTEXT://localhost:9092
 VOLUME /var/lib/millrace
-# For clients; for health checks and metrics.
-EXPOSE 9092 9644
+# For clients; for the page, which asks for the token in the log; for health checks and metrics.
+EXPOSE 9092 9480 9644
 # With BUN_BE_BUN the file is plain Bun: the image needs no curl.
 HEALTHCHECK --start-period=60s CMD ["env", "BUN_BE_BUN=1", "millrace", "-e", "process.exit((await fetch('http://127.0.0.1:9644/health')).ok ? 0 : 1)"]
 ENTRYPOINT ["millrace"]
-CMD ["serve", "--from-environment", "--metrics-port", "0.0.0.0:9644"]
+CMD ["serve", "--from-environment", "--metrics-port", "0.0.0.0:9644", "--page-port", "0.0.0.0:9480"]

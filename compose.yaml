@@ -18,7 +18,7 @@ x-node: &node
 services:
   millrace-1:
     <<: *node
-    ports: ["127.0.0.1:19092:19092", "127.0.0.1:19644:9644"]
+    ports: ["127.0.0.1:19092:19092", "127.0.0.1:19644:9644", "127.0.0.1:9480:9480"]
     volumes: ["data-1:/var/lib/millrace"]
     environment:
       <<: *environment

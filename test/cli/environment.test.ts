@@ -55,7 +55,8 @@ test("listeners and secrets are found as Kafka's image finds them", () => {
 /** The CMD of the Dockerfile, with ports of this test. */
 function containerCommand(healthPort: number): string[] {
   const command = /^CMD (\[.*\])$/m.exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!;
-  return (JSON.parse(command) as string[]).map((word) => word.replace("0.0.0.0:9644", `127.0.0.1:${healthPort}`));
+  return (JSON.parse(command) as string[]).map((word) => word.replace("0.0.0.0:9644", `127.0.0.1:${healthPort}`)
+    .replace("0.0.0.0:9480", `127.0.0.1:${freePort()}`));
 }
 
 test("the nodes of compose.yaml find each other", async () => {
