@@ -38,7 +38,8 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
 }
 
 /** Of a node that has joined or was joined before, or is told by `--controller-port` to be ready for it. */
-function seatedPlace({ config, flags, net }: NodeStart): Properties | null {
+function seatedPlace(start: NodeStart): Properties | null {
+  const { config, flags, net } = start;
   const dirs = directoriesOf(config);
   const [before, wanted] = [readSeat(dirs[0]), controllerPortFlag(flags)];
   if (before === null && wanted === undefined) return null;
@@ -49,7 +50,7 @@ function seatedPlace({ config, flags, net }: NodeStart): Properties | null {
   if (isFirst && wanted === null) throw new UsageError("--controller-port none goes with --join only");
   if (isFirst && wanted === undefined && !hasOthers) return null; // nobody came, or all have left
   const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
-  const seat = { address: ownAddress(config, before?.address ?? {}), controllerPort, servers };
+  const seat = { address: ownAddress(start, before?.address ?? {}), controllerPort, servers };
   const properties = seatProperties(config, nodeId, isFirst
     ? seat
     : { ...seat, servers: [...controllers, ...servers] });

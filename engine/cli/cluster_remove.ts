@@ -1,11 +1,10 @@
 /** `millrace cluster remove`: replicas move to others, then the votes go, then the registrations. */
 import type { Cluster } from "../client/cluster.ts";
-import { ConnectionLost } from "../client/connection_lost.ts";
 import { refuseError } from "../client/coordinators.ts";
-import { describeQuorum } from "../client/described_quorum.ts";
+import { describeQuorum, mayPass } from "../client/described_quorum.ts";
 import { SystemClock, pause } from "../io/clock.ts";
 import { ErrorCode } from "../model/error_code.ts";
-import { KafkaError, UsageError } from "../model/errors.ts";
+import { UsageError } from "../model/errors.ts";
 import { electLeadersRequest, electLeadersResponse } from "../wire/api/43_elect_leaders.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../wire/api/64_unregister_broker.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../wire/api/81_remove_raft_voter.ts";
@@ -23,9 +22,6 @@ const CHANGE_MS_MAX = 60_000;
 /** A controller takes 10,000 records in one operation. */
 const MOVES_AT_ONCE = 1_000;
 const UNCLEAN = 1;
-/** Another controller takes over, or the last change of voters is on its way. */
-const PASSING: readonly ErrorCode[] =
-  [ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT];
 
 export function removeNodes(flags: Flags, texts: readonly string[], terminal: Terminal): Promise<number> {
   if (texts.length === 0 || !texts.every((text) => /^\d+$/.test(text))) {
@@ -145,8 +141,7 @@ async function persistently<Result>(work: () => Promise<Result>): Promise<Result
     try {
       return await work();
     } catch (error) {
-      const isPassing = error instanceof KafkaError && PASSING.includes(error.errorCode);
-      if (!(isPassing || error instanceof ConnectionLost) || performance.now() > untilMs) throw error;
+      if (!mayPass(error) || performance.now() > untilMs) throw error;
       await pause(LOOK_MS);
     }
   }

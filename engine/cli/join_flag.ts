@@ -26,7 +26,7 @@ import {
 } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { checkReplaceable, inheritVote } from "./replace_node.ts";
-import { OPENED, bootstrapProperty, freeControllerPort, nodeListener, seatProperties } from "./seat.ts";
+import { OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties } from "./seat.ts";
 import type { Properties, Seat } from "./seat.ts";
 
 /** A node that was in the cluster before can go on without an answer. */
@@ -38,7 +38,7 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const dirs = directoriesOf(config);
   const meta = metaOf(dirs[0]);
   const remembered = meta === null ? null : readSeat(dirs[0]);
-  const address = ownAddress(config, remembered?.address ?? { host: await hostTowards(start, at) });
+  const address = ownAddress(start, remembered?.address ?? { host: await hostTowards(start, at) });
   if (isLoopback(address.host) && !isLoopback(at.host) && !isLoopback(await hostTowards(start, at))) {
     throw new UsageError(`--host ${address.host}: give the address by which other nodes reach this machine`);
   }
@@ -101,7 +101,7 @@ async function enter(start: NodeStart, target: JoinTarget, draft: Seat) {
   const nodeId = replaced ?? newId(config, found, draft.address);
   if (replaced !== undefined) await checkReplaceable(target, found, replaced);
   await target.open(found, draft.address.port);
-  const host = config.isSet("listeners") ? nodeListener(config).host : draft.address.host;
+  const host = listeningHost(config, draft.address);
   // Nodes of this machine that do not run now want their ports again.
   const spared = [...found.brokers, ...found.controllers]
     .filter((each) => replaced === undefined && each.host === draft.address.host).map(({ port }) => port);

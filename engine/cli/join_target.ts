@@ -14,7 +14,7 @@ import type { HostAndPort } from "../model/member_config.ts";
 import { OPENING_LISTENER } from "../model/opening.ts";
 import { describeClusterRequest, describeClusterResponse } from "../wire/api/60_describe_cluster.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../wire/api/80_add_raft_voter.ts";
-import { describeQuorum } from "../client/described_quorum.ts";
+import { describeQuorum, mayPass } from "../client/described_quorum.ts";
 import type { DescribedQuorum } from "../client/described_quorum.ts";
 
 export interface FoundCluster extends DescribedQuorum {
@@ -69,7 +69,7 @@ export class JoinTarget {
       if (!includesOperation(about.clusterAuthorizedOperations, Operation.CLUSTER_ACTION)) {
         throw this.#denied("Describe and ClusterAction");
       }
-      const quorum = await describeQuorum({ any: (call, value) => client.call(call, value) });
+      const quorum = await describeQuorum({ any: client.call.bind(client) });
       const controllers = quorum.voters.flatMap(({ endpoints }) => parseListener(endpoints[0] ?? "") ?? [])
         .filter(({ host }) => isLoopback(this.#address.host) || !isLoopback(host));
       return { ...quorum, brokers: about.brokers, controllers };
@@ -107,7 +107,7 @@ export class JoinTarget {
       try {
         return await work();
       } catch (error) {
-        if (!(error instanceof ConnectionLost)) throw error;
+        if (!mayPass(error)) throw error;
         const text = `--join ${this.name}: ${error.message}`;
         closings = error.message.endsWith("is closed") ? closings + 1 : 0;
         if (closings === CLOSINGS_MAX) {

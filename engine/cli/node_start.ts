@@ -35,11 +35,14 @@ export function controllerPortFlag(flags: Flags): number | null | undefined {
 }
 
 /** What the node was told; where that is nothing, or every address, `otherwise`. */
-export function ownAddress(config: BrokerConfig, otherwise: Partial<HostAndPort>): HostAndPort {
+export function ownAddress({ config, flags }: NodeStart, otherwise: Partial<HostAndPort>): HostAndPort {
   const listener = nodeListener(config);
-  const { host, port } = config.isSet("listeners")
-    ? { host: namedHost(config) ?? otherwise.host, port: listener.port || otherwise.port }
-    : { ...listener, ...otherwise };
+  const isPortTold = config.isSet("listeners");
+  // --port alone sets the listeners, too, with the default host.
+  const isHostTold = flags.has("host") || config.isSet("advertised.listeners") ||
+    isPortTold && !flags.has("port");
+  const host = isHostTold ? namedHost(config) ?? otherwise.host : otherwise.host ?? listener.host;
+  const port = isPortTold ? listener.port || otherwise.port : otherwise.port ?? listener.port;
   if (port === undefined) throw new UsageError("--port 0: in a cluster others must know the port");
   if (host === undefined) {
     throw new UsageError(`--host ${listener.host}: give the address by which other nodes reach this machine`);

@@ -3,7 +3,7 @@ import { NetError, SYSTEM_BUFFERS, isAnyHost } from "../io/net.ts";
 import type { Net } from "../io/net.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
-import { PORT_MAX, formatHostAndPort, formatListener } from "../model/listener.ts";
+import { PORT_MAX, formatHostAndPort, formatListener, isLoopback } from "../model/listener.ts";
 import type { Listener } from "../model/listener.ts";
 import { quorumPlace } from "../model/member_config.ts";
 import type { HostAndPort } from "../model/member_config.ts";
@@ -42,10 +42,16 @@ export function namedHost(config: BrokerConfig): string | null {
   return isAnyHost(host) ? null : host;
 }
 
+/** The default, this machine alone, gives way to the address that others know. */
+export function listeningHost(config: BrokerConfig, address: HostAndPort): string {
+  const { host, name } = nodeListener(config);
+  return isLoopback(host) && !config.listeners.advertised.has(name) ? address.host : host;
+}
+
 export function seatProperties(config: BrokerConfig, nodeId: number, seat: Seat): Properties {
   const { address, controllerPort, servers } = seat;
   const before = nodeListener(config);
-  const own = { ...before, port: address.port, ...(!config.isSet("listeners") && { host: address.host }) };
+  const own = { ...before, port: address.port, host: listeningHost(config, address) };
   const listeners = config.listeners.listeners.map((each) => (each === before ? own : each));
   const advertised = listeners.flatMap((each) => config.listeners.advertised.get(each.name) ??
     (isAnyHost(each.host) ? { ...each, host: address.host } : []));

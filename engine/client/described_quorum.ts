@@ -1,4 +1,7 @@
 import { ZERO_UUID } from "../base/uuid.ts";
+import { ErrorCode } from "../model/error_code.ts";
+import { KafkaError } from "../model/errors.ts";
+import { ConnectionLost } from "./connection_lost.ts";
 import { refuseError } from "./coordinators.ts";
 import type { Cluster } from "./cluster.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../wire/api/55_describe_quorum.ts";
@@ -61,4 +64,12 @@ export function isFollowing(quorum: DescribedQuorum, voter: DescribedQuorum["vot
 /** The voters stand in everybody's properties (kraft.version 0). */
 export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
   return voters.some(({ directoryId }) => directoryId === ZERO_UUID);
+}
+
+const PASSING: readonly ErrorCode[] =
+  [ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT];
+
+/** A node is away, another controller takes over, or the last change of voters is on its way. */
+export function mayPass(error: unknown): error is Error {
+  return error instanceof ConnectionLost || error instanceof KafkaError && PASSING.includes(error.errorCode);
 }

@@ -49,6 +49,7 @@ test("features are told, changed and refused by any broker", async () => {
 }, TIMEOUT_MS);
 
 test("the first may die, and all come back with their old commands, or without --join", async () => {
+  await b.untilVoters(1, 2, 3);
   await killAll(a);
   await b.until("cluster", /^1 .* not there/m);
   await b.says("produce --topic orders", "three\n");
