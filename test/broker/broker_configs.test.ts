@@ -17,7 +17,7 @@ const HEADER = new Uint8Array([1, 2, 3]);
 test.each([["one by one", incrementalAlterConfigsRequest, 1], ["all of a resource", alterConfigsRequest, 2]] as const)(
   "%s", async (_, message, version) => {
     const running = await startTestBroker();
-    const services = { store: running.store, random: new SystemRandom() };
+    const services = { access: null, store: running.store, random: new SystemRandom() };
     const ask = (...resources: [type: number, name: string, config: string, value: string][]) => {
       const asked = resources.map(([resourceType, resourceName, name, value]) =>
         ({ resourceType, resourceName, configs: [{ name, value, configOperation: 0 }] }));
