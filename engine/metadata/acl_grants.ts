@@ -1,7 +1,7 @@
 import type { Acl, OperationSet } from "../model/acl.ts";
 import { PatternType, Permission, WILDCARD, coveredBy } from "../model/acl.ts";
-import { lengthBit } from "./pattern_table.ts";
-import type { PatternTable } from "./pattern_table.ts";
+import { START, WHOLE, lengthBit } from "./pattern_table.ts";
+import type { PatternKind, PatternTable } from "./pattern_table.ts";
 import type { StoredAcl } from "./preserved.ts";
 
 /** What ACLs say together: allowed operations in the low half, denied in the high. 0: no ACL fits. */
@@ -20,26 +20,20 @@ export function allowedBy(verdict: Verdict): OperationSet {
   return verdict & (FITS - 1) & ~deniedBy(verdict);
 }
 
-/** Where the verdicts of all Grants of an index are. */
-export interface PatternTables {
-  readonly literal: PatternTable;
-  readonly prefixed: PatternTable;
-}
-
 /** The ACLs for one type of resource that hold for one principal, at one host or at all. */
 export class Grants {
   /** In those for all hosts: what is said to single ones besides. Null for most. */
   hosts: Map<string, Grants> | null = null;
-  readonly #tables: PatternTables;
+  readonly #table: PatternTable;
   readonly #id: number;
   #ofEveryName: Verdict = 0;
   /** Also of prefixes that are gone. */
   #prefixLengths = 0;
   readonly #byPattern = new Map<string, StoredAcl[]>();
 
-  /** No others in `tables` have this `id`. */
-  constructor(tables: PatternTables, id: number) {
-    this.#tables = tables;
+  /** No others in `table` have this `id`. */
+  constructor(table: PatternTable, id: number) {
+    this.#table = table;
     this.#id = id;
   }
 
@@ -53,19 +47,21 @@ export class Grants {
 
   /** About the resource of this name. */
   about(name: string): Verdict {
-    return this.#tables.literal.get(this.#id, name) | this.aboutAllThatBegin(name);
+    return this.#ofEveryName | this.#table.covering(this.#id, name, WHOLE, this.#prefixLengths);
   }
 
-  aboutAllThatBegin(start: string): Verdict {
-    if (this.#prefixLengths === 0) return this.#ofEveryName;
-    return this.#ofEveryName | this.#tables.prefixed.ofStarts(this.#id, start, this.#prefixLengths);
+  /** About every resource that the pattern of `acl` fits. */
+  aboutAllOf(acl: Acl): Verdict {
+    const [name, kind] = [acl.resourceName, kindOf(acl)];
+    if (kind === WHOLE && name === WILDCARD) return this.#ofEveryName;
+    return this.#ofEveryName | this.#table.covering(this.#id, name, kind, this.#prefixLengths);
   }
 
   add(acl: StoredAcl): void {
     const same = this.#byPattern.get(patternOf(acl)) ?? [];
     same.push(acl);
     this.#byPattern.set(patternOf(acl), same);
-    this.#note(acl, this.#tableOf(acl).get(this.#id, acl.resourceName) | verdictOf(acl));
+    this.#note(acl, this.#table.get(this.#id, acl.resourceName, kindOf(acl)) | verdictOf(acl));
   }
 
   remove(acl: StoredAcl): void {
@@ -77,23 +73,19 @@ export class Grants {
 
   #note(pattern: Acl, verdict: Verdict): void {
     const name = pattern.resourceName;
-    this.#tableOf(pattern).set(this.#id, name, verdict);
-    if (isPrefixed(pattern)) this.#prefixLengths |= lengthBit(name.length);
+    this.#table.set(this.#id, name, kindOf(pattern), verdict);
+    if (kindOf(pattern) === START) this.#prefixLengths |= lengthBit(name.length);
     else if (name === WILDCARD) this.#ofEveryName = verdict;
-  }
-
-  #tableOf(acl: Acl): PatternTable {
-    return isPrefixed(acl) ? this.#tables.prefixed : this.#tables.literal;
   }
 }
 
-/** Else literal: no other pattern can be created. */
-export function isPrefixed({ patternType }: Acl): boolean {
-  return patternType === PatternType.PREFIXED;
+/** No other pattern than a literal or a prefix can be created. */
+function kindOf({ patternType }: Acl): PatternKind {
+  return patternType === PatternType.PREFIXED ? START : WHOLE;
 }
 
 function patternOf(acl: Acl): string {
-  return `${isPrefixed(acl)} ${acl.resourceName}`;
+  return `${kindOf(acl)} ${acl.resourceName}`;
 }
 
 function verdictOf({ operation, permissionType }: Acl): Verdict {

@@ -9,7 +9,7 @@ import {
   WILDCARD,
   includesOperation,
 } from "../model/acl.ts";
-import { Grants, allowedBy, deniedBy, isPrefixed } from "./acl_grants.ts";
+import { Grants, allowedBy, deniedBy } from "./acl_grants.ts";
 import type { Verdict } from "./acl_grants.ts";
 import type { MetadataImage } from "./image.ts";
 import { PatternTable } from "./pattern_table.ts";
@@ -40,7 +40,7 @@ export class AclIndex {
   readonly #byType = new Map<number, Map<string, Grants>>();
   readonly #patterns = new Map<number, Grants>();
   readonly #isAllowedWithoutAcl: boolean;
-  readonly #tables = { literal: new PatternTable(), prefixed: new PatternTable() };
+  readonly #table = new PatternTable();
   #nextId = 0;
   #followed: SharedMap<Uint8Array> | null = null;
 
@@ -86,7 +86,7 @@ export class AclIndex {
     const isAllowing = (acl: StoredAcl): boolean => acl.permissionType === Permission.ALLOW &&
       (acl.operation === operation || acl.operation === Operation.ALL);
     const isOverruled = (acl: StoredAcl): boolean =>
-      sides.some((side) => includesOperation(deniedBy(aboutAllOf(acl, side)), operation));
+      sides.some((side) => includesOperation(deniedBy(side.aboutAllOf(acl)), operation));
     return sides.some(({ acls }) => acls.some((acl) => isAllowing(acl) && !isOverruled(acl)));
   }
 
@@ -114,7 +114,7 @@ export class AclIndex {
   }
 
   #changeIn<Key>(all: Map<Key, Grants>, key: Key, change: (grants: Grants) => void): void {
-    const grants = all.get(key) ?? new Grants(this.#tables, this.#nextId++);
+    const grants = all.get(key) ?? new Grants(this.#table, this.#nextId++);
     change(grants);
     if (grants.isEmpty) all.delete(key);
     else all.set(key, grants);
@@ -123,11 +123,4 @@ export class AclIndex {
 
 function verdictAt(grants: Grants | undefined, host: string, name: string): Verdict {
   return grants === undefined ? 0 : grants.about(name) | (grants.hosts?.get(host)?.about(name) ?? 0);
-}
-
-/** What `grants` say about every resource that the pattern of `acl` fits. */
-function aboutAllOf(acl: StoredAcl, grants: Grants): Verdict {
-  const name = acl.resourceName;
-  if (isPrefixed(acl)) return grants.aboutAllThatBegin(name);
-  return name === WILDCARD ? grants.aboutAllThatBegin("") : grants.about(name);
 }

@@ -1,12 +1,12 @@
 /**
- * PatternTable: 32 bits for each name of each owner, found by the whole name or the starts of a longer one.
+ * PatternTable: 32 bits for each pattern of each owner. A pattern is a whole name, or the start of names.
  * It lies in two flat arrays, because maps of objects and strings cost a lookup twenty misses of the
  * processor's cache (bench/micro/acl.bench.ts).
  *
  *   slots    | hash, place | 0, 0 | hash, place | ...       open addressing, at most half full
- *   entries  | 0 | owner, bits, length, characters (two in a number) | ...
+ *   entries  | 0 | owner, bits as a whole name, bits as a start, length, characters (two in a number) | ...
  *
- * An entry whose bits are 0 counts as absent, and is left out when the arrays are made anew.
+ * An entry whose bits are all 0 counts as absent, and is left out when the arrays are made anew.
  *
  * Owner: an AclIndex. Concurrency: none. Errors: none.
  */
@@ -18,22 +18,28 @@ export class PatternTable {
   #end = 1;
   #count = 0;
 
-  get(owner: number, name: string): number {
-    return this.#bitsAt(this.#find(hashOf(owner, name), owner, name, name.length));
+  get(owner: number, name: string, kind: PatternKind): number {
+    return this.#bitsAt(this.#find(hashOf(owner, name), owner, name, name.length), kind);
   }
 
-  /** The bits of all names that `name` begins with. `lengths` holds `lengthBit` of each name of the owner. */
-  ofStarts(owner: number, name: string, lengths: number): number {
+  /**
+   * The bits of all patterns that fit every name which the pattern of `name` and `kind` fits. `lengths` holds
+   * `lengthBit` of each start that the owner has.
+   */
+  covering(owner: number, name: string, kind: PatternKind, lengths: number): number {
+    const end = name.length;
     let bits = 0;
     let hash = firstHash(owner);
-    for (let length = 1; length <= name.length; length++) {
+    for (let length = 1; length <= end; length++) {
       hash = nextHash(hash, name.charCodeAt(length - 1));
-      if ((lengths & lengthBit(length)) !== 0) bits |= this.#bitsAt(this.#find(hash, owner, name, length));
+      if (length < end && (lengths & lengthBit(length)) === 0) continue;
+      const place = this.#find(hash, owner, name, length);
+      bits |= this.#bitsAt(place, START) | (length === end ? this.#bitsAt(place, kind) : 0);
     }
     return bits;
   }
 
-  set(owner: number, name: string, bits: number): void {
+  set(owner: number, name: string, kind: PatternKind, bits: number): void {
     const hash = hashOf(owner, name);
     let place = this.#find(hash, owner, name, name.length);
     if (place === 0) {
@@ -45,11 +51,11 @@ export class PatternTable {
       const first = 2 * (place + NAME);
       for (let at = 0; at < name.length; at++) this.#characters[first + at] = name.charCodeAt(at);
     }
-    this.#entries[place + BITS] = bits;
+    this.#entries[place + kind] = bits;
   }
 
-  #bitsAt(place: number): number {
-    return place === 0 ? 0 : this.#entries[place + BITS]!;
+  #bitsAt(place: number, kind: PatternKind): number {
+    return place === 0 ? 0 : this.#entries[place + kind]!;
   }
 
   /** The place of the entry for the first `length` characters of `name`, or 0. */
@@ -89,7 +95,7 @@ export class PatternTable {
     const kept: { readonly hash: number; readonly entry: Int32Array }[] = [];
     for (let slot = 0; slot < this.#slots.length; slot += 2) {
       const place = this.#slots[slot + 1]!;
-      if (this.#bitsAt(place) === 0) continue;
+      if ((this.#bitsAt(place, WHOLE) | this.#bitsAt(place, START)) === 0) continue;
       const entry = this.#entries.subarray(place, place + sizeOf(this.#entries[place + LENGTH]!));
       kept.push({ hash: this.#slots[slot]!, entry });
     }
@@ -105,9 +111,12 @@ export class PatternTable {
 const SLOTS_MIN = 8;
 /** The fields of an entry. */
 const OWNER = 0;
-const BITS = 1;
-const LENGTH = 2;
-const NAME = 3;
+export const WHOLE = 1;
+export const START = 2;
+const LENGTH = 3;
+const NAME = 4;
+
+export type PatternKind = typeof WHOLE | typeof START;
 
 /** Lengths that differ by 32 share a bit, which costs a lookup in vain. */
 export function lengthBit(length: number): number {
