@@ -44,7 +44,7 @@ async function view(): Promise<void> {
   }
   cluster.close();
   await using browser = await startChromium();
-  for (let round = 0; round < 10; round++) {
+  for (let round = 0; round < 6; round++) {
     const [place, selector] = round % 2 === 0 ? ["overview", ".figures"] : ["topics", "tbody tr"];
     await program.stop();
     ({ program, site } = await serve());
@@ -53,7 +53,9 @@ async function view(): Promise<void> {
       await page.addInitScript(shown(selector));
       await Bun.sleep(700); // a new window is busy with itself
       await page.goto(`${site.url}#/${place}`);
-      note(`${place}, ${visit}, ms`, await page.evaluate<number>("shown"));
+      const tookMs = await page.evaluate<number>("shown");
+      console.error(`${place}, ${visit}: ${Math.round(tookMs)} ms`);
+      note(`${place}, ${visit}, ms`, tookMs);
       note(`${place}, KB`, await page.evaluate<number>(WEIGHT) / 1000);
     }
   }

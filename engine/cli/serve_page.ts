@@ -52,7 +52,7 @@ export interface ServedPage {
 export function planPage(flags: Flags, probe: Net): PagePlan | null {
   const text = flags.text("page-port");
   if (text === "off") return null;
-  const token = process.env[TOKEN_VARIABLE] ?? null;
+  const token = process.env[TOKEN_VARIABLE] || null;
   if (token !== null && !/^[!-~]{16,256}$/.test(token)) {
     throw new UsageError(`${TOKEN_VARIABLE}: give 16 to 256 characters of ASCII, without spaces`);
   }

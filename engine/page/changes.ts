@@ -1,7 +1,8 @@
 /** Changes that are one request of Kafka's protocol. */
 import { CREATE_IN_CLUSTER, CREATE_TOPIC, DELETE_GROUP } from "../broker/needs.ts";
-import { DELETE_IN_CLUSTER, DELETE_TOPIC, WRITE_TOPIC } from "../broker/needs.ts";
+import { DELETE_IN_CLUSTER, DELETE_TOPIC, DESCRIBE_TOPIC, WRITE_TOPIC } from "../broker/needs.ts";
 import { GROUP_KEY, coordinatorOf, refuseError } from "../client/coordinators.ts";
+import { LATEST } from "../client/offsets.ts";
 import { partitionOfKey } from "../client/partitioner.ts";
 import { plainBatch } from "../model/records.ts";
 import { produceRequest, produceResponse } from "../wire/api/00_produce.ts";
@@ -9,11 +10,15 @@ import { createTopicsRequest, createTopicsResponse } from "../wire/api/19_create
 import { deleteTopicsRequest, deleteTopicsResponse } from "../wire/api/20_delete_topics.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../wire/api/42_delete_groups.ts";
 import type { Answer, Ask } from "./browser/api.ts";
+import { offsetsOf } from "./leaders.ts";
 import { crc32cOf } from "./records.ts";
+import { placesOf } from "./topics.ts";
 import { demand, may, topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 const TIMEOUT_MS = 20_000;
+const LOOK_MS = 50;
+const LOOKS_MAX = 200;
 const DELETE_BY_NAMES_VERSION = 5;
 
 export async function createTopic(visit: Visit, ask: Ask<"createTopic">): Promise<void> {
@@ -25,6 +30,18 @@ export async function createTopic(visit: Visit, ask: Ask<"createTopic">): Promis
     { topics: [{ name, numPartitions, replicationFactor, assignments: [], configs }], timeoutMs: TIMEOUT_MS },
   );
   refuseError(result.errorCode, name, result.errorMessage);
+  if (may(visit, DESCRIBE_TOPIC, name)) await untilServed(visit, name);
+}
+
+/** The browser shows a new topic next, and brokers hear of it a moment after their controller. */
+async function untilServed(visit: Visit, name: string): Promise<void> {
+  for (let look = 0; look < LOOKS_MAX; look++) {
+    const { image } = visit.broker.store;
+    const topic = image.topic(name);
+    const ends = topic === undefined ? [null] : await offsetsOf({ ...visit, image }, placesOf(topic), LATEST);
+    if (!ends.includes(null)) return;
+    await new Promise<void>((resolve) => visit.clock.after(LOOK_MS, resolve));
+  }
 }
 
 export async function deleteTopic(visit: Visit, { topic }: Ask<"deleteTopic">): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Answer, Api, Ask, Move, Stretch } from "./browser/api.ts";
 import { createTopic, deleteGroup, deleteTopic, produce } from "./changes.ts";
 import { findGroups, planReset, reset, showGroup } from "./groups.ts";
+import { ROWS_MAX } from "./listing.ts";
 import { describeCluster, overview } from "./nodes.ts";
 import { wholeMessage } from "./records.ts";
 import { findMessages } from "./search.ts";
@@ -78,6 +79,7 @@ export const ROUTES: Routes = {
       at: count,
       text: text(256),
       committed: truth,
+      rowsMax: whole(1, ROWS_MAX),
       rest: orNull(listOf(stretch, PARTITIONS_MAX)),
       after: orNull(listOf(orNull(count), PARTITIONS_MAX)),
     },

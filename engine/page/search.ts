@@ -102,7 +102,7 @@ class Search {
     const lanes = stretches.map((unread): Lane => ({ unread, hits: [] }));
     const call = new Turn(this.#visit.clock, CALL_MS);
     const rows: MessageRow[] = [];
-    for (let steps = 0; rows.length < ROWS_MAX;) {
+    for (let steps = 0; rows.length < this.#query.rowsMax;) {
       if (this.#turn.isOver) await this.#turn.next();
       const lane = this.#foremost(lanes);
       if (lane === null) break;

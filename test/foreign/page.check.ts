@@ -2,20 +2,21 @@
  * Chromium walks every view of the page: on a node of a cluster, started from the bundle as by `npm start`.
  * MILLRACE_SCREENSHOTS names a folder for pictures of each: light, dark, and on a phone.
  */
-import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { USERS } from "../broker/secured.ts";
+import { TRUST, USERS } from "../broker/secured.ts";
 import { Nodes, eventually } from "../node/nodes.ts";
 import { CHROMIUM, startChromium } from "../page/chromium.ts";
-import { LAUNCHED, QUICK_GROUPS, WAIT_MS, settings, startSite } from "../page/site.ts";
-import type { Site } from "../page/site.ts";
+import { LAUNCHED, QUICK_GROUPS, Site, WAIT_MS, startSite } from "../page/site.ts";
+import { certificatePath } from "../support/certificates.ts";
 import { Program } from "./support/process.ts";
 
 setDefaultTimeout(WAIT_MS);
 const PICTURES = process.env["MILLRACE_SCREENSHOTS"];
 const [DESK, PHONE] = [{ width: 1280, height: 800 }, { width: 390, height: 800 }];
+const PATIENT = { "broker.session.timeout.ms": "120000", "replica.lag.time.max.ms": "120000" };
 const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
 const ODD_GROUP = "정산/<b>فواتير</b>?#%";
 const LARGE = JSON.stringify({ lines: "one more line ".repeat(71_500), last: "the very end" });
@@ -69,8 +70,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
   }
 
   beforeAll(async () => {
-    const patient = ["broker.session.timeout.ms", "replica.lag.time.max.ms"].map((name) => [name, "120000"]);
-    nodes = new Nodes(["broker,controller", "broker", "broker"], { ...QUICK_GROUPS, ...Object.fromEntries(patient) });
+    nodes = new Nodes(["broker,controller", "broker", "broker"], { ...QUICK_GROUPS, ...PATIENT });
     const { config, dir } = nodes.node(1);
     [{ site }, browser] = await Promise.all([startSite(dir, ["--config", config], LAUNCHED), startChromium()]);
     await Promise.all([nodes.node(2).start(), nodes.node(3).start()]);
@@ -244,14 +244,23 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see("click click");
   });
 
-  test("a secured broker asks for a password", async () => {
-    const secured = await startSite(join(nodes.root, "secured"), settings({
-      "listeners": "SASL_PLAINTEXT://127.0.0.1:0",
-      "inter.broker.listener.name": "SASL_PLAINTEXT",
+  test("a secured cluster asks for a password, and is read over TLS", async () => {
+    const secured = new Nodes(["broker,controller", "broker"], {
+      ...PATIENT,
+      ...TRUST,
+      "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
+      "ssl.keystore.type": "PEM",
+      "ssl.keystore.location": certificatePath("server"),
       "sasl.enabled.mechanisms": "PLAIN",
-      "listener.name.sasl_plaintext.plain.sasl.jaas.config": USERS,
-    }), LAUNCHED);
-    await page.goto(secured.site.url);
+      "sasl.mechanism.inter.broker.protocol": "PLAIN",
+      "listener.name.plaintext.plain.sasl.jaas.config": USERS,
+    });
+    onTestFinished(() => secured.remove());
+    await secured.startAll();
+    const alice = await new Site(secured.node(2).log).as("alice", "wonder land");
+    await alice.create("kept", 2);
+    for (const partition of [0, 1]) await alice.call("produce", { topic: "kept", partition, key: null, value: "", headers: [] });
+    await page.goto(`${alice.url}#/topics/kept`);
     await field("User").fill("alice");
     await field("Password").fill("wrong");
     await press("Sign in");
@@ -259,7 +268,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await look("login");
     await field("Password").fill("wonder land");
     await press("Sign in");
-    await see("1 of 1");
+    await see("2 messages");
     await press("Sign out alice");
     await field("Password").waitFor();
   });

@@ -4,8 +4,9 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CompressionTypes } from "kafkajs";
+import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../engine/wire/api/76_share_group_heartbeat.ts";
 import { Program, freePort, run } from "../foreign/support/process.ts";
-import { eventually } from "../node/nodes.ts";
+import { ask, eventually } from "../node/nodes.ts";
 import { FROM_SOURCES, LIST, QUERY, QUICK_GROUPS, WAIT_MS, settings, startSite } from "./site.ts";
 import type { Site } from "./site.ts";
 
@@ -87,6 +88,11 @@ test("topics are sorted by their figures", async () => {
   expect(rows.at(-1)).toMatchObject({ name: "an-empty-one", bytes: 0 });
 });
 
+test("a node that is alone is a cluster of one", async () => {
+  const nodes = [{ address: site.broker, isInService: true, controller: "active" }];
+  expect(await site.call("cluster", {})).toMatchObject({ nodes, risks: [] });
+});
+
 test("a reset does what it showed, and nothing once the group has moved", async () => {
   const group = "billing";
   await site.commit(group, "events", [10, 20, 290]);
@@ -98,6 +104,13 @@ test("a reset does what it showed, and nothing once the group has moved", async 
   expect((await site.call("group", { group })).offsets.map(({ committed }) => committed)).toEqual([0, 5, 275]);
   expect(await site.refusal("reset", { group, moves })).toContain("has moved");
   await program.waitFor(/a change was made on the page.*reset.*billing/, WAIT_MS);
+});
+
+test("a share group is shown with its members", async () => {
+  const joining = { groupId: "shared", memberId: "m", memberEpoch: 0, subscribedTopicNames: ["events"] };
+  const port = Number(site.broker.split(":")[1]);
+  await eventually(() => ask(port, shareGroupHeartbeatRequest, shareGroupHeartbeatResponse, joining), (one) => one.errorCode === 0);
+  expect(await site.call("group", { group: "shared" })).toMatchObject({ type: "share", members: [{ id: "m" }] });
 });
 
 describe("guards", () => {

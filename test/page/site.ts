@@ -13,7 +13,7 @@ export const LAUNCHED = [Bun.which("node") ?? process.execPath, join(import.meta
 /** Only against hanging. */
 export const WAIT_MS = 300_000;
 export const LIST = { filter: "", sort: "name", descending: false, skip: 0, internal: false, topic: null };
-export const QUERY = { partition: null, start: "newest", at: 0, text: "", committed: false, rest: null, after: null } as const;
+export const QUERY = { partition: null, start: "newest", at: 0, text: "", committed: false, rowsMax: 50, rest: null, after: null } as const;
 export const QUICK_GROUPS = { "offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0" };
 
 export function settings(properties: Readonly<Record<string, string>>): string[] {

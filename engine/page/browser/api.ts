@@ -147,6 +147,7 @@ export interface MessageQuery {
   readonly at: number;
   readonly text: string;
   readonly committed: boolean;
+  readonly rowsMax: number;
   /** `rest` of the answer before, to go on. */
   readonly rest: readonly Stretch[] | null;
   /** `ends` of an answer before, to get what came since. */

@@ -13,6 +13,7 @@ import {
   notice,
   pagedTable,
   table,
+  withCommands,
 } from "./parts.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
@@ -45,7 +46,13 @@ export function clusterView(view: View): Child {
     return [
       risks.length === 0 && notice("good", "Nothing is at risk."),
       risks.map(({ advice, kind, what }) =>
-        notice(kind === "down" ? "bad" : "warn", h("b", {}, `${kind}: `), what, h("br"), `→ ${advice}`),
+        notice(
+          kind === "down" ? "bad" : "warn",
+          h("b", {}, `${kind}: `),
+          what,
+          h("br"),
+          withCommands(`→ ${advice}`),
+        ),
       ),
       table(
         [

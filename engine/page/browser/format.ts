@@ -34,7 +34,7 @@ export function duration(ms: number): string {
     [60_000, "min"],
   ] as const;
   const [length, name] = units.find(([each]) => ms >= each) ?? [1000, "s"];
-  return `${short(ms / length)} ${name}`;
+  return `${ms >= 10 * length ? Math.round(ms / length) : short(ms / length)} ${name}`;
 }
 
 /** In the zone of the browser: "2026-03-01 17:05:09.120". */

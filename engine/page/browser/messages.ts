@@ -48,6 +48,7 @@ export class Messages {
       at: Number(chosen("at")),
       text: chosen("text"),
       committed: chosen("committed") !== "",
+      rowsMax: PAGE_ROWS,
       rest: null,
       after: null,
     };
@@ -125,7 +126,7 @@ export class Messages {
   async #fill(walk: Walk, signal: AbortSignal): Promise<void> {
     for (let wanted = PAGE_ROWS; wanted > 0 && walk.last?.rest.length !== 0;) {
       this.#draw(walk, true);
-      const { rows } = await this.#step(walk, { rest: walk.last?.rest ?? null }, signal);
+      const { rows } = await this.#step(walk, { rest: walk.last?.rest ?? null, rowsMax: wanted }, signal);
       walk.rows = [...walk.rows, ...rows].slice(-ROWS_MAX);
       wanted -= rows.length;
     }
@@ -205,6 +206,12 @@ function excerpt(part: Excerpt | null, wanted: string): Child {
   if (isHex) return h("code.faint", {}, text);
   const at = wanted === "" ? -1 : text.toLowerCase().indexOf(wanted.toLowerCase());
   const end = at + wanted.length;
-  const marked = at < 0 ? text : [text.slice(0, at), h("mark", {}, text.slice(at, end)), text.slice(end)];
+  const marked =
+    at < 0 ? withFaintNames(text) : [text.slice(0, at), h("mark", {}, text.slice(at, end)), text.slice(end)];
   return h("code", { dir: "auto" }, marked);
+}
+
+/** In a line of JSON the eye looks for the values. */
+function withFaintNames(text: string): Child {
+  return text.split(/([{,]\s*"[^"]*":)/).map((part, at) => (at % 2 === 0 ? part : h("span.faint", {}, part)));
 }

@@ -35,8 +35,13 @@ export function notice(tone: Tone, ...text: Child[]): Child {
   return h("p", { className: `notice ${tone}`, role: tone === "bad" ? "alert" : "status" }, text);
 }
 
+/** The broker's sentences have commands in backticks. */
+export function withCommands(sentence: string): Child {
+  return sentence.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", {}, part)));
+}
+
 export function failure(error: unknown): Child {
-  return notice("bad", error instanceof Error ? error.message : String(error));
+  return notice("bad", withCommands(error instanceof Error ? error.message : String(error)));
 }
 
 export function nameLink(kind: "topics" | "groups", name: string): Child {

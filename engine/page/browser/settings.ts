@@ -45,7 +45,7 @@ export function settingList(view: View, resource: Resource): Child {
         );
       return pagedTable<Setting>(
         [
-          { title: "Name", cell: ({ help, name }) => h("code", { title: help ?? "" }, name) },
+          { title: "Name", cell: ({ help, name }) => h("code", { title: help ?? "" }, breakable(name)) },
           { title: "Value", cell: valueOf },
           {
             title: "Source",
@@ -62,6 +62,10 @@ export function settingList(view: View, resource: Resource): Child {
     REFRESH_MS,
   );
   return [h("div.row", {}, filterBox("Filter settings", list.refresh)), list.element];
+}
+
+function breakable(name: string): Child {
+  return name.split(/(?=\.)/).map((part) => [part, h("wbr")]);
 }
 
 function valueOf({ isSensitive, name, value }: Setting): Child {
