@@ -21,8 +21,8 @@ const TOKEN_VARIABLE = "MILLRACE_PAGE_TOKEN";
 /** A head is long when other programs of this machine have set cookies. */
 const LIMITS = { connectionsMax: 64, headBytesMax: 32 * 1024, bodyBytesMax: 2 * 1024 * 1024 };
 
-/** One for the process: a node that opens its data anew, when another joins, keeps it. */
-let madeToken: string | null = null;
+/** A node opens its data anew when another joins: the address that it printed must hold then. */
+let printed: { readonly port: number; readonly token: string } | null = null;
 
 export const PAGE_FLAGS = {
   "page-port": {
@@ -77,7 +77,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   const { host } = plan;
   const { listeners } = broker.store.config;
   const entrance = entranceOf(listeners, host);
-  const token = plan.token ?? (madeToken ??= broker.random.uuid());
+  const token = plan.token ?? printed?.token ?? broker.random.uuid();
   const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let page: Pages.Page | null = null;
   const answer = async (request: HttpRequest) => {
@@ -87,7 +87,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   };
   const tls = isLoopback(host) || entrance.tls === null ? null : encrypted(entrance.tls);
   let listener: Listener | null = null;
-  for (const port of plan.ports) {
+  for (const port of new Set([printed?.port ?? plan.ports[0], ...plan.ports])) {
     try {
       listener ??= serveHttp(net, { host, port, answer, ...LIMITS, ...(tls !== null && { tls }) });
     } catch (error) {
@@ -97,6 +97,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
     }
   }
   if (listener === null) return null;
+  printed = { port: listener.port, token };
   if (!isLoopback(host) && tls === null) {
     broker.logger.warn("the page is served beyond this machine in the clear: put a proxy with TLS before it");
   }

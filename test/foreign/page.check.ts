@@ -72,8 +72,10 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
   beforeAll(async () => {
     nodes = new Nodes(["broker,controller", "broker", "broker"], { ...QUICK_GROUPS, ...PATIENT });
     const { config, dir } = nodes.node(1);
-    [{ site }, browser] = await Promise.all([startSite(dir, ["--config", config], LAUNCHED), startChromium()]);
+    [{ site }, browser] = await Promise.all([startSite(dir, ["--config", config, "--page-port", "0"], LAUNCHED), startChromium()]);
     await Promise.all([nodes.node(2).start(), nodes.node(3).start()]);
+    // The first node opens its data anew when others come. Its page keeps the address.
+    await eventually(() => site.call("overview", { since: 0 }), ({ brokersInService }) => brokersInService === 3);
     await site.create("orders", 6, 3);
     await site.create("clicks", 3, 1);
     await site.create("documents", 1, 3);
@@ -258,6 +260,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     onTestFinished(() => secured.remove());
     await secured.startAll();
     const alice = await new Site(secured.node(2).log).as("alice", "wonder land");
+    await eventually(() => alice.call("overview", { since: 0 }), ({ brokersInService }) => brokersInService === 2);
     await alice.create("kept", 2);
     for (const partition of [0, 1]) await alice.call("produce", { topic: "kept", partition, key: null, value: "", headers: [] });
     await page.goto(`${alice.url}#/topics/kept`);
