@@ -8,11 +8,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { chromium } from "playwright-core";
 import { quantile } from "../engine/bench/statistics.ts";
 import { Cluster } from "../engine/client/cluster.ts";
 import { createTopicsRequest, createTopicsResponse } from "../engine/wire/api/19_create_topics.ts";
 import { Program, mustRun } from "../test/foreign/support/process.ts";
-import { startChromium } from "../test/page/chromium.ts";
+import { CHROMIUM, CHROMIUM_FLAGS } from "../test/page/chromium.ts";
 import { LIST, startSite } from "../test/page/site.ts";
 import type { Site } from "../test/page/site.ts";
 import { processMemory } from "./load/machine.ts";
@@ -32,6 +33,8 @@ function note(name: string, value: number): void {
 const shown = (selector: string) => `globalThis.shown = new Promise((resolve) => new MutationObserver(() =>
   document.querySelector("${selector}") && requestAnimationFrame(() => setTimeout(() => resolve(performance.now())))
 ).observe(document, { childList: true, subtree: true }))`;
+const STEPS = `performance.getEntries().filter((one) => one.responseEnd).map((one) =>
+  [new URL(one.name).pathname, one.requestStart | 0, "to", one.responseEnd | 0].join(" ")).join(", ")`;
 const WEIGHT = "performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)";
 
 async function view(): Promise<void> {
@@ -43,22 +46,26 @@ async function view(): Promise<void> {
     await cluster.any({ request: createTopicsRequest, response: createTopicsResponse }, { topics });
   }
   cluster.close();
-  await using browser = await startChromium();
-  for (let round = 0; round < 6; round++) {
+  // Started here, so that it is scheduled like the broker: Playwright would detach it.
+  const flags = ["--headless", "--no-sandbox", "--disable-background-networking", "--disable-component-update", ...CHROMIUM_FLAGS];
+  const started = Program.start([CHROMIUM!, ...flags, "--remote-debugging-port=0", `--user-data-dir=${root}/browser`, "about:blank"]);
+  const browser = await chromium.connectOverCDP((await started.waitFor(/(ws:\S+)\n/, 60_000))[1]);
+  for (let round = 0; round < 4; round++) {
     const [place, selector] = round % 2 === 0 ? ["overview", ".figures"] : ["topics", "tbody tr"];
     await program.stop();
     ({ program, site } = await serve());
     for (const visit of ["first visitor of the process", "later visitor"]) {
       await using page = await browser.newPage(); // with an empty cache
       await page.addInitScript(shown(selector));
-      await Bun.sleep(700); // a new window is busy with itself
+      await Bun.sleep(2_000); // a new window is busy with itself
       await page.goto(`${site.url}#/${place}`);
       const tookMs = await page.evaluate<number>("shown");
-      console.error(`${place}, ${visit}: ${Math.round(tookMs)} ms`);
+      console.error(`${place}, ${visit}: ${Math.round(tookMs)} ms (${await page.evaluate<string>(STEPS)})`);
       note(`${place}, ${visit}, ms`, tookMs);
       note(`${place}, KB`, await page.evaluate<number>(WEIGHT) / 1000);
     }
   }
+  await started.stop();
   await beside("sorting all by size", site, "topic-0-0", () => site.call("topics", { ...LIST, sort: "bytes" }));
 }
 

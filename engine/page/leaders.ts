@@ -9,7 +9,7 @@ import { may, unheard } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 /** Of one request, so that neither it nor its answer holds the loop. */
-const PARTITIONS_MAX = 250;
+const PARTITIONS_MAX = 100;
 
 type ByTopic = { readonly topic: string; readonly partitions: number[] }[];
 type Told = readonly [key: string, figure: number];

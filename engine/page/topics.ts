@@ -9,7 +9,7 @@ import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { may, topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
-const TOPICS_AT_ONCE = 250;
+const TOPICS_AT_ONCE = 50;
 /** An older look says nothing of the rate now. */
 const RATE_MS_MAX = 120_000;
 const LIFE_MS_A_TOPIC = 1;
@@ -76,8 +76,7 @@ export function stateOf({ partitions }: TopicImage): TopicRow["state"] {
 async function visibleTopics(visit: Visit, filter: string, withInternal: boolean): Promise<TopicImage[]> {
   const { clock, image } = visit;
   const turn = new Turn(clock);
-  const all =
-    inOrder.get(image) ?? [...image.topics()].sort((one, other) => (one.name < other.name ? -1 : 1));
+  const all = inOrder.get(image) ?? byName(image);
   inOrder.set(image, all);
   const wanted = filter.toLowerCase();
   const isShown = ({ name }: TopicImage) =>
@@ -90,6 +89,13 @@ async function visibleTopics(visit: Visit, filter: string, withInternal: boolean
     visible.push(...all.slice(at, at + TOPICS_AT_ONCE).filter(isShown));
   }
   return visible;
+}
+
+/** Texts are sorted natively; a comparing function would run cold, for the first view. */
+function byName(image: MetadataImage): TopicImage[] {
+  const topics = new Map<string, TopicImage>();
+  for (const topic of image.topics()) topics.set(topic.name, topic);
+  return [...topics.keys()].sort().map((name) => topics.get(name)!);
 }
 
 function extentsOf(visit: Visit, places: readonly TopicPartition[]) {

@@ -95,14 +95,14 @@ export function trends(): (name: string, value: number | null) => Child {
     const values = [...(seen.get(name) ?? []), ...(value === null ? [] : [value])].slice(-TREND_POINTS);
     seen.set(name, values);
     const peak = Math.max(0, ...values);
+    if (peak === 0) return null;
     return svg(
       "svg",
       { ...BOX, class: "trend colour0", "aria-hidden": "true" },
-      peak > 0 &&
-        curve(
-          values.map((each, at) => [(at / (values.length - 1 || 1)) * 100, each]),
-          peak,
-        ),
+      curve(
+        values.map((each, at) => [(at / (values.length - 1 || 1)) * 100, each]),
+        peak,
+      ),
     );
   };
 }

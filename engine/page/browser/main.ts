@@ -123,11 +123,15 @@ function drawView(session: Session): void {
   const [, item, tab] = path();
   isSignedIn = node !== null;
   drawSide(session);
+  const isFirst = !main.hasChildNodes();
   main.replaceChildren();
-  main.focus({ preventScroll: true });
   const { signal } = leaving;
   show(main, node === null ? loginView(session) : currentSection(session)!.open({ node, signal }, item, tab));
   document.title = `${main.querySelector("h1")?.textContent} · Millrace`;
+  // To move the focus lays everything out, which the first view need not wait for.
+  if (isFirst) return;
+  main.focus({ preventScroll: true });
+  scrollTo(0, 0);
 }
 
 function switchTheme(): void {
