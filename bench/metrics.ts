@@ -23,6 +23,7 @@ import type { BrokerOptions, Target } from "./load/targets.ts";
 
 const PARTITIONS = 10_000;
 const GROUPS = 1_000;
+const WARMING_ROUNDS = 2;
 const SCRAPES = 30;
 const STORED_BATCHES = 2_000;
 
@@ -102,16 +103,17 @@ async function cost(): Promise<void> {
     await createTopic(broker.port, { name: "t", partitions: 1, configs: {} });
     await slice(broker, { mode: "produce", count: STORED_BATCHES });
   }
+  await scrape(); // the first one loads its code
   const scraping = setInterval(() => void scrape(), 1_000);
   for (const settings of [
     { "mode": "fetch", "connections": 10, "batches": STORED_BATCHES },
     { "mode": "produce", "connections": 10, "in-flight": 10, "coalesce": 10 },
   ] as Record<string, string | number>[]) {
     const rounds: Map<Target, Figures>[] = [];
-    for (let round = 0; round <= Number(values.rounds); round++) {
+    for (let round = -WARMING_ROUNDS; round < Number(values.rounds); round++) {
       const pair = new Map<Target, Figures>();
       for (const broker of round % 2 === 0 ? [plain, measured] : [measured, plain]) pair.set(broker, await slice(broker, settings));
-      if (round > 0) rounds.push(pair); // the first one warms up
+      if (round >= 0) rounds.push(pair);
     }
     for (const figure of ["requestsPerSecond", "cpuUsPerRequest"] as const) {
       const { high, low, median } = bootstrapMedian(rounds.map((pair) => pair.get(measured)![figure] / pair.get(plain)![figure]), 1);
