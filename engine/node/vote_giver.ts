@@ -95,7 +95,7 @@ export class VoteGiver {
   async #carryOut({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
     const { clusterId, logger, quorum: { image, requests } } = this.#options;
     const voter = { clusterId, voterId: id, voterDirectoryId: directoryId };
-    const listeners = image.controllers.get(id)!.endpoints;
+    const listeners = [...image.controllers.get(id)!.endpoints];
     const added = { ...voter, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: true };
     const { errorCode, errorMessage } = kind === "add"
       ? await requests.addRaftVoter(added, ADD_VERSION)

@@ -5,13 +5,14 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { TIMEOUT_MS, machines } from "../../node/machines.ts";
+import { machines } from "../../node/machines.ts";
 import type { Machine } from "../../node/machines.ts";
 import { MAIN, problemsIn } from "../support/millrace.ts";
 import { Program, hasProgram, mustRun } from "../support/process.ts";
 import { SteadyLoad } from "../support/steady_load.ts";
 import { whyNoKafka } from "./kafka.ts";
 
+const TIMEOUT_MS = 900_000;
 const ROOT = join(import.meta.dir, "../../..");
 /** The first release, which knew no cluster, and the one before this. */
 const [FIRST, BEFORE] = ["b466281", "60d37ca"];
