@@ -15,9 +15,9 @@ import { Program, freePort, hasProgram, mustRun, run } from "./support/process.t
 
 const DOCS = join(import.meta.dir, "../../docs/monitoring");
 const ALERTS = join(DOCS, "alerts.yml");
-const SECONDS = Number(process.env["MILLRACE_SECONDS"] ?? 6);
-/** A scrape may take as long as this. A long run meets the worst moments of a busy machine. */
-const SCRAPE_SECONDS = SECONDS > 60 ? 5 : 2;
+const SECONDS = Number(process.env["MILLRACE_SECONDS"] ?? 10);
+/** Prometheus waits no longer for a scrape than until the next one, and the machine may be busy. */
+const SCRAPE_SECONDS = 5;
 const HAS_PROMETHEUS = hasProgram("prometheus") && hasProgram("promtool");
 const HAS_EXPORTER = hasProgram("kafka_exporter");
 if (!HAS_PROMETHEUS) console.log("skipped: scraping needs prometheus and promtool");
@@ -87,7 +87,8 @@ async function startBoth(): Promise<void> {
     "--metrics-port", String(metricsPort), "--set", "group.initial.rebalance.delay.ms=0",
   ]).waitFor(/^millrace ready/m, 120_000);
   await admin.createTopics({ topics: [{ topic: "orders", numPartitions: PARTITIONS }] });
-  await scrape(metricsPort); // from the sources, the first one compiles
+  // From the sources, these compile when they are first asked for.
+  await Promise.all([scrape(metricsPort), admin.describeGroups(["billing"])]);
   writeFileSync(join(root, "prometheus.yml"), readFileSync(join(DOCS, "prometheus.yml"), "utf8")
     .replaceAll("15s", `${SCRAPE_SECONDS}s`).replace("9644", String(metricsPort)).replace("alerts.yml", ALERTS));
   Program.start([
