@@ -77,6 +77,8 @@ export class Faults {
   #strikeQuorum: (() => void) | null = null;
   #isCalm = false;
   count = 0;
+  /** When the last request that was held up arrives. */
+  lateUntilMs = 0;
 
   constructor(options: FaultsOptions) {
     this.#options = options;
@@ -257,6 +259,7 @@ export class Faults {
       const isKilled = sender !== undefined && chance.is(0.7);
       const ms = LATE_MS_MIN + chance.below(CUT_MS_MAX);
       this.#tell(`${findApi(key)!.name} of ${from} is ${ms} ms late${isKilled ? ", who starts anew" : ""}`);
+      this.lateUntilMs = Math.max(this.lateUntilMs, network.time.nowMs + ms);
       if (isKilled) this.#after(0, () => this.#kill(sender, 0));
       return ms;
     };

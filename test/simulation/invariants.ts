@@ -1,5 +1,7 @@
 /** What must be true of a cluster's replicas at every moment. Looks into the brokers, as no client could. */
 import type { MetadataImage } from "../../engine/metadata/image.ts";
+import { batchesIn } from "../../engine/model/batch_run.ts";
+import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/model/record_batch.ts";
 import type { Partition } from "../../engine/partition/partition.ts";
 import type { Cluster, Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
@@ -54,6 +56,17 @@ export class Invariants {
     const replica = { past: pasts[partition.index] ??= { leaders: [], committed: 0 }, committed: 0 };
     this.#replicas.set(partition, replica);
     return replica;
+  }
+}
+
+/** Nothing that was fenced has got into this log: no batch or marker lies behind one of a later epoch of its producer. */
+export function checkFencing(index: number, log: Uint8Array): void {
+  const epochs = new Map<number, number>();
+  for (const { start } of batchesIn(log, 0, log.length)) {
+    const [id, epoch] = [producerIdOf(log, start), producerEpochOf(log, start)];
+    const before = epochs.get(id) ?? epoch;
+    if (epoch < before) throw new Violation(`${index}:${baseOffsetOf(log, start)} is of epoch ${epoch} of producer ${id}, behind epoch ${before}`);
+    epochs.set(id, epoch);
   }
 }
 

@@ -10,6 +10,8 @@ import { ShareReader } from "./share_reader.ts";
 export interface StoryClient {
   readonly name: string;
   readonly act: (chance: Chance) => Promise<void>;
+  /** Though enough is done. */
+  readonly goesOn?: () => boolean;
 }
 
 /** `caller`: a client of this name. `isOver`: nobody begins anything any more. `filled`: whose disks fill up. */

@@ -18,7 +18,7 @@ import { damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
 import { HastyProducer } from "./hasty_producer.ts";
 import { History, Violation } from "./history.ts";
-import { Invariants } from "./invariants.ts";
+import { Invariants, checkFencing } from "./invariants.ts";
 import type { Cluster, Machine } from "./machine.ts";
 import { moreClients } from "./more_clients.ts";
 import type { StoryClient } from "./more_clients.ts";
@@ -215,7 +215,7 @@ class Story {
   }
 
   #play(actors: readonly StoryClient[]): void {
-    for (const { act, name } of actors) this.#act(name, act).catch((error: unknown) => this.#fail(error));
+    for (const actor of actors) this.#act(actor).catch((error: unknown) => this.#fail(error));
   }
 
   #comeToRest(): void {
@@ -284,11 +284,13 @@ class Story {
         return producer.run(sends, chance.is(0.7), chance.below(SEND_PAUSE_MS_MAX));
       });
     });
+    // A late request does its harm to a later transaction.
+    const goesOn = () => this.#world.time.nowMs < this.#faults.lateUntilMs;
     const hasty = new HastyProducer(caller("hasty"));
     const reader = new Reader(caller("reader"), history);
     const committer = new Committer(caller("committer"), "g");
     return [
-      ...producers, ...transactions,
+      ...producers, ...transactions.map((each) => ({ ...each, goesOn })),
       client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
       client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
@@ -296,10 +298,10 @@ class Story {
     ];
   }
 
-  async #act(name: string, act: (chance: Chance) => Promise<void>): Promise<void> {
+  async #act({ act, goesOn, name }: StoryClient): Promise<void> {
     const chance = new Chance(Bun.hash.xxHash32(`${this.#options.seed} ${name}`));
     this.#busy.add(name);
-    while (!this.#isDone) {
+    while (!this.#isDone || goesOn?.() === true) {
       await new Promise<void>((resolve) => this.#world.time.after(chance.below(PAUSE_MS_MAX), resolve));
       await act(chance);
       this.#history.operations++;
@@ -354,6 +356,7 @@ class Story {
         return Buffer.from(readBytes(log, log.logStartOffset, log.logEndOffset));
       };
       const expected = bytesOn(leader);
+      checkFencing(index, expected);
       const other = replicas.find((id) => !bytesOn(id).equals(expected));
       if (other !== undefined) throw new Violation(`partition ${index} differs between ${leader} and ${other}`);
     }
