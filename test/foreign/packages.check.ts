@@ -98,9 +98,9 @@ test("one file: the page", async () => {
 
 test("one file: certificates, TLS and a password", async () => {
   const port = freePort();
-  await millrace(`secure --host localhost --port ${port}`);
-  const node = await serve("--dir", "safe", "--config", "secure/server.properties", "--set", `listeners=SASL_SSL://127.0.0.1:${port}`);
-  const at = `--bootstrap-server localhost:${port} --command-config secure/client.properties --topic t`;
+  await millrace(`secure keys --host localhost --port ${port}`); // every later node would take ./secure
+  const node = await serve("--dir", "safe", "--config", "keys/server.properties", "--set", `listeners=SASL_SSL://127.0.0.1:${port}`);
+  const at = `--bootstrap-server localhost:${port} --command-config keys/client.properties --topic t`;
   await millrace(`produce ${at}`, "secret\n");
   expect(await millrace(`consume ${at} --from-beginning --exit-at-end`)).toBe("secret\n");
   expect(await node.stop()).toBe(0);
