@@ -247,7 +247,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
   });
 
   test("a secured cluster asks for a password, and is read over TLS", async () => {
-    const secured = new Nodes(["broker,controller", "broker"], {
+    const secured = new Nodes(["controller", "broker", "broker"], {
       ...PATIENT,
       ...TRUST,
       "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
