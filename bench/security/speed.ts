@@ -4,6 +4,7 @@ import { createAclsRequest, createAclsResponse } from "../../engine/wire/api/30_
 import { connectAt } from "../../test/broker/secured.ts";
 import { deleteTopic } from "../load/admin.ts";
 import { touchMemory } from "../load/machine.ts";
+import type { Measured } from "../load/measurement.ts";
 import { newDir, removeDir, startMillrace } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
 import { KEYS, SLICE_MS, brokerOptions, inPairs, load, median, newTopic, startSecured } from "./pairs.ts";
@@ -73,8 +74,13 @@ export function tls(run: Run): Promise<void> {
 export function handshakes(run: Run): Promise<void> {
   return withTls(run, async (sides) => {
     for (const [resume, row] of ["new handshakes", "resumed handshakes"].entries()) {
-      await inPairs(run, { row, metrics: OF_REQUESTS }, sides, (side) =>
-        load(side, { resume, "duration-ms": 1_000 }, "tls_handshakes"));
+      const shares: Record<string, number> = {};
+      await inPairs(run, { row, metrics: OF_REQUESTS }, sides, async (side) => {
+        const measured = await load(side, { resume, "duration-ms": 1_000 }, "tls_handshakes");
+        shares[side.name] = (measured as Measured & { readonly resumed: number }).resumed / measured.requests;
+        return measured;
+      });
+      if (resume === 1) run.tell(`${row}: share that the broker took`, shares);
     }
   });
 }
