@@ -164,6 +164,11 @@ export class ProducerState {
     if (this.#guards.get(producerId) === guard) this.#guards.delete(producerId);
   }
 
+  /** Another log takes the place of this one, and knows none of its guards. */
+  orphanGuards(): void {
+    for (const guard of this.#guards.values()) guard.isOrphaned = true;
+  }
+
   /** Transactions that wait for their first batch. */
   get verificationCount(): number {
     return this.#guards.size;

@@ -14,6 +14,8 @@ import type { TimestampMs } from "../model/offsets.ts";
  * Owner: ProducerState. Never stored: after a restart verification begins again.
  */
 export class VerificationGuard {
+  /** The log that gave it out was replaced: its producer did nothing wrong, and has to ask again. */
+  isOrphaned = false;
   readonly startedMs: TimestampMs;
   /** The producer raises its epoch with each transaction (transaction.version 2). */
   readonly bumpsEpoch: boolean;

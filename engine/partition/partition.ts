@@ -301,6 +301,7 @@ export class Partition {
 
   /** The log was cut: this one has taken its place. Meanwhile this node may have begun to lead. */
   replaceLog(log: Log): void {
+    this.#log.producers.orphanGuards();
     this.#log = log;
     log.onStable(() => this.#logMoved());
     if (this.#sharedHighWatermark === null) return;
@@ -318,7 +319,7 @@ export class Partition {
     source: AppendSource,
     guard: VerificationGuard | null = null,
   ): AppendResult {
-    if (this.#isGone || this.#isFollowing) return this.#refuseGone();
+    if (this.#isGone || this.#isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
     const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard);
     if (!result.ok || result.duplicate) return result;
     const { traffic } = this;
