@@ -304,7 +304,7 @@ export class FollowedLog {
     this.#cancelWatch();
     try {
       if (this.#fault === null) await this.#keeper.close(this.#image, this.#replay.controls);
-      await this.#log.close();
+      if (this.#log.isOpen) await this.#log.close(); // a cut that failed leaves it closed
       return this.#fault === null;
     } catch (error) {
       this.#failed(error);

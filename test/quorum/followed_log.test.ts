@@ -127,6 +127,16 @@ describe("followed metadata", () => {
     expect(() => openMetadataLog(disk)).toThrow("belongs to a quorum of controllers 101, 100");
   });
 
+  test("can be closed after a cut that the disk refused", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(Buffer.concat([FIRST, batch(2, 2, set("lost"))]));
+    await log.flush();
+    disk.plan = () => "ENOSPC";
+    await log.cutAt(end(1, 2));
+    expect(await log.close()).toBe(false);
+  });
+
   test("is followed in memory when the disk fails, and says so", async () => {
     const disk = simulatedDisk();
     const { log, logger, told } = open(disk);
