@@ -96,7 +96,7 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
     part(harness, "n3", CONTROLLER);
     untilLedBy(harness, 2);
     network.mendAll();
-    harness.until(() => harness.partition("t").isr.length === 2);
+    harness.until(() => harness.partition("t").isr.length === 2, 4_000); // with the bug it fetches without a pause
     expect(harness.valuesAt(3, "t")).toEqual(["all", "a", "b", "c"]);
   },
   "uncommitted-reads": (harness) => {
