@@ -132,8 +132,8 @@ export class Page {
     const result = await route.serve(visit, ask);
     if (route.kind === "change") {
       const about = Object.fromEntries(Object.entries(ask).filter(([key]) => LOGGED_FIELDS.includes(key)));
-      logger.info("a change was made on the page", {
-        change: name,
+      // Floods are gathered by their words: many changes of one kind must not hide one of another.
+      logger.info(`a change was made on the page (${name})`, {
         ...about,
         user,
         peer: request.remoteAddress,
