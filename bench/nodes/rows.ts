@@ -155,7 +155,7 @@ export const EVENTS: readonly Row[] = [
   {
     name: "restart",
     figures: [{ label: "rolling restart: longest wait", unit: "s", goal: atMost(0.3), worstMax: 0.7 }],
-    samples: { millrace: 6, kafka: 3 },
+    samples: { millrace: 6, kafka: 2 },
     sample: async (trio, index) => [await longestGap(trio, SPREAD, async () => {
       await trio.nodes[index % trio.nodes.length]!.stop();
       await trio.makeWhole();
@@ -167,7 +167,7 @@ export const EVENTS: readonly Row[] = [
       { label: "leader killed: longest wait", unit: "s", goal: atMost(0.5), worstMax: 1.5 },
       { label: "active controller killed: until a topic is made", unit: "s", goal: atMost(0.7), worstMax: 2 },
     ],
-    samples: { millrace: 10, kafka: 3 },
+    samples: { millrace: 10, kafka: 2 },
     async sample(trio, index) {
       const victim = await victimOf(trio, index);
       let made = NaN;
