@@ -21,6 +21,8 @@ export interface TestChoice {
   readonly inParts?: boolean;
   /** Of its clients, in the place of the broker's plain address. */
   readonly settings?: Readonly<Record<string, string>>;
+  /** True: all its topics get one replica, whatever the tests ask for. */
+  readonly oneReplica?: boolean;
   has(test: DeclaredTest): boolean;
 }
 
@@ -59,7 +61,8 @@ export async function runTests(
   const settings = { "bootstrap.servers": broker.address, "test.timeout.multiplier": TIMEOUT_MULTIPLIER, ...choice.settings };
   writeFileSync(conf, Object.entries(settings).map(([name, value]) => `${name}=${value}\n`).join(""));
   const processes = planProcesses(readDeclaredTests().filter((test) => choice.has(test)), choice.inParts)
-    .flatMap((process) => wantedPart(process, options.wants) ?? []);
+    .flatMap((process) => wantedPart(process, options.wants) ?? [])
+    .map((process) => (choice.oneReplica === true ? { ...process, oneReplica: true } : process));
   const oneReplica = join(options.workDir, "one_replica.so");
   if (processes.some((process) => process.oneReplica)) {
     await mustRun(["gcc", "-shared", "-fPIC", "-o", oneReplica, join(import.meta.dir, "one_replica.c"), "-ldl"]);

@@ -127,6 +127,8 @@ async function runForeignCases(broker: BrokerUnderTest, ways: readonly Way[], op
   }
   if (await isReady(LIBRDKAFKA, { obtain: obtainLibrdkafka }, options)) {
     const settings = librdkafkaSettings(ways.find(({ name }) => name === "SASL_SSL.SCRAM-SHA-512")!);
-    await runTests(broker, only(LIBRDKAFKA), { protocol: "classic", scenario: "default", quickMode: false, settings, has: () => true });
+    await runTests(broker, only(LIBRDKAFKA), {
+      protocol: "classic", scenario: "default", quickMode: false, oneReplica: true, settings, has: () => true,
+    });
   }
 }
