@@ -55,6 +55,8 @@ export function acceptTls(
         const problem = socket.secured(isDone, clientAuth === "required");
         if (problem === null) return;
         const code = (error as { code?: string } | null)?.code ?? "no code";
+        // Load balancers and controllers connect and hang up, to see whether the port is open.
+        if (code === "ECONNRESET") return;
         onRefused?.(socket.remoteAddress, `${problem} (${code})`);
       },
       data: (_, bytes) => socket.received(bytes),

@@ -321,6 +321,15 @@ test("who speaks in the clear where TLS is spoken is hung up on, and told of", a
   expect(logged.join("\n")).toContain("a TLS handshake failed: it does not speak TLS");
 });
 
+test("who only looks whether a TLS port is open is not told of", async () => {
+  const lines: string[] = [];
+  const quiet = await startSecured({}, { logger: { ...SILENT_LOGGER, warn: (line) => void lines.push(line) } });
+  await new Promise((resolve) => connect(portOf(quiet, "TLS"), "127.0.0.1").end().on("error", resolve).on("close", resolve).resume());
+  await expect(connectAs(quiet, "TLS", {})).rejects.toThrow("is closed");
+  await quiet.stop();
+  expect(lines.filter((line) => line.includes("a TLS handshake failed"))).toHaveLength(1);
+});
+
 test("passwords are in no log line and no description", async () => {
   const admin = await connectAs(running, "OPEN", {});
   const call = { request: describeConfigsRequest, response: describeConfigsResponse };
