@@ -12,7 +12,7 @@
  * Packages stay outside (they carry native libraries), and every source keeps knowing its own folder:
  * native/ reads C sources that lie beside it.
  */
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { BuildOutput } from "bun";
@@ -86,12 +86,26 @@ function keepSourcePaths(path: string, text: string): string {
 /** What launcher.mjs calls a bundle: the beginning of a hash. Whatever else lies beside one is not ours. */
 const BUNDLE_NAME = /^[0-9a-f]{24}$/;
 
-/** Bundles of earlier states of the sources are of no more use. */
+/** Bundles of earlier states of the sources go, unless a broker runs from one: it may yet need later.js. */
 function removeOthers(folder: string): void {
+  const running = commandLines();
   for (const name of readdirSync(dirname(folder))) {
     if (name === basename(folder) || !BUNDLE_NAME.test(name)) continue;
+    if (running.includes(`/${name}/main.js`)) continue;
     rmSync(join(dirname(folder), name), { recursive: true, force: true });
   }
+}
+
+/** Of all processes, where the system tells. */
+function commandLines(): string {
+  const ids = existsSync("/proc") ? readdirSync("/proc").filter((name) => /^\d+$/.test(name)) : [];
+  return ids.map((id) => {
+    try {
+      return readFileSync(`/proc/${id}/cmdline`, "utf8");
+    } catch {
+      return ""; // it has ended meanwhile
+    }
+  }).join();
 }
 
 const outFile = process.argv[2];

@@ -273,6 +273,8 @@ function hashOfSources() {
   const visit = (folder) => {
     for (const entry of readdirSync(folder, { withFileTypes: true })) {
       const path = join(folder, entry.name);
+      // It is in no bundle, and npx sets its mode at each call.
+      if (entry.name === "launcher.mjs") continue;
       if (entry.isDirectory()) {
         visit(path);
       } else if (/\.(ts|mjs|css|html|svg)$/.test(entry.name)) {

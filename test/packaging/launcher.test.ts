@@ -325,6 +325,25 @@ describe("the bundled entry", () => {
     expect(bundles(root)).not.toContain("0123456789abcdef01234567");
   });
 
+  test("stays when npx has set the launcher's mode", async () => {
+    const root = makeTree("linked");
+    await launch(root, [], process.execPath);
+    const before = bundles(root);
+    chmodSync(join(root, "engine/cli/launcher.mjs"), 0o755);
+    await launch(root, [], process.execPath);
+    expect(bundles(root)).toEqual(before);
+  });
+
+  test.skipIf(process.platform !== "linux")("stays while a program runs from it, though the sources have changed", async () => {
+    const root = makeTree("linked", "console.log('runs'); setInterval(() => {}, 1000);\n");
+    await using running = spawnLauncher(root, [], process.execPath);
+    await running.stdout.getReader().read();
+    const [used] = bundles(root);
+    writeFileSync(join(root, "engine/cli/main.ts"), "console.log('new');\n");
+    expect((await launch(root, [], process.execPath)).stdout).toBe("new\n");
+    expect(bundles(root)).toContain(used!);
+  });
+
   test("is the broker alone for serve, and hands any other command over", async () => {
     const root = makeTree("linked", "console.log('every command');\n");
     const runsServe = "export const runProcess = async (table) => console.log((await table.serve()).name);\n";
