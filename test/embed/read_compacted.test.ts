@@ -58,7 +58,8 @@ test("goes on in the new file when one is replaced that it was waiting for", asy
   const { file } = opened.log.sealedSegments[0]!;
   // The disk takes its time for the first range, and a cleaning ends meanwhile.
   let isCold = true;
-  file.readCached = file.read.bind(file);
+  const CACHED_BYTES = 64; // a header, and none of the records
+  file.readCached = (target, at, length, position) => file.read(target, at, Math.min(length, CACHED_BYTES), position);
   file.isResident = () => !isCold;
   file.warm = async () => {
     isCold = false;
