@@ -1,6 +1,6 @@
 /** What lies in a folder of backups, and what becomes of damage, full disks and kills. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { appendFileSync, cpSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LiveNode } from "../../engine/backup/live_node.ts";
 import { Repository } from "../../engine/backup/repository.ts";
@@ -16,6 +16,7 @@ import { systemDisk } from "../../engine/io/disk_system.ts";
 import type { LeaderEpoch, Offset } from "../../engine/model/offsets.ts";
 import { stampBatch } from "../../engine/model/record_batch.ts";
 import { batchOf } from "../broker/harness.ts";
+import { until } from "../foreign/support/until.ts";
 import { unpackGolden } from "../support/golden.ts";
 import { SILENT, command, newPaths, refusal, restored, startNode } from "./world.ts";
 
@@ -36,6 +37,7 @@ test("only what is new is copied, old backups go, and all is private", async () 
   await using node = await startNode(path(), { t: { config: { "max.message.bytes": 9_000_000 } } });
   const large = "x".repeat(5_000_000);
   await node.append("t", [large]);
+  await until("the last file of a start", () => existsSync(`${node.dir}/__cluster_metadata-0/quorum-state`));
   await command("backup", node.dir, backups);
   await node.append("t", ["small"]);
   expect(JSON.parse(await command("backup", node.dir, backups, "--keep", 1, "--json")))
