@@ -47,6 +47,8 @@ export class Program {
   readonly #watchers = new Set<Watcher>();
   #look: Timer | null = null;
   #output = "";
+  /** For those who count lines of the output. */
+  keepsAll = false;
 
   static readonly #running = new Set<Program>();
 
@@ -78,10 +80,10 @@ export class Program {
     return this.#child.pid;
   }
 
-  /** Standard output and error as they came, at most the last megabyte. */
+  /** Standard output and error as they came, at most the last megabyte unless it `keepsAll`. */
   get output(): string {
     this.#output += this.#printed.readMore();
-    if (this.#output.length > OUTPUT_KEPT_MAX) this.#output = this.#output.slice(-OUTPUT_KEPT_MAX / 2);
+    if (!this.keepsAll && this.#output.length > OUTPUT_KEPT_MAX) this.#output = this.#output.slice(-OUTPUT_KEPT_MAX / 2);
     return this.#output;
   }
 

@@ -28,6 +28,8 @@ export class SteadyLoad {
   private constructor(producer: Program, consumer: Program) {
     this.#producer = producer;
     this.#consumer = consumer;
+    producer.keepsAll = true;
+    consumer.keepsAll = true;
   }
 
   get acknowledged(): string[] {
