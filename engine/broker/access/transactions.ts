@@ -39,6 +39,7 @@ import {
   WRITE_ID,
   WRITE_TOPIC,
 } from "../needs.ts";
+import { undescribed } from "../transaction_answers.ts";
 import {
   CLUSTER_DENIED,
   GROUP_DENIED,
@@ -160,16 +161,7 @@ const describeTransactions = onEach<
   typeof describeTransactionsResponse
 >()("transactionalIds", "transactionStates", {
   isAllowed: (id, rights) => rights.allow(DESCRIBE_ID, id),
-  refuse: (transactionalId) => ({
-    errorCode: NO_ID,
-    transactionalId,
-    transactionState: "",
-    transactionTimeoutMs: 0,
-    transactionStartTimeMs: 0,
-    producerId: 0,
-    producerEpoch: 0,
-    topics: [],
-  }),
+  refuse: (transactionalId) => undescribed(transactionalId, NO_ID),
   narrow: (state, rights) =>
     ({ ...state, topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)) }),
 });

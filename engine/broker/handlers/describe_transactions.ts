@@ -12,6 +12,7 @@ import { findApi } from "../../wire/apis.ts";
 import type { ValueOf } from "../../wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
+import { undescribed } from "../transaction_answers.ts";
 import { mapInTurns, once } from "../turns.ts";
 
 export const describeTransactions = servedApi(
@@ -31,7 +32,7 @@ async function handle(
 
 async function describe(transactionalId: string, call: Call) {
   const { errorCode, transaction } = await call.services.transactions.describe(transactionalId);
-  if (transaction === null || errorCode !== ErrorCode.NONE) return { ...NOTHING, transactionalId, errorCode };
+  if (transaction === null || errorCode !== ErrorCode.NONE) return undescribed(transactionalId, errorCode);
   return {
     errorCode,
     transactionalId,
@@ -43,13 +44,3 @@ async function describe(transactionalId: string, call: Call) {
     topics: Array.from(transaction.partitions, ([topic, indexes]) => ({ topic, partitions: [...indexes] })),
   };
 }
-
-/** What Kafka's answer holds beside an error. */
-const NOTHING = {
-  transactionState: "",
-  transactionTimeoutMs: 0,
-  transactionStartTimeMs: 0,
-  producerId: 0,
-  producerEpoch: 0,
-  topics: [],
-};
