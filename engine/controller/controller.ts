@@ -23,11 +23,12 @@ import {
   beginShutdown,
   changes,
   fenceBroker,
+  isLastInSync,
   leadsSomething,
+  relieveBroker,
   unfenceBroker,
   unregisterBroker,
 } from "./membership.ts";
-import { RecoveryState } from "./partition_change.ts";
 import { registerController } from "./plan_controllers.ts";
 import { cordonDirectories, loseDirectories, planDirectories } from "./plan_directories.ts";
 import type { PlacedReplica } from "./plan_directories.ts";
@@ -226,16 +227,22 @@ export class Controller {
 
   /**
    * Somebody has seen that the process of this broker is dead, having looked since `sinceMs`. Resolves to
-   * false when it was heard of meanwhile; and when a partition would rather lose records than wait for it:
-   * there only a whole session of silence is proof enough.
+   * false when it was heard of meanwhile; and when it is the last in sync of a partition: for that one only
+   * a whole session of silence is proof enough, while the others go on without it now.
    */
   async declareDead(brokerId: number, epoch: number, sinceMs: MonotonicMs): Promise<boolean> {
     const broker = this.#options.metadata.latest.brokers.get(brokerId);
     if (broker?.epoch !== epoch || this.#sessions.wasHeardSince(brokerId, sinceMs)) return false;
-    const records = broker.fenced ? [] : fenceBroker(this.#view(), brokerId);
-    if (records.some(losesRecords)) return false;
+    const view = this.#view();
+    if (isLastInSync(view, brokerId)) {
+      const records = relieveBroker(view, brokerId);
+      await this.#append(records);
+      const message = "a broker seems dead: it keeps only the partitions that have no other replica in sync";
+      if (records.length > 0) this.#options.logger.warn(message, { brokerId });
+      return false;
+    }
     this.#sessions.died(brokerId);
-    await this.#append(records);
+    await this.#append(broker.fenced ? [] : fenceBroker(view, brokerId));
     return true;
   }
 
@@ -349,9 +356,4 @@ export class Controller {
       this.#options.logger.warn("metadata could not be changed", { reason: error.message });
     });
   }
-}
-
-/** An unclean election. */
-function losesRecords(record: MetadataRecord): boolean {
-  return record.kind === "partitionChange" && record.value.leaderRecoveryState === RecoveryState.RECOVERING;
 }

@@ -23,6 +23,35 @@ export function fenceBroker(view: ClusterView, brokerId: number): MetadataRecord
   ];
 }
 
+/** Whether a partition has nobody else in sync who could lead it. */
+export function isLastInSync(view: ClusterView, brokerId: number): boolean {
+  for (const topic of view.image.topics()) {
+    const needsIt = (partition: PartitionImage) =>
+      partition.leader === brokerId && !hasOtherInSync(view, topic, partition, brokerId);
+    if (topic.partitions.some(needsIt)) return true;
+  }
+  return false;
+}
+
+/**
+ * The broker may be dead, and stays in service for the partitions that have nobody else: the others go on
+ * without it. Their leaders begin a new epoch, and so forget how far it had fetched: else they would wait for
+ * it, and ask to have it back.
+ */
+export function relieveBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
+  return changes(
+    view,
+    (partition, topic) =>
+      partition.isr.includes(brokerId) && hasOtherInSync(view, topic, partition, brokerId),
+    ({ isr }) => ({ isr: isr.filter((id) => id !== brokerId), beginsEpoch: true }),
+  );
+}
+
+function hasOtherInSync(view: ClusterView, topic: TopicImage, partition: PartitionImage, brokerId: number) {
+  const { canLead } = view.rulesOf(topic, partition);
+  return partition.isr.some((id) => id !== brokerId && canLead(id));
+}
+
 /** It is in service: whoever waited for it as a leader has one. */
 export function unfenceBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   const broker = view.broker(brokerId)!;

@@ -20,6 +20,8 @@ export interface PartitionEdit {
   readonly leaderRecoveryState?: number;
   /** Came back without all that they had acknowledged. */
   readonly lostReplicas?: readonly number[];
+  /** The leader epoch rises, even when the leader stays. */
+  readonly beginsEpoch?: boolean;
   /** By replica. */
   readonly directories?: ReadonlyMap<number, Uuid>;
 }
@@ -65,7 +67,7 @@ export function nextPartition(
   const startsAlone = hasLost || eligible.includes(leader);
   const isr = startsAlone ? [leader] : isrAfter(before, moved.isr, rules.hasElr);
   const recovery = edit.leaderRecoveryState ?? before.leaderRecoveryState;
-  const epochRises = isNew || !containsAll(moved.replicas, before.replicas) ||
+  const epochRises = isNew || edit.beginsEpoch === true || !containsAll(moved.replicas, before.replicas) ||
     rules.epochRisesOnShrink && !containsAll(isr, before.isr);
   const after: PartitionImage = {
     replicas: moved.replicas,

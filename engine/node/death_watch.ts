@@ -58,7 +58,7 @@ export class DeathWatch {
     for (const { fenced, id } of this.#options.image().brokers.values()) if (!fenced) void this.suspect(id);
   }
 
-  /** Resolves to true when the broker is found dead: then it is fenced, if it was not before. */
+  /** Resolves to true when the broker is found dead, and is fenced: see Controller.declareDead. */
   async suspect(brokerId: number): Promise<boolean> {
     const { clock, image, logger, role } = this.#options;
     const broker = image().brokers.get(brokerId);
