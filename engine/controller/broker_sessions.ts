@@ -93,6 +93,11 @@ export class BrokerSessions {
     this.#sessions.set(brokerId, { epoch, isFenced, heardMs: nowMs, metadataOffset, leavesAt: null });
   }
 
+  backdate(brokerId: number, heardMs: MonotonicMs): void {
+    const session = this.#sessions.get(brokerId);
+    if (session !== undefined) session.heardMs = heardMs;
+  }
+
   wasHeardSince(brokerId: number, ms: MonotonicMs): boolean {
     return (this.#sessions.get(brokerId)?.heardMs ?? -Infinity) > ms;
   }

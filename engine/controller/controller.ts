@@ -90,7 +90,7 @@ const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
  * Invariants:
  *  D1  whatever is answered is committed; what is planned next knows of it already
  *  D2  a broker is fenced once nothing was heard of it for a session, and not before a whole one of this
- *      controller's
+ *      controller's; half of one where its silence is known to have begun earlier
  *
  * Owner: whoever leads the metadata log, from `start` to `stop`. Concurrency: plans are made in the order
  * of the calls, each in one turn. Errors: KafkaError and Refusal with the code for the asker.
@@ -130,6 +130,16 @@ export class Controller {
     if (settings.balanceMs !== null) {
       this.#timers.push(clock.every(settings.balanceMs, () => this.#balanceLeaders()));
     }
+  }
+
+  /**
+   * Right after `start`: this node, which may be a broker, fell silent before the election. D2: one that
+   * lives could not be heard while nobody was active, and needs time to find this controller.
+   */
+  missedSince(nodeId: number, sinceMs: MonotonicMs): void {
+    const { clock, settings } = this.#options;
+    const earliestMs = clock.monotonicMs() - settings.sessionMs / 2;
+    this.#sessions.backdate(nodeId, Math.max(sinceMs, earliestMs) as MonotonicMs);
   }
 
   stop(): void {

@@ -9,7 +9,9 @@ import type { MetadataRecord } from "../metadata/records.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
-import type { LeadershipListener, LedLog } from "../quorum/metadata_quorum.ts";
+import { memberNumber } from "../model/member_config.ts";
+import type { MonotonicMs } from "../model/offsets.ts";
+import type { LeadershipListener, LedLog, Predecessor } from "../quorum/metadata_quorum.ts";
 import { withDynamicConfigs } from "../store/served_topics.ts";
 import { afterwards } from "../store/store_start.ts";
 
@@ -55,13 +57,18 @@ export class ControllerRole implements LeadershipListener {
     return withDynamicConfigs(this.#options.config, image);
   }
 
-  begin(epoch: number, log: LedLog): void {
-    const { logger } = this.#options;
+  begin(epoch: number, log: LedLog, predecessor?: Predecessor): void {
+    const { config, logger } = this.#options;
     logger.info("this node is the active controller", { epoch });
     if (log.latest.metadataVersion === 0) this.#found(log);
     const configOf = (image: MetadataImage) => this.configOf(image);
     this.#active = new Controller({ ...this.#options, metadata: log, configOf });
     this.#active.start();
+    if (predecessor !== undefined) {
+      // Sessions count from the last heartbeat, which was that old on average.
+      const ageMs = memberNumber(config, "broker.heartbeat.interval.ms") / 2;
+      this.#active.missedSince(predecessor.id, (predecessor.heardMs - ageMs) as MonotonicMs);
+    }
     this.#options.begun();
   }
 

@@ -1,6 +1,6 @@
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
-import type { Offset } from "../model/offsets.ts";
+import type { MonotonicMs, Offset } from "../model/offsets.ts";
 import type { ReplicaKey } from "./election.ts";
 import type { ImageListener } from "./followed_log.ts";
 import type { ServerAddress } from "./quorum_leader.ts";
@@ -20,10 +20,16 @@ export interface LedLog {
   settled(): Promise<MetadataImage>;
 }
 
+/** The leader that a node has followed last, and when that one answered last. */
+export interface Predecessor {
+  readonly id: number;
+  readonly heardMs: MonotonicMs;
+}
+
 /** Who decides for the cluster while this node leads. */
 export interface LeadershipListener {
   /** Everything committed before is in `log.latest`. */
-  begin(epoch: number, log: LedLog): void;
+  begin(epoch: number, log: LedLog, predecessor?: Predecessor): void;
   end(): void;
 }
 

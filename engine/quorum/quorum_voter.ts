@@ -17,7 +17,7 @@ import type { FollowedLogOptions, ImageListener } from "./followed_log.ts";
 import { Following } from "./following.ts";
 import { Introducing } from "./introducing.ts";
 import { Leading } from "./leading.ts";
-import type { LeaderListener, LeadershipListener, MetadataQuorum } from "./metadata_quorum.ts";
+import type { LeaderListener, LeadershipListener, MetadataQuorum, Predecessor } from "./metadata_quorum.ts";
 import { Peers } from "./peers.ts";
 import type { ServerAddress } from "./quorum_leader.ts";
 import type { QuorumRequests } from "./quorum_requests.ts";
@@ -120,6 +120,7 @@ export class QuorumVoter implements MetadataQuorum {
   #logWork: Promise<void> = Promise.resolve();
   /** For the time of one election: after that a slow network or disk gets all that it is allowed. */
   #hastyUntilMs = -Infinity;
+  #predecessor: Predecessor | undefined;
   #timer: Cancel = () => {};
   #state: "new" | "running" | "stopped" = "new";
 
@@ -433,7 +434,10 @@ export class QuorumVoter implements MetadataQuorum {
       log: this.#log,
       peers: this.#peers,
       exclusively: (work) => this.#exclusively(work),
-      served: () => this.#take({ kind: "served" }),
+      served: () => {
+        this.#predecessor = { id: leaderId, heardMs: clock.monotonicMs() };
+        this.#take({ kind: "served" });
+      },
       deserted: () => this.#deserted(),
       heard: (event) => this.#take(event),
       failed: (error) => this.#fail(error),
@@ -491,7 +495,8 @@ export class QuorumVoter implements MetadataQuorum {
       confirmed: () => this.#waitFor(this.#patienceMs()),
       begun: (metadata) => {
         this.#isActive = true;
-        for (const listener of this.#leadershipListeners) listener.begin(epoch, metadata);
+        for (const listener of this.#leadershipListeners) listener.begin(epoch, metadata, this.#predecessor);
+        this.#predecessor = undefined;
       },
     });
   }

@@ -52,3 +52,26 @@ test("a firewall refuses for a node that lives: its last replica leads on, and t
   produce("second");
   expect(stateOf("lone")).toEqual(before);
 });
+
+test("the active controller is frozen: what it led has another leader within a session, the election included", () => {
+  const { harness, stateOf, victim, world: { time } } = clusterWith("active", "leads");
+  const frozenMs = time.nowMs;
+  victim.freeze(60_000);
+  harness.until(() => stateOf(TOPIC).leader !== victim.id);
+  expect(time.nowMs - frozenMs).toBeWithin(SESSION_MS - 2_000, SESSION_MS - 900);
+});
+
+test("nobody was active for longer than a session: the broker beside the last controller has time to be heard", () => {
+  const { caller, cluster, harness, others, stateOf, victim, world } = clusterWith("active", "leads");
+  const before = stateOf("lone");
+  const hosts = [victim, ...others].map(({ seat }) => seat.controllerHost!);
+  for (const from of hosts) for (const to of hosts) if (from !== to) world.network.cut(from, to);
+  world.wait(caller.pause(2 * SESSION_MS));
+  world.network.mend(hosts[1]!, hosts[2]!);
+  world.network.mend(hosts[2]!, hosts[1]!);
+  harness.until(() => others.includes(cluster.active!));
+  world.wait(caller.pause(2_000));
+  world.network.mendAll();
+  world.wait(caller.pause(SESSION_MS));
+  expect(stateOf("lone")).toEqual(before);
+});
