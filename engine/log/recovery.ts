@@ -2,10 +2,12 @@ import { RunScan } from "../../native/scan.ts";
 import { assert } from "../base/assert.ts";
 import type { DiskFile } from "../io/disk.ts";
 import type { Offset } from "../model/offsets.ts";
+import { METADATA_TOPIC_NAME } from "../model/topic_name.ts";
 import { ActiveSegment } from "./active_segment.ts";
 import type { SegmentSettings } from "./active_segment.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "./epoch_checkpoint.ts";
 import { EpochHistory } from "./epoch_history.ts";
+import { EpochMender } from "./epoch_mender.ts";
 import type { LogEnvironment } from "./log_environment.ts";
 import type { ScanOutcome } from "./log_scan.ts";
 import { OFFSET_ENTRY_BYTES, entryPosition } from "./offset_index.ts";
@@ -23,6 +25,7 @@ import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 export interface RecoveryOptions {
   readonly environment: LogEnvironment;
   readonly dir: string;
+  readonly topic?: string;
   readonly settings: SegmentSettings;
   /** Compaction leaves gaps between offsets; elsewhere a gap is a loss. */
   readonly isCompacted: boolean;
@@ -43,6 +46,8 @@ export interface RecoveryReport {
   /** Bytes of batches cut off a torn tail; space reserved and never written does not count. */
   readonly truncatedBytes: number;
   readonly deletedSegments: number;
+  /** Batches whose leader epoch was damaged, and is right again. */
+  readonly mendedEpochs: number;
   readonly notes: readonly string[];
 }
 
@@ -98,6 +103,7 @@ class LogRecovery {
   readonly #snapshots: ProducerSnapshots;
   readonly #epochs: EpochHistory;
   readonly #storedEpochs: EpochHistory["entries"];
+  readonly #mender: EpochMender;
   readonly #notes: string[] = [];
   readonly #sealed: SealedSegment[] = [];
   #active: ActiveSegment | null = null;
@@ -133,6 +139,11 @@ class LogRecovery {
     this.#rememberedUpTo = options.isRemembered && !options.cleanStop ? this.#snapshots.newestWhole() : null;
     this.#epochs = this.#loadEpochs();
     this.#storedEpochs = this.#epochs.entries;
+    this.#mender = new EpochMender({
+      environment: options.environment,
+      stored: new EpochHistory(this.#storedEpochs),
+      isMetadata: options.topic === METADATA_TOPIC_NAME,
+    });
   }
 
   run(): RecoveredLog {
@@ -163,7 +174,8 @@ class LogRecovery {
         scannedBytes: this.#scannedBytes,
         truncatedBytes: this.#truncatedBytes,
         deletedSegments: this.#deletedSegments,
-        notes: this.#notes,
+        mendedEpochs: this.#mender.notes.length,
+        notes: [...this.#notes, ...this.#mender.notes],
       },
     };
   }
@@ -306,6 +318,7 @@ class LogRecovery {
       settings,
       producers: this.#producers,
       epochs: this.#epochs,
+      mender: this.#mender,
       scan: this.#scan,
       nowMs: environment.clock.wallMs(),
       isRemembered: this.#rememberedUpTo !== null,
@@ -318,6 +331,8 @@ class LogRecovery {
       this.#placeProducers(segment);
     }
     const from = segment.sizeBytes;
+    const nextPath = nextBase === null ? null : segmentPath(dir, nextBase, LOG_SUFFIX);
+    this.#mender.begin(segment.file, segment.nextOffset, nextPath);
     const { outcome, isDense } = rebuildSegment(context, segment);
     this.#scannedLogs.push(segment.files.log);
     this.#scannedUpTo = nextBase ?? segment.nextOffset;

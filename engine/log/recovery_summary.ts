@@ -13,6 +13,7 @@ const NAMED_MAX = 20;
 export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
   const sum = { logs: 0, left: 0, scannedBytes: 0, truncatedBytes: 0, deletedSegments: 0 };
   const cut: string[] = [];
+  let mendedEpochs = 0;
   for (const { log, needsRecovery } of entries) {
     if (needsRecovery) sum.left++;
     if (log === null) continue;
@@ -20,9 +21,10 @@ export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
     sum.scannedBytes += log.recovery.scannedBytes;
     sum.truncatedBytes += log.recovery.truncatedBytes;
     sum.deletedSegments += log.recovery.deletedSegments;
+    mendedEpochs += log.recovery.mendedEpochs;
     const isCut = log.recovery.truncatedBytes + log.recovery.deletedSegments > 0;
     if (isCut) cut.push(`${log.topic}-${log.partition}`);
   }
   if (cut.length > NAMED_MAX) cut.splice(NAMED_MAX, Infinity, "...");
-  return cut.length === 0 ? sum : { ...sum, cut: cut.join() };
+  return { ...sum, ...(cut.length > 0 && { cut: cut.join() }), ...(mendedEpochs > 0 && { mendedEpochs }) };
 }

@@ -7,6 +7,7 @@ import type { SegmentSettings } from "./active_segment.ts";
 import { endTransactionMarker } from "./control_record.ts";
 import { keptBelow } from "./kept_part.ts";
 import type { EpochHistory } from "./epoch_history.ts";
+import type { EpochMender } from "./epoch_mender.ts";
 import type { LogEnvironment } from "./log_environment.ts";
 import { scanLog } from "./log_scan.ts";
 import type { BatchVisitor, ScanOutcome } from "./log_scan.ts";
@@ -21,6 +22,7 @@ export interface RebuildContext {
   readonly settings: SegmentSettings;
   readonly producers: ProducerState;
   readonly epochs: EpochHistory;
+  readonly mender: EpochMender;
   readonly scan: RunScan;
   readonly nowMs: TimestampMs;
   /** Only the process died: see recovery.ts. */
@@ -68,11 +70,11 @@ export function startRebuild(
 
 /**
  * Scans the rest of a segment's log file and builds its indexes, the aborted transactions, producer state
- * and epochs from the batches that are whole, undamaged and in order. Changes no file: what follows the
- * valid part is still there, and is cut by `assumeWritten` once later segments are gone.
+ * and epochs from the batches that are whole, undamaged and in order. Writes only mended epochs: what follows
+ * the valid part is still there, and is cut by `assumeWritten` once later segments are gone.
  */
 export function rebuildSegment(context: RebuildContext, segment: ActiveSegment): RebuildOutcome {
-  const { environment, producers, epochs } = context;
+  const { environment, producers, epochs, mender } = context;
   const { files } = segment;
   const batch = new RowBatch();
   let isDense = true;
@@ -86,8 +88,8 @@ export function rebuildSegment(context: RebuildContext, segment: ActiveSegment):
     }
     const maxTimestamp = scan.maxTimestamp[row]! as TimestampMs;
     segment.account(scan.size[row]!, scan.lastOffset[row]! as Offset, maxTimestamp);
-    const epoch = scan.leaderEpoch[row]!;
-    if (epoch > epochs.latestEpoch) epochs.assign(epoch as typeof epochs.latestEpoch, first);
+    const epoch = mender.mend(files.log, scan, row, position);
+    if (epoch > epochs.latestEpoch) epochs.assign(epoch, first);
     batch.take(scan, row);
     const isControl = (batch.attributes & CONTROL_BIT) !== 0;
     const marker = isControl ? endTransactionMarker(bytes, start, start + scan.size[row]!) : null;
@@ -108,6 +110,10 @@ function misplacedReason(segment: ActiveSegment, scan: RunScan, row: number): st
     return `offset ${first} where ${segment.nextOffset} or more was expected`;
   }
   if (last < first) return `last offset ${last} below the first, ${first}`;
+  // No gap, but damage: the next batch begins where this one would end without it.
+  const isAhead = first > segment.nextOffset && row + 1 < scan.count &&
+    scan.baseOffset[row + 1] === segment.nextOffset + last - first + 1;
+  if (isAhead) return `offset ${first} where ${segment.nextOffset} was expected`;
   if (last - segment.baseOffset > SEGMENT_OFFSET_SPAN_MAX) {
     return `offset ${last} is too far from the segment's base`;
   }

@@ -38,7 +38,7 @@ test.each([false, true])("every epoch is known after a crash at any step (only t
     images.push({ disk: disk.kill(), recoveryPoint: log.recoveryPoint });
   }
   for (const [step, { disk: left, recoveryPoint }] of images.entries()) {
-    const recover = (found: Disk) => openLog({ disk: found, recoveryPoint, isRemembered }).log;
+    const recover = (found: Disk) => openLog({ disk: found, recoveryPoint, isRemembered, hasPeers: true }).log;
     const expected = Array.from({ length: step + 1 }, (_, epoch) => `${epoch} ${epoch}`);
     await enumerateCrashes({
       makeDisk: () => left,

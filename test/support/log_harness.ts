@@ -79,6 +79,7 @@ export interface Opening {
   /** The log's syncs go through a journal, which is replayed first. */
   readonly journal?: boolean;
   readonly unrememberedBytesMax?: number;
+  readonly hasPeers?: boolean;
 }
 
 /** What is wrong with the log's files, in lines; warnings are what an unclean stop may leave. */
@@ -122,9 +123,9 @@ export function openLog(opening: Opening = {}): OpenedLog {
   if (isJournaled) replayJournal(disk, DATA_DIR);
   const journal = { disk, dir: DATA_DIR, clock, random: noRandom, settings: EAGER_JOURNAL };
   const syncer = isJournaled ? { syncer: new Journal(journal) } : {};
-  const { unrememberedBytesMax = Infinity } = opening;
+  const { hasPeers = false, unrememberedBytesMax = Infinity } = opening;
   const environment = opening.environment ??
-    createLogEnvironment({ disk, clock, random: noRandom, codecs, unrememberedBytesMax, ...syncer });
+    createLogEnvironment({ disk, clock, random: noRandom, codecs, hasPeers, unrememberedBytesMax, ...syncer });
   const log = Log.open({
     environment,
     dir: opening.dir ?? LOG_DIR,
