@@ -1,22 +1,32 @@
 /**
  * A disk that does not keep what it has acknowledged. The others must make up for it, so this happens to one broker
- * of a cluster that is whole. Two kinds of damage are left out, because a broker does not notice them: that below
- * the place where recovery begins to read, and that of a leader epoch, which no checksum covers.
+ * of a cluster that is whole. Where recovery reads, the broker has to cope by itself. Below that place a check has to
+ * find it, and an operator does what docs/cluster.md says.
  */
+import type { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import { checkDirectory } from "../../engine/log/check/check.ts";
+import { RECOVERY_POINT_FILE, parseOffsetCheckpoint } from "../../engine/log/checkpoint_file.ts";
+import { CLEAN_SHUTDOWN_FILE } from "../../engine/log/clean_shutdown.ts";
 import { METADATA_LOG_DIRECTORY } from "../../engine/log/directory_names.ts";
 import { batchesIn } from "../../engine/model/batch_run.ts";
-import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf } from "../../engine/model/record_batch.ts";
+import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf, leaderEpochOf } from "../../engine/model/record_batch.ts";
 import type { Chance } from "../support/chance.ts";
 import { numberedId } from "../support/images.ts";
-import { DATA_DIR } from "../support/log_harness.ts";
+import { DATA_DIR, codecs } from "../support/log_harness.ts";
 import { TOPIC } from "./actors.ts";
+import { Violation } from "./history.ts";
 import type { WholeNode } from "./whole_node.ts";
+
+const OF_EPOCH = "a bit of a leader epoch flips";
 
 /** What becomes of the bytes of a batch. */
 const DECAYS: Readonly<Record<string, (batch: Uint8Array, chance: Chance) => void>> = {
   "a bit flips": (batch, chance) => {
     const at = chance.one([...batch.keys()].filter((each) => each < LEADER_EPOCH_AT || each >= MAGIC_AT));
     batch[at]! ^= 1 << chance.below(8);
+  },
+  [OF_EPOCH]: (batch, chance) => {
+    batch[LEADER_EPOCH_AT + chance.one([0, 1, 2, 3, 3, 3])]! ^= 1 << chance.below(8);
   },
   "a write was lost": (batch) => void batch.fill(0),
   "a write went to the wrong place": (batch, chance) => void batch.copyWithin(1 + chance.below(batch.length - 1), 0),
@@ -31,16 +41,52 @@ export function damage(node: WholeNode, chance: Chance): string {
     return `${node.name} has a new disk`;
   }
   const { index } = chance.one(logs);
-  const dir = `${DATA_DIR}/${chance.is(0.3) ? METADATA_LOG_DIRECTORY : `${TOPIC}-${index}`}`;
+  const isMetadata = chance.is(0.3);
+  const dir = `${DATA_DIR}/${isMetadata ? METADATA_LOG_DIRECTORY : `${TOPIC}-${index}`}`;
   const names = node.disk.exists(dir) ? node.disk.list(dir) : [];
   const name = names.findLast((each) => each.endsWith(".log"));
-  const readFrom = Number.parseInt(names.findLast((each) => each.endsWith(".snapshot")) ?? "0", 10);
+  const readFrom = isMetadata ? 0 : recoveryStart(node.disk, index, names);
   const bytes = node.disk.readAll(`${dir}/${name}`) ?? new Uint8Array();
-  const spans = [...batchesIn(bytes, 0, bytes.length)].filter((span) => baseOffsetOf(bytes, span.start) >= readFrom);
+  const decay = chance.one(Object.keys(DECAYS));
+  const isUnread = (start: number) => baseOffsetOf(bytes, start) < readFrom;
+  const spans = [...batchesIn(bytes, 0, bytes.length)].filter(({ start }, at, all) => {
+    if (isUnread(start)) return true;
+    // At the edge of an epoch that is in no file yet, another number can be as likely as the true one.
+    const isAlike = (other?: { start: number }) => other !== undefined && leaderEpochOf(bytes, other.start) === leaderEpochOf(bytes, start);
+    return decay !== OF_EPOCH || [-2, -1, 1].every((step) => isAlike(all[at + step]));
+  });
   if (spans.length === 0) return `${node.name} loses power`;
   const { end, start } = chance.one(spans);
-  const decay = chance.one(Object.keys(DECAYS));
+  const known = isUnread(start) ? findingsIn(node.disk, dir) : null;
+  const before = Buffer.from(bytes);
   DECAYS[decay]!(bytes.subarray(start, end), chance);
+  if (before.equals(bytes)) return `${node.name} loses power`;
   node.disk.install(`${dir}/${name}`, bytes);
-  return `${decay} on ${node.name}, in ${dir}/${name} from ${start} to ${end}`;
+  const told = `${decay} on ${node.name}, in ${dir}/${name} from ${start} to ${end}`;
+  if (known === null) return told;
+  if (findingsIn(node.disk, dir).every((line) => known.includes(line))) throw new Violation(`no check finds that ${told}`);
+  giveUpReplica(node.disk, dir);
+  return `${told}; it is found, and the folder removed`;
+}
+
+/** The newest snapshot that the recovery point vouches for. */
+function recoveryStart(disk: SimulatedDisk, index: number, names: readonly string[]): number {
+  const points = parseOffsetCheckpoint(disk.readAll(`${DATA_DIR}/${RECOVERY_POINT_FILE}`) ?? new Uint8Array());
+  const point = points.ok ? points.value.get(TOPIC, index) ?? 0 : 0;
+  const snapshots = names.filter((name) => name.endsWith(".snapshot")).map((name) => Number.parseInt(name, 10));
+  return snapshots.findLast((offset) => offset <= point) ?? 0;
+}
+
+/** What `millrace check` says of a folder. */
+export function findingsIn(disk: SimulatedDisk, dir: string): string[] {
+  return checkDirectory(disk, DATA_DIR, { codecs, isOfCluster: true })
+    .filter(({ path }) => path.startsWith(`${dir}/`))
+    .map(({ message, path, position }) => `${path} ${position?.start}: ${message}`);
+}
+
+/** On a node that is stopped: it copies the replica anew, and is no eligible leader until it has. */
+export function giveUpReplica(disk: SimulatedDisk, dir: string): void {
+  disk.remove(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`);
+  disk.removeTree(dir);
+  disk.syncDirectory(DATA_DIR);
 }

@@ -342,7 +342,9 @@ class PartitionChecker {
   #epochReason(scan: BatchScan): string | null {
     const reason = this.#continuity.epochReason(scan);
     if (reason === null || this.#check.isClean) return reason;
-    if (this.#check.epochsMayLag && this.#continuity.isNewEpoch(scan)) return null;
+    // The file is written before a snapshot that lets a recovery start later.
+    const isScanned = (this.#snapshots[this.#nextSnapshot]?.offset ?? Infinity) > this.#check.recoveryPoint;
+    if (this.#check.epochsMayLag && isScanned && this.#continuity.isNewEpoch(scan)) return null;
     // Perhaps the batch is younger than our copy of the epochs, or its line is gone by now.
     const bytes = this.#check.disk.readAll(`${this.#check.dir}/${EPOCH_CHECKPOINT_FILE}`);
     const parsed = bytes === null ? null : parseEpochCheckpoint(bytes);

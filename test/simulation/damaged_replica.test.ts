@@ -1,0 +1,89 @@
+/** Damage that no start reads: it is found, and the way of docs/cluster.md brings the replica back. */
+import { expect, test } from "bun:test";
+import { SILENT_LOGGER } from "../../engine/io/logger.ts";
+import type { Logger } from "../../engine/io/logger.ts";
+import { batchesIn } from "../../engine/model/batch_run.ts";
+import { BATCH_LENGTH_AT, LEADER_EPOCH_AT, MAGIC_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { DATA_DIR, readBytes } from "../support/log_harness.ts";
+import { IdempotentProducer, TOPIC } from "./actors.ts";
+import { findingsIn, giveUpReplica } from "./damage.ts";
+import { History } from "./history.ts";
+import { WholeHarness } from "./whole_harness.ts";
+import type { WholeNode } from "./whole_node.ts";
+
+const DIR = `${DATA_DIR}/${TOPIC}-0`;
+const FILE = `${DIR}/00000000000000000000.log`;
+const BATCHES = 6;
+/** So that the index leads a start past the first batches. */
+const VALUE_BYTES = 2_000;
+/** A byte of a batch, and its bit that flips. The batch has offset 2 and epoch 2. */
+const FLIPS = [
+  ["a record", RECORDS_AT + 3, 1],
+  ["the length", BATCH_LENGTH_AT, 1],
+  ["the offset, upwards", BATCH_LENGTH_AT - 1, 1],
+  ["the offset, downwards", BATCH_LENGTH_AT - 1, 2],
+  ["the epoch, upwards", MAGIC_AT - 1, 1],
+  ["the epoch, downwards", MAGIC_AT - 1, 2],
+  ["the epoch, beyond the leader's", LEADER_EPOCH_AT, 1],
+] as const;
+
+function bytesOn({ store }: WholeNode): Uint8Array {
+  const { log } = store!.partitions.find(TOPIC, 0)!;
+  return readBytes(log, 0, log.logEndOffset);
+}
+
+function flip({ disk }: WholeNode, batch: number, at: number, bit: number): void {
+  const bytes = disk.readAll(FILE)!;
+  bytes[[...batchesIn(bytes, 0, bytes.length)][batch]!.start + at]! ^= bit;
+  disk.install(FILE, bytes);
+}
+
+/** Three replicas in sync, of which the first leads. */
+function filled() {
+  const warnings: string[] = [];
+  const logger = (name: string): Logger => {
+    const warn: Logger["warn"] = (message, fields) => void warnings.push(`${name} ${message} ${JSON.stringify(fields)}`);
+    return { debug: SILENT_LOGGER.debug, info: SILENT_LOGGER.info, warn, error: warn };
+  };
+  const harness = new WholeHarness({ isApart: true, logger, properties: { "min.insync.replicas": "2" } });
+  const { caller, cluster, world } = harness;
+  const [first, second, third] = cluster.nodes as [WholeNode, WholeNode, WholeNode];
+  const state = () => cluster.image.topic(TOPIC)!.partitions[0]!;
+  const untilWhole = () => harness.until(() => state().leader === first.id && state().isr.length === 3);
+  const restart = (node: WholeNode, meanwhile = () => {}) => {
+    world.wait(node.stop());
+    meanwhile();
+    world.wait(node.start());
+  };
+  harness.createTopic(TOPIC, [1, 2, 3]);
+  restart(first);
+  untilWhole();
+  const producer = new IdempotentProducer(caller, new History());
+  for (let count = 0; count < BATCHES; count++) world.wait(producer.produce(0, String(count).repeat(VALUE_BYTES)));
+  return { harness, first, second, third, restart, state, untilWhole, warnings, whole: bytesOn(first) };
+}
+
+test.each(FLIPS)("a bit of %s: a check finds it, and the replica is copied anew", (_, at, bit) => {
+  const { first, restart, untilWhole, whole } = filled();
+  restart(first, () => flip(first, 2, at, bit));
+  untilWhole();
+  expect(findingsIn(first.disk, DIR).join()).toContain(FILE);
+  restart(first, () => giveUpReplica(first.disk, DIR));
+  untilWhole();
+  expect(bytesOn(first)).toEqual(whole);
+  expect(findingsIn(first.disk, DIR)).toEqual([]);
+});
+
+test("a replica that was given up is not elected, though it was eligible and all others are gone", () => {
+  const { first, harness: { world }, restart, second, state, third, untilWhole, whole } = filled();
+  world.wait(third.stop());
+  restart(first, () => {
+    expect(state()).toMatchObject({ leader: second.id, eligibleLeaderReplicas: [first.id] });
+    giveUpReplica(first.disk, DIR);
+    world.wait(second.stop());
+  });
+  expect(state().leader).toBe(-1);
+  for (const node of [second, third]) world.wait(node.start());
+  untilWhole();
+  expect(bytesOn(first)).toEqual(whole);
+});
