@@ -9,6 +9,7 @@ import { DiskFault, KafkaError } from "../model/errors.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
 import { leaderEpochOf } from "../model/record_batch.ts";
 import type { Partition } from "../partition/partition.ts";
+import { damageText, isInOrder } from "./batch_order.ts";
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 
 /** Who cuts logs: the data directory. */
@@ -98,13 +99,19 @@ export class Follower implements FollowedPartition {
     let settled: Promise<void> | null = null;
     for (const piece of records) {
       this.#options.rate.copied(this, piece.length);
-      for (const { end, start } of batchesIn(piece, 0, piece.length)) {
+      for (const span of batchesIn(piece, 0, piece.length)) {
+        const { end, start } = span;
         // Of a newer leader, which has taken over while the answer was on its way (KAFKA-18723): its
         // history may differ.
         if (leaderEpochOf(piece, start) > this.leaderEpoch) break;
+        if (!isInOrder(piece, span, this)) break;
         const appended = this.#partition.replicate([piece.subarray(start, end)]);
+        if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
         if (!appended.ok) throw new KafkaError(appended.errorCode, appended.message);
         ({ settled } = appended);
+      }
+      if (settled === null && piece.length > 0) {
+        throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, damageText(this.logEndOffset));
       }
     }
     this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
