@@ -32,10 +32,34 @@ export function positionOf(
     else if (scanner.lastOffset >= offset) return scanner.position;
   }
   while (scanner.next()) {
-    if (scanner.lastOffset >= offset) return scanner.position;
+    if (scanner.lastOffset < offset) continue;
+    const { baseOffset, position } = scanner;
+    if (baseOffset <= offset) return position;
+    requireTrueGap(segment, offset, position, scanner);
+    scanner.startAt(segment.file, position, end, recordsBytes);
+    scanner.next();
+    return position;
   }
   if (scanner.ended !== "end") throw damaged(segment, scanner);
+  requireTrueGap(segment, offset, end, scanner);
   return -1;
+}
+
+/**
+ * No batch has `offset`, and the next is at `position`. Compaction leaves that; but so does a damaged offset,
+ * which no checksum covers, and a reader would skip records. Then the batches around are out of order.
+ */
+function requireTrueGap(segment: ReadableSegment, offset: Offset, position: number, scanner: HeaderScanner) {
+  const { baseOffset, file, readableBytes, readableEnd } = segment;
+  const from = offset > baseOffset ? segment.positionBefore((offset - 1) as Offset) : 0;
+  scanner.start(file, from, readableBytes);
+  for (let least: number = baseOffset; scanner.next(); least = scanner.lastOffset + 1) {
+    if (scanner.baseOffset < least || scanner.lastOffset >= readableEnd) {
+      const text = `${file.path} is damaged near byte ${scanner.position}: offsets are out of order`;
+      throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
+    }
+    if (scanner.position > position) return;
+  }
 }
 
 function isAtOrBelow(segment: ReadableSegment, offset: Offset, { baseOffset }: HeaderScanner): boolean {

@@ -9,6 +9,7 @@ import type { LeaderEpoch, MonotonicMs, Offset } from "../model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../wire/api/02_list_offsets.ts";
 import type { ValueOf } from "../wire/schema.ts";
+import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
@@ -290,6 +291,10 @@ export class ReplicaFetcher {
     const { partition } = followed;
     const { divergingEpoch, errorCode } = answer;
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#findRange(followed);
+    if (errorCode === ErrorCode.CORRUPT_MESSAGE) {
+      this.#failed(followed, new KafkaError(errorCode, damageText(partition.logEndOffset)));
+      return null;
+    }
     if (errorCode !== ErrorCode.NONE) {
       this.#postpone(followed);
       return null;
@@ -320,6 +325,9 @@ export class ReplicaFetcher {
     const leaderStart = await this.#leaderOffset(partition, leaderEpoch, EARLIEST);
     const leaderEnd = await this.#leaderOffset(partition, leaderEpoch, LATEST);
     if (!partition.isFollowing(leaderEpoch)) return;
+    // Nobody has led in that epoch: it is damage in the last batch, where no recovery can tell.
+    const unreal = partition.epochs.entries.find(({ epoch }) => epoch > leaderEpoch);
+    if (unreal !== undefined) return this.#cut(partition, unreal.startOffset, leaderStart);
     switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
       case "cut": return this.#cut(partition, leaderEnd, leaderStart);
       case "begin anew": return partition.beginAnew(leaderStart);

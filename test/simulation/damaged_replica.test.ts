@@ -87,3 +87,25 @@ test("a replica that was given up is not elected, though it was eligible and all
   untilWhole();
   expect(bytesOn(first)).toEqual(whole);
 });
+
+test.each(FLIPS)("a bit of %s on the leader: who copies stops before it, and says so", (_, at, bit) => {
+  const { first, harness, restart, state, third, untilWhole, warnings, whole } = filled();
+  restart(first, () => flip(first, 2, at, bit));
+  untilWhole();
+  restart(third, () => giveUpReplica(third.disk, DIR));
+  harness.until(() => warnings.some((line) => /^n3 .*"leaderId":1.*offset 2.*millrace check/.test(line)), 5_000);
+  expect(state().isr).not.toContain(third.id);
+  expect(bytesOn(third)).toEqual(whole.subarray(0, 2 * whole.length / BATCHES));
+  restart(first, () => giveUpReplica(first.disk, DIR));
+  untilWhole();
+  for (const node of harness.cluster.nodes) expect(bytesOn(node)).toEqual(whole);
+});
+
+test("a follower whose last batch claims an epoch that is yet to come fetches it again", () => {
+  const { harness: { world }, third, untilWhole, whole } = filled();
+  third.kill();
+  flip(third, BATCHES - 1, LEADER_EPOCH_AT, 1);
+  world.wait(third.start());
+  untilWhole();
+  expect(bytesOn(third)).toEqual(whole);
+});
