@@ -13,7 +13,7 @@ export interface MenderOptions {
   readonly environment: LogEnvironment;
   /** As the file has it: not the history that the scan adds to. */
   readonly stored: EpochHistory;
-  /** There every epoch begins with a control batch. */
+  /** There every epoch begins with a control batch, unless a snapshot stands for that. */
   readonly isMetadata: boolean;
 }
 
@@ -29,6 +29,8 @@ export class EpochMender {
   readonly #options: MenderOptions;
   /** The batch before. */
   readonly #before = { own: NO_EPOCH, stored: NO_EPOCH };
+  /** Where that one ends; null: none was seen. */
+  #nextOffset: number | null = null;
   #nextPath: string | null = null;
 
   constructor(options: MenderOptions) {
@@ -54,7 +56,9 @@ export class EpochMender {
     // Messages of earlier formats have no such field.
     if (own !== NO_EPOCH && (own !== before.own || stored !== before.stored)) {
       const after = this.#after(file, position + scan.size[row]!, lastOffset);
-      const mayBeginEpoch = isMetadata ? (scan.attributes[row]! & CONTROL_BIT) !== 0 : hasPeers;
+      const mayBeginEpoch = isMetadata
+        ? (scan.attributes[row]! & CONTROL_BIT) !== 0 || scan.baseOffset[row] !== this.#nextOffset
+        : hasPeers;
       epoch = trueEpoch({ own, stored, before, after, mayBeginEpoch }) as LeaderEpoch;
     }
     if (epoch !== own) {
@@ -66,6 +70,7 @@ export class EpochMender {
     }
     before.own = epoch;
     before.stored = stored;
+    this.#nextOffset = lastOffset + 1;
     return epoch;
   }
 

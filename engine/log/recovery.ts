@@ -7,6 +7,7 @@ import { ActiveSegment } from "./active_segment.ts";
 import type { SegmentSettings } from "./active_segment.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "./epoch_checkpoint.ts";
 import { EpochHistory } from "./epoch_history.ts";
+import type { EpochEntry } from "./epoch_history.ts";
 import { EpochMender } from "./epoch_mender.ts";
 import type { LogEnvironment } from "./log_environment.ts";
 import type { ScanOutcome } from "./log_scan.ts";
@@ -96,6 +97,9 @@ export function recoverLog(options: RecoveryOptions): RecoveredLog {
   return new LogRecovery(options).run();
 }
 
+/** Its rows are large, and one recovery runs at a time. */
+let sharedScan: RunScan | null = null;
+
 class LogRecovery {
   readonly #options: RecoveryOptions;
   readonly #listing: LogListing;
@@ -107,7 +111,6 @@ class LogRecovery {
   readonly #notes: string[] = [];
   readonly #sealed: SealedSegment[] = [];
   #active: ActiveSegment | null = null;
-  #scan: RunScan | null = null;
   readonly #scannedLogs: DiskFile[] = [];
   readonly #remembered: SealedSegment[] = [];
   /** Only the process died, and from here on the log has to be scanned. */
@@ -183,15 +186,28 @@ class LogRecovery {
   /** A history that begins after the log does is led back to its first batch. */
   #reachBack(logStartOffset: Offset): void {
     const first = this.#epochs.entries[0];
-    const segment = this.#sealed[0] ?? this.#active;
-    if (first === undefined || first.startOffset <= logStartOffset || segment == null) return;
-    const { scanner } = this.#options.environment;
-    scanner.start(segment.file, 0, segment.file.size());
-    while (scanner.next()) {
-      if (scanner.lastOffset < logStartOffset) continue;
-      this.#epochs.reachBack(scanner.leaderEpoch, logStartOffset);
-      return;
+    if (first === undefined || first.startOffset <= logStartOffset) return;
+    for (const { epoch, startOffset } of this.#epochsBefore(first, logStartOffset).reverse()) {
+      this.#epochs.reachBack(epoch, startOffset);
     }
+  }
+
+  /** Reads headers up to the first of that epoch. */
+  #epochsBefore(first: EpochEntry, logStartOffset: Offset): EpochEntry[] {
+    const { scanner } = this.#options.environment;
+    const found: EpochEntry[] = [];
+    for (const { file } of this.#kept()) {
+      scanner.start(file, 0, file.size());
+      while (scanner.next()) {
+        const { baseOffset, lastOffset, leaderEpoch: epoch } = scanner;
+        if (lastOffset < logStartOffset) continue;
+        const last = found.at(-1);
+        if (last === undefined) found.push({ epoch, startOffset: logStartOffset });
+        else if (epoch > last.epoch) found.push({ epoch, startOffset: baseOffset });
+        if (epoch < 0 || epoch >= first.epoch || lastOffset >= first.startOffset) return found;
+      }
+    }
+    return found;
   }
 
   /**
@@ -311,7 +327,7 @@ class LogRecovery {
    */
   #rebuild(listing: SegmentListing, nextBase: Offset | null): boolean {
     const { cleanStop, dir, environment, settings } = this.#options;
-    this.#scan ??= new RunScan();
+    sharedScan ??= new RunScan();
     const context = {
       environment,
       dir,
@@ -319,7 +335,7 @@ class LogRecovery {
       producers: this.#producers,
       epochs: this.#epochs,
       mender: this.#mender,
-      scan: this.#scan,
+      scan: sharedScan,
       nowMs: environment.clock.wallMs(),
       isRemembered: this.#rememberedUpTo !== null,
     };

@@ -319,7 +319,10 @@ export class ServedTopics {
     const state = topic.partitions[index]!;
     const named = state.directories[state.replicas.indexOf(nodeId)];
     const log = directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
-    const { deletedSegments, truncatedBytes } = log.recovery;
+    const { deletedSegments, mendedEpochs, truncatedBytes } = log.recovery;
+    if (mendedEpochs > 0) {
+      logger.warn("damaged leader epochs were mended", { topic: topic.name, partition: index, mendedEpochs });
+    }
     if (truncatedBytes > 0 || deletedSegments > 0) {
       const fields = { topic: topic.name, partition: index, truncatedBytes, deletedSegments };
       logger.warn("the torn end of a log was cut off", fields);

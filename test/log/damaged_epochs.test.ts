@@ -4,6 +4,7 @@ import type { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
 import { recoverySummary } from "../../engine/log/recovery_summary.ts";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { BATCH_LENGTH_AT, MAGIC_AT } from "../../engine/model/record_batch.ts";
+import { METADATA_TOPIC_NAME } from "../../engine/model/topic_name.ts";
 import { LOG_DIR, appended, logProblems, makeBatch, openLog, readBytes } from "../support/log_harness.ts";
 
 const BITS = Array.from({ length: 32 }, (_, bit) => bit);
@@ -77,4 +78,21 @@ test.each([
 test("a batch whose offset has jumped ahead of the next one is not kept behind a hole", async () => {
   const { disk } = await written([[0, 0, 0]]);
   expect<number>(openLog({ disk: flipped(disk, 1, BATCH_LENGTH_AT, 3) }).log.logEndOffset).toBe(1);
+});
+
+test("records that are back before the start of the history get their own epochs, and keep them", async () => {
+  const { bytes, disk: whole, entries } = await written([[1, 1, 2], [4, 4, 4]]);
+  const disk = whole.kill();
+  disk.install(`${LOG_DIR}/leader-epoch-checkpoint`, Buffer.from("0\n1\n4 4\n"));
+  expect(openLog({ disk }).log.epochs.entries).toEqual(entries);
+  expect(readBytes(openLog({ disk: disk.kill() }).log, 0, 6)).toEqual(bytes);
+});
+
+test("in the metadata log records begin no epoch, unless a snapshot stands for what is before", async () => {
+  const { bytes, disk: whole } = await written([[2, 3, 3, 3]], true);
+  const opening = { topic: METADATA_TOPIC_NAME, hasPeers: true };
+  expect(readBytes(openLog({ ...opening, disk: flipped(whole, 3, MAGIC_AT, 9) }).log, 0, 4)).toEqual(bytes);
+  const disk = (await written([[3]])).disk.kill();
+  disk.install(`${LOG_DIR}/leader-epoch-checkpoint`, Buffer.from("0\n1\n2 0\n"));
+  expect<number>(openLog({ ...opening, disk }).log.epochs.latestEpoch).toBe(3);
 });

@@ -75,6 +75,7 @@ export interface Opening {
   readonly recoveryPoint?: number;
   readonly logStartOffset?: number;
   readonly dir?: string;
+  readonly topic?: string;
   readonly environment?: LogEnvironment;
   /** The log's syncs go through a journal, which is replayed first. */
   readonly journal?: boolean;
@@ -129,7 +130,7 @@ export function openLog(opening: Opening = {}): OpenedLog {
   const log = Log.open({
     environment,
     dir: opening.dir ?? LOG_DIR,
-    topic: "t",
+    topic: opening.topic ?? "t",
     partition: 0,
     topicId: TOPIC_ID,
     config: { ...LOG_CONFIG_DEFAULTS, ...opening.config },
