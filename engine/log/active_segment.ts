@@ -20,7 +20,7 @@ import type { ReadableSegment, TimestampOffset } from "./segment.ts";
 import { SegmentFiles } from "./segment_files.ts";
 import { RoomAhead } from "./room_ahead.ts";
 import type { StagePool } from "./stage_pool.ts";
-import { STAGE_BUFFER_BYTES } from "./stage_pool.ts";
+import { IN_PLACE_BYTES_MAX, IN_PLACE_BYTES_MIN, STAGE_BUFFER_BYTES } from "./stage_pool.ts";
 import { ActiveTimeIndex, TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "./time_index.ts";
 import { TXN_ENTRY_BYTES, encodeTxnEntry } from "./txn_index.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
@@ -103,8 +103,8 @@ export class ActiveSegment implements ReadableSegment {
   #zeros: ZerosAhead | null = null;
   readonly #room: RoomAhead;
   #stage: Uint8Array | null = null;
-  /** What is staged while it is one batch: it waits where it arrived. */
-  #single: readonly Uint8Array[] | null = null;
+  /** What is staged while it is one batch, or several of some size: it waits where it arrived. */
+  #inPlace: readonly Uint8Array[] | null = null;
   #settled: SettledTail;
 
   private constructor(
@@ -256,15 +256,20 @@ export class ActiveSegment implements ReadableSegment {
   stage(pieces: readonly Uint8Array[], batchBytes: number): boolean {
     const at = this.#sizeBytes - batchBytes - this.#readableBytes;
     if (at === 0) {
-      this.#single = pieces;
+      this.#inPlace = pieces;
+      return true;
+    }
+    if (this.#inPlace !== null && batchBytes >= IN_PLACE_BYTES_MIN) {
+      if (at + batchBytes > IN_PLACE_BYTES_MAX) return false;
+      this.#inPlace = [...this.#inPlace, ...pieces];
       return true;
     }
     if (at + batchBytes > STAGE_BUFFER_BYTES) return false;
     this.#stage ??= this.#pool.take();
     if (this.#stage === null) return false;
-    if (this.#single !== null) {
-      copyInto(this.#stage, this.#single, 0);
-      this.#single = null;
+    if (this.#inPlace !== null) {
+      copyInto(this.#stage, this.#inPlace, 0);
+      this.#inPlace = null;
     }
     const end = copyInto(this.#stage, pieces, at);
     assert(end === at + batchBytes, "pieces of another size than accounted", end - at, batchBytes);
@@ -521,12 +526,12 @@ export class ActiveSegment implements ReadableSegment {
 
   /** What is staged, and `pieces` behind it. */
   #staged(stagedBytes: number, pieces: readonly Uint8Array[]): readonly Uint8Array[] {
-    const staged = this.#single ?? [this.#stage!.subarray(0, stagedBytes)];
+    const staged = this.#inPlace ?? [this.#stage!.subarray(0, stagedBytes)];
     return pieces.length === 0 ? staged : [...staged, ...pieces];
   }
 
   #giveStage(): void {
-    this.#single = null;
+    this.#inPlace = null;
     if (this.#stage === null) return;
     this.#pool.give(this.#stage);
     this.#stage = null;

@@ -7,6 +7,10 @@ import { assert } from "../base/assert.ts";
  */
 export const STAGE_BYTES_MAX = 16 * 1024;
 
+/** Batches from this size on are not copied, and so many bytes of them wait (bench/load, produce-16k). */
+export const IN_PLACE_BYTES_MIN = 8 * 1024;
+export const IN_PLACE_BYTES_MAX = 512 * 1024;
+
 /** What one log may stage in one tick before it writes. */
 export const STAGE_BUFFER_BYTES = 128 * 1024;
 
