@@ -236,6 +236,11 @@ export class Client {
     if (this.#lost !== null) throw this.#lost;
   }
 
+  /** See TcpStream. */
+  giveBack(bytes: Uint8Array): void {
+    this.#stream!.giveBack?.(bytes);
+  }
+
   /** Nothing can be asked any more: another connection is needed. */
   get isLost(): boolean {
     return this.#lost !== null;

@@ -44,7 +44,11 @@ export class DirectDialer implements Dialer {
         end: () => stream.close(),
       },
     });
-    return stream;
+    return Object.assign(stream, {
+      giveBack(bytes: Uint8Array): void {
+        if (bytes.buffer.byteLength >= DIRECT_BYTES_MIN) setImmediate(() => receiver.giveBack(bytes));
+      },
+    });
   }
 }
 
@@ -64,6 +68,9 @@ export class FrameReceiver {
   /** The long frame that is being received, with its prefix. */
   #long: Uint8Array | null = null;
   #filled = 0;
+  /** Of the last long frame: new memory costs more than to fill it. An idle follower holds none. */
+  #memory: WeakRef<ArrayBufferLike> | null = null;
+  #isMemoryFree = false;
   /** Of a frame that is handed on as it comes, what has not come. */
   #passing = 0;
   /** A prefix of which only a part has come. */
@@ -83,6 +90,21 @@ export class FrameReceiver {
     const rest = this.#long === null ? this.#withPrefix(bytes) : this.#fill(bytes);
     if (rest.length > 0) this.#split(rest);
     this.#receiveLong(descriptor);
+  }
+
+  /** Any part of a frame that was handed on, once: the next long one may take its place. */
+  giveBack(bytes: Uint8Array): void {
+    if (bytes.buffer === this.#memory?.deref()) this.#isMemoryFree = true;
+  }
+
+  #memoryFor(frameBytes: number): Uint8Array {
+    let memory = this.#isMemoryFree ? this.#memory?.deref() : undefined;
+    this.#isMemoryFree = false;
+    if (memory === undefined || memory.byteLength < frameBytes) {
+      memory = Buffer.allocUnsafeSlow(frameBytes).buffer;
+      this.#memory = new WeakRef(memory);
+    }
+    return Buffer.from(memory, 0, frameBytes);
   }
 
   #withPrefix(bytes: Uint8Array): Uint8Array {
@@ -124,7 +146,7 @@ export class FrameReceiver {
       const frameBytes = PREFIX_BYTES + readInt32(bytes, at);
       const missing = frameBytes - left;
       if (missing >= DIRECT_BYTES_MIN && frameBytes <= DIRECT_FRAME_BYTES_MAX) {
-        this.#long = Buffer.allocUnsafeSlow(frameBytes);
+        this.#long = this.#memoryFor(frameBytes);
         this.#long.set(bytes.subarray(at));
         this.#filled = left;
         break;

@@ -9,6 +9,8 @@ export interface TcpStream {
   readonly pendingBytes: number;
   /** Resolves at the next moment when nothing is pending, or when the connection ended. */
   drained(): Promise<void>;
+  /** After this tick nobody looks at the answer that `bytes` lie in. At most once; never required. */
+  giveBack?(bytes: Uint8Array): void;
   close(): void;
 }
 

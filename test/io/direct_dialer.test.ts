@@ -53,6 +53,25 @@ describe("a receiver of frames", () => {
     expect(joined(handedOn).equals(stream)).toBe(true);
   });
 
+  test("puts a long frame where the last one was only when that was given back, and has room", () => {
+    const handedOn: Uint8Array[] = [];
+    const receiver = new FrameReceiver({ recv: () => -11 }, (bytes) => handedOn.push(bytes));
+    const receive = (length: number) => {
+      const frame = frameOf(length, handedOn.length);
+      for (const part of [frame.subarray(0, 50), frame.subarray(50)]) receiver.received(7, part);
+      expect(Buffer.compare(handedOn.at(-1)!, frame)).toBe(0);
+      return handedOn.at(-1)!;
+    };
+    const [first, second] = [receive(LONG), receive(LONG)];
+    receiver.giveBack(second.subarray(10));
+    receive(LONG - 1);
+    receiver.giveBack(first);
+    receiver.giveBack(receive(LONG));
+    receive(LONG + 1);
+    const memories = handedOn.map(({ buffer }) => buffer);
+    expect(memories.map((memory) => memories.indexOf(memory))).toEqual([0, 1, 1, 3, 4]);
+  });
+
   test("leaves the socket alone once it is closed", () => {
     const receiver = new FrameReceiver({ recv: () => expect.unreachable() }, () => receiver.end());
     receiver.received(7, joined([frameOf(10, 1), frameOf(LONG, 2).subarray(0, 500)]));
