@@ -6,6 +6,7 @@ import type { BatchScan, RunScan } from "./scan.ts";
 import { loadCompiledShim, loadTinyccShim, ShimUnavailable } from "./shim_build.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import type { SendRing } from "./send_ring.ts";
+import type { SocketSet } from "./socket_set.ts";
 import type { SenderThreads } from "./sender_threads.ts";
 import { ShimNative } from "./shim_native.ts";
 
@@ -163,6 +164,8 @@ export interface Native {
   openSenders(threadCount: number): SenderThreads | null;
   /** For many small sends at a time. Null: this system has no io_uring (Linux 6.1), or forbids it. */
   openSendRing(): SendRing | null;
+  /** Its waits also end when `wakerFd` can be read. Null: this build has none, or no descriptor is left. */
+  openSocketSet(wakerFd: number): SocketSet | null;
   /** A second descriptor for the same file or socket, closed on exec. */
   dup(fd: number): number;
   /** Closes a descriptor that `dup` returned. */

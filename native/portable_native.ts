@@ -172,6 +172,10 @@ export class PortableNative {
     return null;
   }
 
+  openSocketSet(): null {
+    return null;
+  }
+
   sendfile(_socketFd: number, _fileFd: number, _position: number, _length: number): number {
     return -ENOSYS;
   }

@@ -143,6 +143,12 @@ static i32 take_results(struct ring *ring, i32 *jobs) {
   return taken;
 }
 
+static i32 count_short(const i32 *jobs, i32 count) {
+  i32 fell_short = 0, i;
+  for (i = 0; i < count; i++) fell_short += jobs[i * RING_JOB_WORDS + 3] != jobs[i * RING_JOB_WORDS + 2];
+  return fell_short;
+}
+
 /*
  * Sends `count` jobs, each to a socket of its own, and writes what became of each into its last word: a count or
  * -errno. Returns how many did not leave whole.
@@ -150,7 +156,7 @@ static i32 take_results(struct ring *ring, i32 *jobs) {
 EXPORT double mr_ring_send(double address, const u8 *bytes, i32 *jobs, double count) {
   struct ring *ring = (struct ring *)(i64)address;
   i32 total = (i32)count;
-  i32 done = 0, fell_short = 0, i;
+  i32 done = 0, i;
   for (i = 0; i < total; i++) put_job(ring, i, jobs + i * RING_JOB_WORDS, bytes);
   while (done < total) {
     i64 left = *ring->submission_tail - *ring->submission_head;
@@ -166,8 +172,7 @@ EXPORT double mr_ring_send(double address, const u8 *bytes, i32 *jobs, double co
       job[3] = (i32)call(SYS_SENDTO, job[0], (i64)(bytes + job[1]), job[2], MSG_DONTWAIT | MSG_NOSIGNAL, 0, 0);
     }
   }
-  for (i = 0; i < total; i++) fell_short += jobs[i * RING_JOB_WORDS + 3] != jobs[i * RING_JOB_WORDS + 2];
-  return (double)fell_short;
+  return (double)count_short(jobs, total);
 }
 
 EXPORT double mr_ring_close(double address) {

@@ -1,4 +1,5 @@
 import { assert } from "../engine/base/assert.ts";
+import { SendHelper } from "./send_helper.ts";
 import type { ShimSymbols } from "./symbols.ts";
 
 /** As in send_ring.c. */
@@ -35,6 +36,12 @@ export class SendRing {
     assert(count > 0 && count <= RING_JOBS_MAX, "bad number of jobs", count);
     assert(count * RING_JOB_WORDS <= jobs.length, "jobs beyond their array", count, jobs.length);
     return this.#c.mr_ring_send(this.#address, bytes, jobs, count);
+  }
+
+  /** Null: there is no thread to be had. */
+  openHelper(): SendHelper | null {
+    assert(!this.#isClosed, "a ring used after close");
+    return SendHelper.open(this.#c, this.#address);
   }
 
   close(): void {

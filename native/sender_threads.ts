@@ -8,6 +8,8 @@ const JOBS_MAX = 256;
 export const SENDER_BYTES_MAX = 1024;
 
 const JOB_WORDS = 8;
+const JOB_IS_COLD = 1;
+const JOB_YIELDS = 2;
 
 /** `head`, then part of a file, then `tail`; both together have at most SENDER_BYTES_MAX bytes. */
 export interface SendJob {
@@ -22,6 +24,8 @@ export interface SendJob {
   readonly isCold: boolean;
   /** What the disk is asked for beyond a cold range, for the next one. */
   readonly readOnBytes: number;
+  /** The thread leaves its processor to others afterwards. Absent: it goes on with the next job. */
+  readonly yields?: boolean;
 }
 
 /**
@@ -79,7 +83,7 @@ export class SenderThreads {
     words[1] = job.fileFd;
     words[2] = job.position;
     words[3] = job.length;
-    words[4] = job.isCold ? 1 : 0;
+    words[4] = (job.isCold ? JOB_IS_COLD : 0) | (job.yields === true ? JOB_YIELDS : 0);
     words[5] = head.length;
     words[6] = tail.length;
     words[7] = job.readOnBytes;

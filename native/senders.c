@@ -30,14 +30,12 @@
  * 4 MiB from the disk takes milliseconds (bench/load, "cold").
  */
 #define STEP_BYTES (256L << 10)
+/*
+ * Beside clients that wait for small answers, a thread leaves its processor after each job. That costs it
+ * the rest of its slice, so the slice is about as long as a job then (bench/load, beside-ten).
+ */
+#define YIELDING_SLICE_NS 400000
 
-#define EPOLL_CLOEXEC 02000000
-#define EPOLL_CTL_ADD 1
-#define EPOLL_CTL_DEL 2
-#define EPOLL_CTL_MOD 3
-#define EPOLLIN 1u
-#define EPOLLOUT 4u
-#define EPOLLONESHOT (1u << 30)
 #define FADVISE_WILLNEED 3
 #define ERR_NODATA 61
 
@@ -46,14 +44,8 @@
 /* What a turn answers when the job is not over. Results are 0 or -errno. */
 #define GOES_ON 1
 
-struct epoll_event {
-  u32 events;
-  u64 data;
-}
-#if defined(__x86_64__)
-__attribute__((packed))
-#endif
-;
+#define JOB_IS_COLD 1
+#define JOB_YIELDS 2
 
 struct job {
   i32 socket, file;
@@ -61,6 +53,7 @@ struct job {
   i64 read_to;          /* up to here the disk was asked; -1: the range is in the page cache */
   i64 read_on;          /* how much more the disk is asked for each time */
   i32 at, head, end;    /* bytes[at, head) go before the range, bytes[head, end) behind it */
+  i32 yields;           /* others wait for small answers */
   i64 sent;             /* read by JavaScript at any time */
   i32 hand;             /* passes the rest from one side to the next */
   u8 bytes[SENDER_BYTES_MAX];
@@ -131,8 +124,9 @@ static void tell(struct senders *senders, i32 slot, i64 result) {
 
 static void *run_sender(void *given) {
   struct senders *senders = given;
+  i32 yields = 0;
   name_thread("sender");
-  give_way();
+  give_way(WORK_SLICE_NS);
   for (;;) {
     struct epoll_event event;
     struct job *job;
@@ -141,6 +135,8 @@ static void *run_sender(void *given) {
     if (event.data == STOP) return 0;
     job = &senders->jobs[event.data];
     __atomic_load_n(&job->hand, __ATOMIC_ACQUIRE);
+    if (job->yields != yields) give_way(job->yields ? YIELDING_SLICE_NS : WORK_SLICE_NS);
+    yields = job->yields;
     result = take_turn(job);
     if (result == -ERR_AGAIN || result == GOES_ON) {
       arm(senders, EPOLL_CTL_MOD, (i32)event.data);
@@ -150,6 +146,7 @@ static void *run_sender(void *given) {
     call(SYS_EPOLL_CTL, senders->epoll, EPOLL_CTL_DEL, job->socket, (i64)&event, 0, 0);
     __atomic_store_n(&job->hand, 0, __ATOMIC_RELEASE);
     tell(senders, (i32)event.data, result);
+    if (yields) raw_call(SYS_SCHED_YIELD, 0, 0, 0, 0, 0, 0);
   }
 }
 
@@ -206,7 +203,8 @@ EXPORT double mr_senders_send(double address, double slot, const double *given, 
   job->file = (i32)given[1];
   job->position = (i64)given[2];
   job->length = (i64)given[3];
-  job->read_to = given[4] != 0 ? job->position : -1;
+  job->read_to = (i32)given[4] & JOB_IS_COLD ? job->position : -1;
+  job->yields = (i32)given[4] & JOB_YIELDS;
   job->read_on = (i64)given[7];
   job->at = 0;
   job->head = (i32)given[5];

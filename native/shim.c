@@ -4,15 +4,17 @@
  */
 #include "files.c"
 #include "sockets.c"
+#include "socket_set.c"
 #include "senders.c"
 #include "send_ring.c"
+#include "send_helper.c"
 #include "syncs.c"
 #include "file_syncs.c"
 #include "crc32c.c"
 #include "unpack.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 12
+#define ABI_VERSION 14
 
 /* The handshake, and the one-time preparation of tables: the first call after loading. */
 EXPORT double mr_open(void) {

@@ -6,6 +6,7 @@ import { EACCES, EAGAIN, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, NativeError } from "
 import type { RecordWalk } from "./record_walk.ts";
 import { type BatchScan, type RunScan, SCAN_OK, SCAN_PRODUCE, SCAN_RECORDS } from "./scan.ts";
 import { SendRing } from "./send_ring.ts";
+import { SocketSet } from "./socket_set.ts";
 import { SenderThreads } from "./sender_threads.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { SyncThreads } from "./sync_threads.ts";
@@ -267,6 +268,11 @@ export class ShimNative {
 
   openSendRing(): SendRing | null {
     return SendRing.open(this.#c);
+  }
+
+  openSocketSet(wakerFd: number): SocketSet | null {
+    assertFd(wakerFd);
+    return SocketSet.open(this.#c, wakerFd);
   }
 
   sendfile(socketFd: number, fileFd: number, position: number, length: number): number {

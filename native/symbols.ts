@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 12;
+export const ABI_VERSION = 14;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -41,6 +41,9 @@ export const SHIM_SYMBOLS = {
   mr_unread: { args: ["f64"], returns: "f64" },
   mr_shutdown: { args: ["f64", "f64"], returns: "f64" },
   mr_listen: { args: ["f64", "f64"], returns: "f64" },
+  mr_set_open: { args: [], returns: "f64" },
+  mr_set_change: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_set_readable: { args: ["f64", "ptr", "f64", "f64"], returns: "f64" },
   mr_has_threads: { args: [], returns: "f64" },
   mr_syncfs_begin: { args: ["f64"], returns: "f64" },
   mr_syncfs_end: { args: ["f64"], returns: "f64" },
@@ -55,6 +58,10 @@ export const SHIM_SYMBOLS = {
   mr_ring_open: { args: [], returns: "f64" },
   mr_ring_send: { args: ["f64", "ptr", "ptr", "f64"], returns: "f64" },
   mr_ring_close: { args: ["f64"], returns: "f64" },
+  mr_helper_open: { args: ["f64"], returns: "f64" },
+  mr_helper_offer: { args: ["f64", "f64"], returns: "f64" },
+  mr_helper_finish: { args: ["f64", "f64"], returns: "f64" },
+  mr_helper_close: { args: ["f64"], returns: "f64" },
   mr_crc_kind: { args: ["f64"], returns: "f64" },
   mr_crc32c: { args: ["ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_crc32c_pieces: { args: ["ptr", "f64", "f64"], returns: "f64" },

@@ -54,7 +54,7 @@ static void name_thread(const char *name) { call(SYS_PRCTL, PR_SET_NAME, (i64)na
  * loop, whose slices are shorter (Linux 6.12; earlier kernels take the first half of it). It stays as nice as
  * the one that started it: the call would else set that, too.
  */
-static void give_way(void) {
+static void give_way(u64 slice_ns) {
   i64 priority = call(SYS_GETPRIORITY, 0, 0, 0, 0, 0, 0); /* 20 - nice, or -errno */
   struct {
     u32 size, policy;
@@ -62,7 +62,7 @@ static void give_way(void) {
     i32 nice;
     u32 priority;
     u64 runtime, deadline, period;
-  } how = {48, SCHED_BATCH, 0, priority > 0 ? (i32)(20 - priority) : 0, 0, WORK_SLICE_NS, 0, 0};
+  } how = {48, SCHED_BATCH, 0, priority > 0 ? (i32)(20 - priority) : 0, 0, slice_ns, 0, 0};
   call(SYS_SCHED_SETATTR, 0, (i64)&how, 0, 0, 0, 0);
 }
 

@@ -223,7 +223,7 @@ struct unpackers {
 static void *run_unpacker(void *given) {
   struct unpacker *own = given;
   name_thread("unpack");
-  give_way();
+  give_way(WORK_SLICE_NS);
   for (;;) {
     i32 words[2];
     while (__atomic_load_n(&own->turn, __ATOMIC_ACQUIRE) == 0) {

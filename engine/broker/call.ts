@@ -190,6 +190,8 @@ export class Call {
   isOfConsumer = false;
   /** False: somebody still needs the request's bytes when it is answered. */
   isDoneWithBytes = true;
+  /** Where its frame begins among all bytes of its connection. */
+  streamAt = 0;
   /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */
   onHurry: (() => void) | null = null;
   onAbandoned: (() => void) | null = null;

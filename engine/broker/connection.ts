@@ -66,6 +66,7 @@ export interface ConnectionHost {
  *      all before it and holds up what follows, so at most one large answer exists per connection
  *  C3  while answers wait for a slow reader, no request is taken up: memory stays bounded
  *  C4  the bytes of a request count until it is answered, those of an unfinished frame until it is whole
+ *  C5  only produce and fetch are taken to be done with their bytes when they are answered
  *
  * Owner: the Broker. Concurrency: handlers may answer at any time; what is answered within one turn
  * leaves in one write. Errors: bad bytes, deadlines and broken answers end the connection, nothing else.
@@ -89,6 +90,9 @@ export class Connection implements SocketHandler, Caller {
   #held: Frame | null = null;
   #chunks: Uint8Array[] = [];
   #heldBytes = 0;
+  /** Of the whole stream: how much has come, and how much of it was taken up. */
+  #receivedBytes = 0;
+  #takenUpBytes = 0;
   /** The last call taken up is not a pipelined one (C2). */
   #isBarrier = false;
   #isPaused = false;
@@ -185,6 +189,7 @@ export class Connection implements SocketHandler, Caller {
   onData(bytes: Uint8Array): void {
     if (this.#isClosed || this.#isEnding) return;
     this.#activeAt = this.#host.sweptAt;
+    this.#receivedBytes += bytes.length;
     this.#heldBytes += bytes.length;
     this.#host.holdBytes(bytes.length);
     this.#chunks.push(bytes);
@@ -199,6 +204,11 @@ export class Connection implements SocketHandler, Caller {
 
   get missingBytes(): number {
     return this.#splitter.missingBytes;
+  }
+
+  get neededBytes(): number {
+    const from = this.inFlight > 0 ? this.#calls[this.#first]!.streamAt : this.#takenUpBytes;
+    return this.#receivedBytes - from;
   }
 
   onWritable(): void {
@@ -233,6 +243,7 @@ export class Connection implements SocketHandler, Caller {
     const { frameBytes, pieces } = call.header;
     this.#release(frameBytes);
     if (call.isDoneWithBytes) for (const piece of pieces) this.#socket.giveBack(piece);
+    else this.#socket.keepReceived?.();
     if (this.#isRunning || this.#runPlanned || this.#calls[this.#first] !== call) return;
     this.#runPlanned = true;
     queueMicrotask(this.#runNow);
@@ -384,8 +395,11 @@ export class Connection implements SocketHandler, Caller {
     const call = this.#host.dispatch(this, frame);
     if (call === null || this.#isClosed) return;
     this.#clientId = call.clientId;
+    call.streamAt = this.#takenUpBytes;
+    this.#takenUpBytes += call.header.frameBytes;
     if (call.reply === NO_ANSWER) return;
     this.#isBarrier = !this.#host.isPipelined(call.api.key);
+    if (this.#isBarrier) this.#socket.keepReceived?.(); // C5
     this.#calls.push(call);
   }
 

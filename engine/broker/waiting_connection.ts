@@ -59,6 +59,10 @@ export class WaitingConnection implements SocketHandler {
     return this.#inner?.missingBytes ?? 0;
   }
 
+  get neededBytes(): number | undefined {
+    return this.#inner?.neededBytes;
+  }
+
   onWritable(): void {
     this.#inner?.onWritable();
   }

@@ -18,6 +18,9 @@ const HOT_THREADS_MAX = 3;
 /** Those for cold ranges mostly wait for the disk. */
 const COLD_THREADS = 4;
 
+/** So many jobs after a small answer make room for the next one. Readers alone would lose a tenth by that. */
+const YIELDING_JOBS = 64;
+
 /**
  * FileSenders: the sender threads of one Net. Those for cold ranges are apart: whoever reads what lies on
  * disk holds up nobody whose bytes are in memory.
@@ -30,6 +33,7 @@ export class FileSenders {
   #hot: SenderThreads | null = null;
   #cold: SenderThreads | null = null;
   #connections = 0;
+  #yieldingJobs = 0;
 
   /** `jobsMax`: descriptors that there are for them. */
   constructor(native: Native, jobsMax: number) {
@@ -46,6 +50,11 @@ export class FileSenders {
     this.#endIfUnused();
   }
 
+  /** Somebody was answered without a file, and may soon ask again. */
+  answeredOther(): void {
+    this.#yieldingJobs = YIELDING_JOBS;
+  }
+
   /** Null: the event loop does as well, or there are no threads. */
   start(socketFd: number, send: FileSend): BesideLoop | null {
     const { isCold, head, tail } = send;
@@ -57,7 +66,9 @@ export class FileSenders {
       : this.#hot ??= this.#native.openSenders(Math.min(HOT_THREADS_MAX, navigator.hardwareConcurrency));
     if (threads === null) return null;
     const job = new BesideLoop(this.#native, threads, send, () => this.#endIfUnused());
-    return job.start(socketFd) ? job : null;
+    const yields = this.#yieldingJobs > 0;
+    if (yields) this.#yieldingJobs--;
+    return job.start(socketFd, yields) ? job : null;
   }
 
   #endIfUnused(): void {
@@ -102,7 +113,7 @@ export class BesideLoop {
     return this.#slot < 0 ? 0 : this.#threads.sentBytes(this.#slot);
   }
 
-  start(socketFd: number): boolean {
+  start(socketFd: number, yields: boolean): boolean {
     const { file, head, tail, ...rest } = this.#send;
     const fileFd = file.borrow(); // first, for it may throw
     const own = this.#native.dup(socketFd);
@@ -110,7 +121,7 @@ export class BesideLoop {
       file.giveBack();
       return false;
     }
-    const job = { socketFd: own, fileFd, head, tail, ...rest };
+    const job = { socketFd: own, fileFd, head, tail, yields, ...rest };
     const slot = this.#threads.send(job, (result) => this.#finish(result));
     if (slot < 0) {
       file.giveBack();

@@ -72,6 +72,11 @@ export interface SocketHandler {
   readonly isReceiving: boolean;
   /** Bytes that are known to be on their way, the rest of a large request; 0 when nothing is known. */
   readonly missingBytes: number;
+  /**
+   * So many of the bytes that came last may still be looked at. The socket may write over all before them,
+   * unless it was told `keepReceived`. Absent: all stay as they are.
+   */
+  readonly neededBytes?: number | undefined;
   /** There is room again, after a write that took less than it was offered. May be spurious. */
   onWritable(): void;
   /** The peer will send nothing more, but may still read. */
@@ -124,6 +129,8 @@ export interface Socket {
   readonly besideBytes: number;
   /** An array of `onData` that nobody will look at again. Never required: it spares an allocation. */
   giveBack(bytes: Uint8Array): void;
+  /** What is needed now stays as it is for good, whatever `neededBytes` says later. */
+  keepReceived?(): void;
   /** No onData until `resume`; a paused socket need not notice that the peer closed. */
   pause(): void;
   resume(): void;

@@ -4,11 +4,13 @@ import { DiskFault } from "../model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../model/listener.ts";
 import type { Native } from "../../native/native.ts";
 import { errnoName } from "../../native/errno.ts";
+import { BusySockets } from "./busy_sockets.ts";
+import type { BusySocket } from "./busy_spell.ts";
 import type { DiskFile } from "./disk.ts";
 import { descriptorBudget, processDescriptorLimit } from "./disk_descriptors.ts";
 import { BESIDE_BYTES_MIN, FileSenders } from "./file_senders.ts";
 import type { BesideLoop } from "./file_senders.ts";
-import { ReceivePool } from "./receive_pool.ts";
+import { RECEIVE_BUFFER_BYTES, ReceivePool } from "./receive_pool.ts";
 import { ROOM_BYTES, SendRoom } from "./send_room.ts";
 import type { RoomUser } from "./send_room.ts";
 import { SmallSends } from "./small_sends.ts";
@@ -66,6 +68,7 @@ export class SystemNet implements Net {
   readonly fileSenders: FileSenders;
   readonly sendRoom: SendRoom;
   readonly smallSends: SmallSends;
+  readonly busySockets: BusySockets;
   /** Whose bytes the event loop handled last, and how often in a row. */
   served: SystemSocket | null = null;
   servedInRow = 0;
@@ -83,6 +86,7 @@ export class SystemNet implements Net {
     this.fileSenders = new FileSenders(native, besideMax);
     this.sendRoom = new SendRoom(native);
     this.smallSends = new SmallSends(native);
+    this.busySockets = new BusySockets(native, this.smallSends);
   }
 
   listen(options: ListenOptions): Listener {
@@ -159,10 +163,13 @@ export class SystemNet implements Net {
   }
 
   #handlers(open: (bun: BunSocket<SystemSocket>) => void): BunHandlers<SystemSocket> {
+    const { busySockets } = this;
     return {
       open,
       data(bun, bytes) {
-        bun.data.received(bytes);
+        const socket = bun.data;
+        socket.received(bytes);
+        busySockets.heard(socket, bytes.length);
       },
       drain(bun) {
         bun.data.drained();
@@ -204,7 +211,7 @@ export class SystemNet implements Net {
  * Small answers leave with those of other connections. What the kernel did not take of one stays here, and
  * is the first to leave once there is room.
  */
-class SystemSocket implements Socket, SmallSender {
+class SystemSocket implements Socket, SmallSender, BusySocket {
   readonly #net: SystemNet;
   readonly #bun: BunSocket<SystemSocket>;
   readonly localAddress: string;
@@ -212,6 +219,7 @@ class SystemSocket implements Socket, SmallSender {
   readonly remoteAddress: string;
   readonly remotePort: number;
   readonly descriptor: number;
+  readBytesMax = RECEIVE_BUFFER_BYTES;
   job = -1;
   #rest: Uint8Array | null = null;
   handler: SocketHandler | null = null;
@@ -219,6 +227,8 @@ class SystemSocket implements Socket, SmallSender {
   room: RoomUser | null = null;
   /** The event loop has sent no large range since bytes came. */
   #isFirst = false;
+  /** What came last is kept for good: the next is likely to be, too. */
+  #keeps = false;
   #open = true;
   #hasEnded = false;
   #isLeaving = false;
@@ -244,11 +254,14 @@ class SystemSocket implements Socket, SmallSender {
 
   received(bytes: Uint8Array): void {
     this.#count();
+    this.#keeps = false;
     if (this.#isLeaving) return this.#drop(bytes.length);
     const { smallSends } = this.#net;
     if (bytes.length >= LONG_BYTES_MIN) smallSends.flush();
     smallSends.isReceiving = true;
     this.handler?.onData(bytes);
+    const missingBytes = this.handler?.missingBytes ?? 0;
+    this.readBytesMax = missingBytes < DIRECT_BYTES_MIN ? RECEIVE_BUFFER_BYTES : DIRECT_BYTES_MIN;
     this.#receiveMissing();
     smallSends.isReceiving = false;
   }
@@ -275,6 +288,22 @@ class SystemSocket implements Socket, SmallSender {
     }
   }
 
+  get neededBytes(): number | undefined {
+    const { handler } = this;
+    return handler?.isReceiving === true && !this.#keeps ? handler.neededBytes : undefined;
+  }
+
+  keepReceived(): void {
+    this.#keeps = true;
+    this.#net.busySockets.letGo(this);
+  }
+
+  setTaken(isTaken: boolean): void {
+    if (!this.#open) return;
+    if (isTaken) this.#bun.pause();
+    else this.#bun.resume();
+  }
+
   giveBack(bytes: Uint8Array): void {
     this.#net.receivePool.giveBack(bytes);
   }
@@ -283,6 +312,7 @@ class SystemSocket implements Socket, SmallSender {
     this.#sendQueued();
     if (!this.#open) return SOCKET_CLOSED;
     if (this.#rest !== null) return 0;
+    this.#net.fileSenders.answeredOther();
     if (this.#net.smallSends.take(this, bytes, start, end)) return end - start;
     return this.#writeNow(bytes, start, end);
   }
@@ -402,6 +432,7 @@ class SystemSocket implements Socket, SmallSender {
   }
 
   pause(): void {
+    this.#net.busySockets.letGo(this);
     if (this.#open) this.#bun.pause();
   }
 
@@ -464,6 +495,7 @@ class SystemSocket implements Socket, SmallSender {
 
   #detach(): void {
     this.#open = false;
+    this.#net.busySockets.letGo(this);
     this.#beside?.abandon();
     const handler = this.handler;
     this.handler = null;

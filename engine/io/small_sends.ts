@@ -1,3 +1,4 @@
+import type { SendHelper } from "../../native/send_helper.ts";
 import { RING_JOBS_MAX, RING_JOB_WORDS } from "../../native/send_ring.ts";
 import type { SendRing } from "../../native/send_ring.ts";
 import type { Native } from "../../native/native.ts";
@@ -5,6 +6,9 @@ import type { Native } from "../../native/native.ts";
 /** An answer with 16 KiB of records. To copy larger ones takes as long as a system call. */
 const SMALL_BYTES_MAX = 20 * 1024;
 const BYTES_MAX = 1024 * 1024;
+
+/** So much is worth waking a thread for (bench/load, fetch-16k-100). */
+const OFFER_BYTES_MIN = 192 * 1024;
 
 /** With fewer sockets in one turn of the event loop nothing is gained: each sends for itself. */
 const SOCKETS_MIN = 2;
@@ -32,7 +36,8 @@ export interface SmallSender {
  *  S1  a socket has one job at a time; before anything else is sent there comes `flush`, and before its
  *      descriptor is closed `flush` or `forget`
  *  S2  nothing waits longer than the turn in which it was handed over
- *  S3  no more than BYTES_MAX wait
+ *  S3  no more wait than `#bytes` holds
+ *  S4  a thread has jobs only within `helpedIn`: at other times Bun may close a descriptor before it says so
  *
  * Owner: SystemNet. Errors: handed on to the senders.
  */
@@ -40,12 +45,19 @@ export class SmallSends {
   readonly #native: Native;
   readonly #senders: (SmallSender | null)[] = [];
   #ring: SendRing | null = null;
+  /** Undefined: not asked for yet. With one, the two arrays are its own. */
+  #helper: SendHelper | null | undefined;
+  #mayBeHelped = false;
+  /** Of the jobs that the helper may be sending. */
+  #offeredBytes = 0;
   #isRefused = false;
   /** Made with the ring. Long enough never to move. */
   #bytes = new Uint8Array();
   #jobs = new Int32Array();
   #count = 0;
   #length = 0;
+  /** That have left in this turn. */
+  #turnJobs = 0;
   #isPlanned = false;
   #connections = 0;
   /** So many more are sent at once. */
@@ -65,6 +77,8 @@ export class SmallSends {
     this.forget(sender);
     if (--this.#connections > 0) return;
     this.flush();
+    this.#helper?.close();
+    this.#helper = undefined;
     this.#ring?.close();
     this.#ring = null;
     this.#direct = DIRECT_SENDS;
@@ -79,7 +93,7 @@ export class SmallSends {
       return false;
     }
     if (this.#ring === null && !this.#open()) return false;
-    if (this.#count === RING_JOBS_MAX || this.#length + length > BYTES_MAX) this.flush();
+    if (this.#count === RING_JOBS_MAX || this.#length + length > this.#bytes.length) this.flush();
     this.#copy(bytes, start, end);
     const at = this.#count * RING_JOB_WORDS;
     this.#jobs[at] = sender.descriptor;
@@ -89,11 +103,41 @@ export class SmallSends {
     sender.job = this.#count++;
     this.#length += length;
     if (!this.#isPlanned) this.#plan();
+    if (this.#mayBeHelped && this.#length - this.#offeredBytes >= OFFER_BYTES_MIN) this.#offer();
     return true;
+  }
+
+  /** Where `work` makes many answers, a thread sends the first while it goes on. */
+  helpedIn<Result>(work: () => Result): Result {
+    this.#mayBeHelped = true;
+    try {
+      return work();
+    } finally {
+      this.#mayBeHelped = false;
+      if (this.#offeredBytes > 0) this.flush();
+    }
+  }
+
+  #offer(): void {
+    if (this.#helper === undefined) this.#helper = this.#openHelper();
+    if (this.#helper === null) return;
+    this.#offeredBytes = this.#length;
+    this.#helper.offer(this.#count);
+  }
+
+  #openHelper(): SendHelper | null {
+    const helper = navigator.hardwareConcurrency > 1 ? this.#ring!.openHelper() : null;
+    if (helper === null) return null;
+    helper.bytes.set(this.#bytes.subarray(0, this.#length));
+    helper.jobs.set(this.#jobs);
+    this.#bytes = helper.bytes;
+    this.#jobs = helper.jobs;
+    return helper;
   }
 
   /** Whoever has a job, and must not be sent to any more. */
   forget(sender: SmallSender): void {
+    if (sender.job >= 0 && this.#offeredBytes > 0) this.flush(); // it may be on its way
     if (sender.job < 0) return;
     const last = --this.#count;
     // The last one takes its place; the bytes stay where they are.
@@ -109,9 +153,13 @@ export class SmallSends {
 
   flush(): void {
     const count = this.#count;
+    this.#length = 0; // forgotten jobs have left their bytes
     if (count === 0) return;
     const jobs = this.#jobs;
-    const missed = this.#ring!.send(this.#bytes, jobs, count);
+    const isOffered = this.#offeredBytes > 0;
+    const missed = isOffered ? this.#helper!.finish(count) : this.#ring!.send(this.#bytes, jobs, count);
+    this.#offeredBytes = 0;
+    this.#turnJobs += count;
     const late: { sender: SmallSender; bytes: Uint8Array; errno: number }[] = [];
     for (let index = 0; index < count; index++) {
       const sender = this.#senders[index]!;
@@ -127,7 +175,6 @@ export class SmallSends {
       late.push({ sender, bytes, errno: Math.min(result, 0) });
     }
     this.#count = 0;
-    this.#length = 0;
     // Last, for they may hand over anew.
     for (const { sender, bytes, errno } of late) sender.fellShort(bytes, errno);
   }
@@ -144,8 +191,9 @@ export class SmallSends {
 
   readonly #endTurn = (): void => {
     this.#isPlanned = false;
-    if (this.#count < SOCKETS_MIN) this.#direct = DIRECT_SENDS;
     this.flush();
+    if (this.#turnJobs < SOCKETS_MIN) this.#direct = DIRECT_SENDS;
+    this.#turnJobs = 0;
   };
 
   #open(): boolean {

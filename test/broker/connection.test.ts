@@ -23,6 +23,7 @@ import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import { SimulatedNet } from "../../engine/io/net_simulated.ts";
 import type { SimulatedPeer } from "../../engine/io/net_simulated.ts";
 import { SYSTEM_BUFFERS } from "../../engine/io/net.ts";
+import type { Socket } from "../../engine/io/net.ts";
 import type { MonotonicMs } from "../../engine/model/offsets.ts";
 import { findApi } from "../../engine/wire/apis.ts";
 import type { Frame } from "../../engine/wire/frame_splitter.ts";
@@ -123,28 +124,58 @@ interface Opened {
   readonly host: Host;
   readonly peer: SimulatedPeer;
   readonly connection: Connection;
+  readonly socket: Socket;
 }
 
 function open(capacityBytes?: number): Opened {
   const host = new Host();
   const net = new SimulatedNet();
   let connection: Connection | null = null;
+  let accepted!: Socket;
   const listener = net.listen({
     host: "127.0.0.1",
     port: 0,
     buffers: SYSTEM_BUFFERS,
     accept(socket) {
       connection = new Connection(host, socket, { host: "127.0.0.1", port: 9092, listenerName: "PLAINTEXT" });
+      accepted = socket;
       return connection;
     },
   });
   const peer = net.connect(listener.port, capacityBytes)!;
   assert(connection !== null, "not accepted");
-  return { host, peer, connection };
+  return { host, peer, connection, socket: accepted };
 }
 
 /** Lets answers that were given in this turn leave. */
 const turn = () => Promise.resolve();
+
+describe("bytes that came", () => {
+  test("are needed from the first request on that is not answered, whatever became of later ones", async () => {
+    const { connection, host, peer } = open();
+    host.onCall = (call) => void (call.correlationId === 2 && call.answer(NO_ANSWER));
+    peer.send(joined(...[1, 2, 3, 4].map((id) => request(PIPELINED, id, 96))).subarray(0, 350));
+    const needed = [connection.neededBytes];
+    for (const at of [0, 2]) {
+      host.calls[at]!.answer(new BytesReply(1));
+      await turn();
+      needed.push(connection.neededBytes);
+    }
+    expect(needed).toEqual([350, 150, 50]);
+  });
+
+  test.each([[PIPELINED, true, 0], [PIPELINED, false, 1], [ALONE, true, 1]])(
+    "with key %p, done with: %p, are kept %p times", (key, isDone, expected) => {
+      const { host, peer, socket } = open();
+      let kept = 0;
+      socket.keepReceived = () => void kept++;
+      peer.send(request(key, 1));
+      host.calls[0]!.isDoneWithBytes = isDone;
+      host.calls[0]!.answer(new BytesReply(1));
+      expect(kept).toBe(expected);
+    },
+  );
+});
 
 describe("answers", () => {
   test("leave in the order of the requests, though they are ready in another", async () => {

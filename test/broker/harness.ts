@@ -27,6 +27,7 @@ export const codecs = new NativeCodecs();
 export interface TestBroker {
   readonly store: Store;
   readonly broker: Broker;
+  readonly net: SystemNet;
   readonly port: number;
   readonly dir: string;
   connect(): Promise<Client>;
@@ -73,6 +74,7 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
   return {
     store,
     broker,
+    net,
     port,
     dir,
     connect: () => Client.connect({ host: "127.0.0.1", port, clientId: "test" }),

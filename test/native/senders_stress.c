@@ -59,7 +59,7 @@ int main(void) {
     int ends[SOCKETS][2];
     for (i = 0; i < SOCKETS; i++) {
       i64 length = FILE_BYTES / 2 + i * 31;
-      double job[8] = {0, file, (round * 977 + i) % 1000, length, i % 2, HEAD, TAIL, 4096};
+      double job[8] = {0, file, (round * 977 + i) % 1000, length, i % 4, HEAD, TAIL, 4096};
       check(socketpair(AF_UNIX, SOCK_STREAM, 0, ends[i]) == 0, "socketpair");
       fcntl(ends[i][0], F_SETFL, O_NONBLOCK);
       job[0] = ends[i][0];

@@ -11,7 +11,9 @@ const BUILD_AND_RUN_MS_MAX = 300_000;
 const folder = mkdtempSync(join(tmpdir(), "millrace-stress-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-for (const source of ["senders_stress.c", "file_syncs_stress.c", "unpack_stress.c", "refused_thread.c"]) {
+const SOURCES = ["senders_stress.c", "send_helper_stress.c", "file_syncs_stress.c", "unpack_stress.c", "refused_thread.c"];
+
+for (const source of SOURCES) {
   for (const sanitizer of ["thread", "address,undefined"]) {
     const program = join(folder, `${source}-${sanitizer}`);
     const compiler = Bun.which("cc");

@@ -375,6 +375,7 @@ class ProduceCall implements Reply, SettlementWaiter {
   }
 
   #failSettled(settled: Promise<void>, error: unknown): void {
+    this.#call.isDoneWithBytes = false; // a leader that was replaced may not have written them yet
     const isKnown = error instanceof KafkaError;
     const { logger } = this.#call.services;
     if (!isKnown) logger.error(`an append failed: ${describeError(error)}`);
