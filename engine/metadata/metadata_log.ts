@@ -1,31 +1,27 @@
 import { assert } from "../base/assert.ts";
-import { METADATA_TOPIC_ID, ZERO_UUID } from "../base/uuid.ts";
+import { ZERO_UUID } from "../base/uuid.ts";
 import type { Cancel } from "../io/clock.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Logger } from "../io/logger.ts";
 import { METADATA_LOG_DIRECTORY } from "../log/directory_names.ts";
-import { Log } from "../log/log.ts";
+import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
-import { ErrorCode } from "../model/error_code.ts";
 import { DataDirectoryError, KafkaError } from "../model/errors.ts";
-import { METADATA_BATCH_BYTES_MAX } from "../model/limits.ts";
-import type { FlushMode, LogConfig } from "../model/log_config.ts";
-import { LOG_CONFIG_DEFAULTS } from "../model/log_config.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
 import type { Crc32c } from "../model/records.ts";
-import { METADATA_TOPIC_NAME } from "../model/topic_name.ts";
 import { decode } from "../wire/codec.ts";
 import { kRaftVersionRecord, votersRecord } from "../wire/records/control_records.ts";
 import type { MetadataImage } from "./image.ts";
-import { ImageDelta } from "./image_delta.ts";
+import type { ImageDelta } from "./image_delta.ts";
+import { LedMetadata } from "./led_metadata.ts";
+import type { Change } from "./led_metadata.ts";
+import { openMetadataFiles } from "./log_files.ts";
 import type { LoadedMetadata } from "./metadata_reader.ts";
 import { loadMetadata } from "./metadata_reader.ts";
 import type { QuorumState } from "./quorum_state.ts";
 import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "./quorum_state.ts";
 import type { ControlRecord } from "./raft_batch.ts";
-import {
-  ControlType, RaftBatchError, encodeControlBatch, encodeRaftBatch, leaderChange,
-} from "./raft_batch.ts";
+import { ControlType, RaftBatchError, encodeControlBatch, leaderChange } from "./raft_batch.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { SnapshotSettings } from "./snapshot_keeper.ts";
 import { SnapshotKeeper } from "./snapshot_keeper.ts";
@@ -50,16 +46,6 @@ export interface MetadataLogOptions {
 }
 
 export type CommitListener = (image: MetadataImage, delta: ImageDelta) => void;
-
-/** An operation whose records are in the log, but not on the device yet. */
-interface PendingOperation {
-  readonly image: MetadataImage;
-  readonly delta: ImageDelta;
-  readonly bytes: number;
-  readonly settled: Promise<void>;
-}
-
-const NO_SNAPSHOT_AGE = -1;
 
 /** First the answers to those who were waiting for the broker. */
 const QUORUM_AFTER_MS = 100;
@@ -87,9 +73,8 @@ export class MetadataLog {
   readonly #keeper: SnapshotKeeper;
   readonly #epoch: LeaderEpoch;
   readonly #quorum: QuorumState;
+  readonly #led: LedMetadata;
   #image: MetadataImage;
-  #latest: MetadataImage;
-  #pending: PendingOperation[] = [];
   #listener: CommitListener | null = null;
   /** Null: not before the first clients were answered, or the stop. */
   #quorumStored: Promise<void> | null = null;
@@ -110,11 +95,12 @@ export class MetadataLog {
     const quorum = stored === null ? null : parseQuorumState(stored);
     checkVoters(options.nodeId, quorum, loaded.controls);
     options.check(loaded.image);
-    let log = openLog(options, dir, 0 as Offset);
+    const files = { ...options, dir, flushMode: "commit" } as const;
+    let log = openMetadataFiles(files, 0 as Offset);
     if (loaded.snapshotEndOffset > log.logEndOffset) {
       // The snapshot reaches beyond the log: it says all that the log did, and more.
       log.discard();
-      log = openLog(options, dir, loaded.snapshotEndOffset);
+      log = openMetadataFiles(files, loaded.snapshotEndOffset);
     }
     try {
       return new MetadataLog(options, log, loadedUpTo(log.logEndOffset, disk, dir, loaded), quorum);
@@ -136,7 +122,6 @@ export class MetadataLog {
     this.#crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
     this.#controls = loaded.controls;
     this.#image = loaded.image;
-    this.#latest = loaded.image;
     this.#isInTransaction = loaded.isInTransaction;
     for (const note of loaded.notes) options.logger.warn("metadata snapshot skipped", { note });
     const newest = Math.max(before?.leaderEpoch ?? 0, loaded.epoch, log.epochs.latestEpoch, 0);
@@ -150,6 +135,13 @@ export class MetadataLog {
       version: hasChangeableVoters(loaded.controls) ? 1 : 0,
     };
     this.#keeper = new SnapshotKeeper({ ...options, log, loaded, crc32c: this.#crc32c });
+    this.#led = new LedMetadata({
+      clock: options.environment.clock,
+      crc32c: this.#crc32c,
+      log: this,
+      epoch: this.#epoch,
+      write: (batch) => this.#write(batch),
+    });
   }
 
   /** Everything up to here is on the device. */
@@ -159,18 +151,18 @@ export class MetadataLog {
 
   /** What the next operation must be planned on: `image`, and the operations that are being synced. */
   get latest(): MetadataImage {
-    return this.#latest;
+    return this.#led.latest;
   }
 
   /** Whether the topic of this name, which is there, is gone once all operations are committed. */
   isDeleting(name: string): boolean {
     const topic = this.#image.topic(name);
-    return topic !== undefined && this.#latest.topic(name)?.id !== topic.id;
+    return topic !== undefined && this.latest.topic(name)?.id !== topic.id;
   }
 
   /** Resolves when the operations of now are committed, or have failed. */
   async settled(): Promise<void> {
-    await this.#pending.at(-1)?.settled.catch(() => {});
+    await this.#led.settled().catch(() => {});
   }
 
   get epoch(): LeaderEpoch {
@@ -179,6 +171,10 @@ export class MetadataLog {
 
   /** The offset that the next record will have. */
   get nextOffset(): Offset {
+    return this.#led.nextOffset;
+  }
+
+  get endOffset(): Offset {
     return this.#log.logEndOffset;
   }
 
@@ -226,32 +222,8 @@ export class MetadataLog {
    * are on the device. Rejects with a KafkaError when they are too large or the disk refuses, and then
    * nothing of them stays.
    */
-  async append(records: readonly MetadataRecord[]): Promise<MetadataImage> {
-    assert(records.length > 0, "an operation without records");
-    const { clock } = this.#options.environment;
-    const nowMs = clock.wallMs();
-    const delta = new ImageDelta(this.#latest);
-    for (const record of records) delta.replay(record);
-    const batch = encodeRaftBatch(records, nowMs, this.#crc32c);
-    if (batch.length > METADATA_BATCH_BYTES_MAX) {
-      throw new KafkaError(
-        ErrorCode.POLICY_VIOLATION,
-        `the operation takes ${batch.length} bytes of metadata; ${METADATA_BATCH_BYTES_MAX} is the limit`,
-      );
-    }
-    const { lastOffset, settled } = this.#appendBatch(batch);
-    const image = delta.apply({ offset: lastOffset, epoch: this.#epoch, timestamp: nowMs });
-    const operation = { image, delta, bytes: batch.length, settled };
-    this.#latest = image;
-    this.#pending.push(operation);
-    try {
-      await settled;
-    } catch (error) {
-      this.#fail(operation);
-      throw error;
-    }
-    this.#commit(operation);
-    return image;
+  append(records: readonly MetadataRecord[]): Promise<MetadataImage> {
+    return this.#led.append(records);
   }
 
   /** Writes a snapshot when much would have to be replayed, then closes the log. */
@@ -276,20 +248,20 @@ export class MetadataLog {
     throw new KafkaError(result.errorCode, `metadata was not written: ${result.message}`);
   }
 
-  #commit(operation: PendingOperation): void {
-    assert(this.#pending[0] === operation, "operations are committed in their order");
-    this.#pending.shift();
-    this.#image = operation.image;
-    this.#listener?.(operation.image, operation.delta);
-    this.#keeper.grow(operation.bytes, operation.image, this.#controls);
+  /** The only voter's device is a majority. Nobody else has seen what it refuses, so the node goes on. */
+  #write(batch: Uint8Array): Offset {
+    const { lastOffset, settled } = this.#appendBatch(batch);
+    settled.then(
+      () => this.#led.committed(lastOffset, (change) => this.#apply(change)),
+      (error: unknown) => this.#led.takeBack(lastOffset, error), // Q3
+    );
+    return lastOffset;
   }
 
-  /** Q3. The log has taken back this batch and all behind it. */
-  #fail(operation: PendingOperation): void {
-    const at = this.#pending.indexOf(operation);
-    if (at < 0) return;
-    this.#pending.length = at;
-    this.#latest = this.#pending.at(-1)?.image ?? this.#image;
+  #apply({ bytes, delta, image }: Change): void {
+    this.#image = image;
+    this.#listener?.(image, delta);
+    this.#keeper.grow(bytes, image, this.#controls);
   }
 }
 
@@ -311,38 +283,6 @@ function loadedUpTo(endOffset: Offset, disk: Disk, dir: string, first: LoadedMet
   const where = `${dir} ends at ${endOffset}, but is damaged at ${first.endOffset}${what}`;
   const advice = "put it back from a backup, or go on with what is whole by `millrace serve --adopt`";
   throw new DataDirectoryError("DAMAGED", `${where}: ${advice}`, damage);
-}
-
-function openLog(options: MetadataLogOptions, dir: string, logStartOffset: Offset): Log {
-  return Log.open({
-    environment: options.environment,
-    dir,
-    topic: METADATA_TOPIC_NAME,
-    partition: 0,
-    topicId: METADATA_TOPIC_ID,
-    config: metadataLogConfig(options.settings, "commit"),
-    // What a clean stop wrote is checked by its CRCs as it is replayed.
-    cleanStop: options.cleanStop,
-    recoveryPoint: 0 as Offset,
-    isScannedWhole: true,
-    logStartOffset,
-  });
-}
-
-/** As Kafka's: nothing is deleted by age or size, but only below a snapshot. */
-export function metadataLogConfig(
-  settings: Pick<MetadataLogSettings, "segmentBytes" | "segmentMs">,
-  flushMode: FlushMode,
-): LogConfig {
-  return {
-    ...LOG_CONFIG_DEFAULTS,
-    flushMode,
-    maxMessageBytes: METADATA_BATCH_BYTES_MAX,
-    retentionBytes: NO_SNAPSHOT_AGE,
-    retentionMs: NO_SNAPSHOT_AGE,
-    segmentBytes: settings.segmentBytes,
-    segmentMs: settings.segmentMs,
-  };
 }
 
 /** kraft.version 1: the voters stand in the log, and quorum-state has its second format. */

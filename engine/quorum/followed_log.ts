@@ -1,17 +1,18 @@
 import { assert } from "../base/assert.ts";
-import { METADATA_TOPIC_ID, ZERO_UUID } from "../base/uuid.ts";
+import { ZERO_UUID } from "../base/uuid.ts";
 import type { Cancel } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import { METADATA_LOG_DIRECTORY } from "../log/directory_names.ts";
 import type { EpochEnd, EpochHistory } from "../log/epoch_history.ts";
-import { Log } from "../log/log.ts";
+import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import { isOutOfRange } from "../log/read_plan.ts";
 import { removeSegments, truncateFiles } from "../log/truncate_files.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { imageDifference } from "../metadata/image_difference.ts";
-import { hasChangeableVoters, metadataLogConfig } from "../metadata/metadata_log.ts";
+import { openMetadataFiles } from "../metadata/log_files.ts";
+import { hasChangeableVoters } from "../metadata/metadata_log.ts";
 import type { MetadataLogSettings } from "../metadata/metadata_log.ts";
 import { findSnapshot } from "../metadata/metadata_reader.ts";
 import { MetadataReplay } from "../metadata/metadata_replay.ts";
@@ -27,7 +28,6 @@ import { DataDirectoryError, DiskFault, KafkaError } from "../model/errors.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
 import { CONTROL_BIT, attributesOf, lastOffsetOf, leaderEpochOf } from "../model/record_batch.ts";
 import type { Crc32c } from "../model/records.ts";
-import { METADATA_TOPIC_NAME } from "../model/topic_name.ts";
 import { cutOffset } from "./log_agreement.ts";
 
 export interface FollowedLogOptions {
@@ -325,18 +325,8 @@ export class FollowedLog {
 
   #openLog(logStartOffset: Offset, cleanStop: boolean): Log {
     const { environment, onFault, settings } = this.#options;
-    return Log.open({
-      environment,
-      dir: this.#dir,
-      topic: METADATA_TOPIC_NAME,
-      partition: 0,
-      topicId: METADATA_TOPIC_ID,
-      config: metadataLogConfig(settings, onFault === undefined ? "os" : "commit"), // O3
-      cleanStop,
-      recoveryPoint: 0 as Offset,
-      isScannedWhole: true,
-      logStartOffset,
-    });
+    const flushMode = onFault === undefined ? "os" : "commit"; // O3
+    return openMetadataFiles({ environment, dir: this.#dir, settings, flushMode, cleanStop }, logStartOffset);
   }
 
   #watch(): Cancel {

@@ -1,5 +1,6 @@
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
+import { LedMetadata } from "../metadata/led_metadata.ts";
 import type { ControlRecord } from "../metadata/raft_batch.ts";
 import { encodeControlBatch, leaderChange, stampRaftBatch } from "../metadata/raft_batch.ts";
 import { ErrorCode } from "../model/error_code.ts";
@@ -12,7 +13,6 @@ import { placeOfFollower } from "./log_agreement.ts";
 import type { FollowerPlace } from "./log_agreement.ts";
 import type { ReplicaKey } from "./election.ts";
 import type { FollowedLog } from "./followed_log.ts";
-import { LedMetadata } from "./led_metadata.ts";
 import type { LedLog } from "./metadata_quorum.ts";
 import { News } from "./news.ts";
 import { ReplicaProgress } from "./replica_progress.ts";
@@ -211,7 +211,7 @@ export class Leading {
     if (isMore) this.#highWatermark = point;
     log.commitTo(Math.min(this.#highWatermark, log.syncedOffset) as Offset); // E2
     if (!this.#hasBegun && log.image.position.offset >= this.#epochStart) this.#begin();
-    this.metadata.committed();
+    this.metadata.committed(log.image.position.offset);
     if (isMore) this.#news.tell();
     const { excluded, self, voters } = this.#options;
     if (isMore && this.mayChangeVoters && !isVoter(voters(), self)) excluded();

@@ -36,10 +36,7 @@ export interface LeadershipListener {
 /** -1: nobody leads, as far as is known. */
 export type LeaderListener = (leaderId: number, epoch: number) => void;
 
-/**
- * The quorum that keeps the metadata log, as one of its voters sees it. One node alone is a quorum of one, on
- * the same path.
- */
+/** The quorum that keeps the metadata log, as one of its voters sees it; that may be the only one. */
 export interface MetadataQuorum {
   /** Who leads, as far as is known here; -1: nobody. */
   readonly leaderId: number;

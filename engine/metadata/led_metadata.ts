@@ -1,40 +1,49 @@
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../io/clock.ts";
-import type { MetadataImage } from "../metadata/image.ts";
-import { ImageDelta } from "../metadata/image_delta.ts";
-import { encodeRaftBatch } from "../metadata/raft_batch.ts";
-import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import { METADATA_BATCH_BYTES_MAX } from "../model/limits.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
 import type { Crc32c } from "../model/records.ts";
-import type { FollowedLog } from "./followed_log.ts";
-import type { LedLog } from "./metadata_quorum.ts";
+import type { MetadataImage } from "./image.ts";
+import { ImageDelta } from "./image_delta.ts";
+import { encodeRaftBatch } from "./raft_batch.ts";
+import type { MetadataRecord } from "./records.ts";
 
 export interface LedMetadataOptions {
   readonly clock: Clock;
   readonly crc32c: Crc32c;
-  readonly log: FollowedLog;
+  /** `image`: what is committed. */
+  readonly log: { readonly image: MetadataImage; readonly endOffset: Offset };
   readonly epoch: LeaderEpoch;
-  /** Puts a batch at the end of the log, and returns its last offset. */
+  /** Puts a batch at the end of the log, and returns its last offset. May throw KafkaError. */
   readonly write: (batch: Uint8Array) => Offset;
+}
+
+/** What one operation does to the metadata. */
+export interface Change {
+  readonly image: MetadataImage;
+  readonly delta: ImageDelta;
+  /** Of its batch. */
+  readonly bytes: number;
 }
 
 interface Operation {
   readonly image: MetadataImage;
+  /** Null: somebody only waits for those before. */
+  readonly change: Change | null;
   readonly resolve: (image: MetadataImage) => void;
-  readonly reject: (error: Error) => void;
+  readonly reject: (error: unknown) => void;
 }
 
 /**
- * LedMetadata: operations of the active controller on their way through the quorum.
+ * LedMetadata: operations of the active controller on their way through the quorum, be it one of one.
  *
  *   append -> one batch, `latest` -> on the devices of a majority -> resolved, in order
  *
  * Owner: the leader, for its epoch; `end` when it leads no more. Errors: KafkaError from `append`.
  */
-export class LedMetadata implements LedLog {
+export class LedMetadata {
   readonly #options: LedMetadataOptions;
   #pending: Operation[] = [];
   #isEnded = false;
@@ -64,22 +73,37 @@ export class LedMetadata implements LedLog {
       throw new KafkaError(ErrorCode.POLICY_VIOLATION, `${text}; ${METADATA_BATCH_BYTES_MAX} is the limit`);
     }
     const image = delta.apply({ offset: write(batch), epoch, timestamp: nowMs });
-    return new Promise((resolve, reject) => this.#pending.push({ image, resolve, reject }));
+    const change = { image, delta, bytes: batch.length };
+    return new Promise((resolve, reject) => this.#pending.push({ image, change, resolve, reject }));
   }
 
   async settled(): Promise<MetadataImage> {
     if (this.#isEnded) throw deposed();
     const image = this.latest;
     if (this.#pending.length === 0) return image;
-    return new Promise((resolve, reject) => this.#pending.push({ image, resolve, reject }));
+    return new Promise((resolve, reject) => this.#pending.push({ image, change: null, resolve, reject }));
   }
 
-  /** More is committed: `log.image` has it. */
-  committed(): void {
-    const { offset } = this.#options.log.image.position;
-    const count = this.#pending.findIndex(({ image }) => image.position.offset > offset);
-    const done = this.#pending.splice(0, count < 0 ? this.#pending.length : count);
-    for (const { image, resolve } of done) resolve(image);
+  /** All up to `lastOffset` is committed. `apply` brings a change into `log.image`, if that lacks it. */
+  committed(lastOffset: Offset, apply?: (change: Change) => void): void {
+    for (const { change, image, reject, resolve } of this.#pending.splice(0, this.#countUpTo(lastOffset))) {
+      try {
+        if (change !== null) apply?.(change);
+        resolve(image);
+      } catch (error) {
+        reject(error);
+      }
+    }
+  }
+
+  /** The log has lost the batch that ends there. Later operations go with it: they were planned on it. */
+  takeBack(lastOffset: Offset, error: unknown): void {
+    for (const { reject } of this.#pending.splice(this.#countUpTo(lastOffset - 1))) reject(error);
+  }
+
+  #countUpTo(lastOffset: number): number {
+    const count = this.#pending.findIndex(({ image }) => image.position.offset > lastOffset);
+    return count < 0 ? this.#pending.length : count;
   }
 
   end(): void {
