@@ -233,8 +233,10 @@ export class ReplicaFetcher {
     if (answer.errorCode !== ErrorCode.NONE) return this.#session.reset();
     this.#session.answered(answer.sessionId);
     const syncs: Promise<void>[] = [];
+    let records: Uint8Array | null = null;
     for (const { partitions, topicId } of answer.responses) {
       for (const part of partitions) {
+        if (records === null || records.length === 0) records = part.records as Uint8Array | null;
         const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
         if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
         const sync = this.#take(followed, part);
@@ -242,6 +244,7 @@ export class ReplicaFetcher {
         else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
       }
     }
+    if (records !== null) client.giveBack(records); // logs write what they took within the tick
     if (syncs.length > 0) await this.#atMost(Promise.all(syncs), SYNC_WAIT_MS_MAX);
   }
 
