@@ -26,6 +26,8 @@ export interface RunOptions {
   readonly properties: Readonly<Record<string, string>>;
   readonly withKafka: boolean;
   readonly withMillrace: boolean;
+  /** What Bun runs for another Millrace beside, an earlier one say. */
+  readonly otherEntry?: string | undefined;
   /** Brokers that several scenarios share; null: each scenario starts its own and stops them. */
   readonly pool: BrokerPool | null;
   /** Of each scenario's floors, the first so many. */
@@ -109,6 +111,10 @@ async function startLanes(scenario: NetworkScenario, options: RunOptions): Promi
     if (options.withMillrace) {
       const properties = { ...broker.properties, ...options.properties };
       lanes.push(asLane(await (pool?.millrace(scenario.flush) ?? startMillrace({ ...broker, properties }))));
+    }
+    if (options.otherEntry !== undefined) {
+      const other = { ...broker, properties: { ...broker.properties, ...options.properties }, entry: options.otherEntry };
+      lanes.push({ ...asLane(await startMillrace(other)), name: "other checkout" });
     }
     for (const floor of scenario.floors.slice(0, options.floorsMax)) lanes.push(await startFloorLane(floor, options));
     if (options.withKafka) lanes.push(asLane(await (pool?.kafka(scenario.flush) ?? startKafka(broker))));

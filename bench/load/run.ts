@@ -2,7 +2,9 @@
  * The load benchmarks: `bun bench/load/run.ts SCENARIO... [--quick] [--json] [--vs kafka]`; `--help` for the
  * rest. docs/benchmarks.md tells how to read the figures.
  */
+import { existsSync } from "node:fs";
 import { cpus } from "node:os";
+import { resolve } from "node:path";
 import { machineFacts, machineLine } from "./machine.ts";
 import type { RunOptions } from "./network_run.ts";
 import { formatOutcome, type Outcome, type Report } from "./report.ts";
@@ -16,6 +18,7 @@ const USAGE = `bun bench/load/run.ts SCENARIO... [options]      ("all" runs ever
   --rounds N           rounds that must count (default 10)
   --duration-ms N      length of a slice (default 2000); --warmup-ms N before it (default 1000)
   --vs kafka           an Apache Kafka 4.3.1 beside (Java; Maven fetches it, or $KAFKA_LIB)
+  --vs DIR             another checkout of Millrace beside, in place of the floors (produce, small, fetch, durable)
   --floors-only        without Millrace: what this machine gives
   --steal-max X        throw slices out above this share of stolen processor time (default 0.01)
   --foreign-max X      likewise for processes that are not ours (default 0.12)
@@ -55,8 +58,16 @@ function parseArguments(words: readonly string[]): Arguments {
   return { names, flags, values, properties };
 }
 
+function otherEntryOf(versus: string | undefined): string | undefined {
+  if (versus === undefined || versus === "kafka") return undefined;
+  const entry = resolve(versus, "engine/cli/main.ts");
+  if (!existsSync(entry)) throw new Error(`--vs ${versus}: write kafka, or the folder of a checkout of Millrace`);
+  return entry;
+}
+
 function runOptions(parsed: Arguments): RunOptions {
   const quick = parsed.flags.has("quick");
+  const otherEntry = otherEntryOf(parsed.values.get("vs"));
   const number = (name: string, fallback: number): number => Number(parsed.values.get(name) ?? fallback);
   return {
     rounds: number("rounds", quick ? 3 : 10),
@@ -73,7 +84,8 @@ function runOptions(parsed: Arguments): RunOptions {
     withKafka: parsed.values.get("vs") === "kafka",
     withMillrace: !parsed.flags.has("floors-only"),
     pool: null,
-    floorsMax: Infinity,
+    otherEntry,
+    floorsMax: otherEntry === undefined ? Infinity : 0,
     secondsMax: Infinity,
     partitions: number("partitions", 10_000),
     idleMs: number("idle-ms", 0),

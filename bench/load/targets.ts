@@ -19,7 +19,8 @@ import { buildProgram, cacheDir, type Program } from "./native_build.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const READY_TIMEOUT_MS = 60_000;
-const STOP_TIMEOUT_MS = 15_000;
+/** Only against hanging: a stop that is cut off would count as a fast one. */
+const STOP_TIMEOUT_MS = 120_000;
 
 export interface Target {
   readonly name: string;
