@@ -227,8 +227,8 @@ class SystemSocket implements Socket, SmallSender, BusySocket {
   room: RoomUser | null = null;
   /** The event loop has sent no large range since bytes came. */
   #isFirst = false;
-  /** What came last is kept for good: the next is likely to be, too. */
-  #keeps = false;
+  /** Nothing was to be gained by reading the last request past Bun; the next is likely to be the same. */
+  #isForBun = false;
   #open = true;
   #hasEnded = false;
   #isLeaving = false;
@@ -254,7 +254,7 @@ class SystemSocket implements Socket, SmallSender, BusySocket {
 
   received(bytes: Uint8Array): void {
     this.#count();
-    this.#keeps = false;
+    this.#isForBun = false;
     if (this.#isLeaving) return this.#drop(bytes.length);
     const { smallSends } = this.#net;
     if (bytes.length >= LONG_BYTES_MIN) smallSends.flush();
@@ -290,11 +290,15 @@ class SystemSocket implements Socket, SmallSender, BusySocket {
 
   get neededBytes(): number | undefined {
     const { handler } = this;
-    return handler?.isReceiving === true && !this.#keeps ? handler.neededBytes : undefined;
+    return handler?.isReceiving === true && !this.#isForBun ? handler.neededBytes : undefined;
   }
 
   keepReceived(): void {
-    this.#keeps = true;
+    this.#leaveToBun();
+  }
+
+  #leaveToBun(): void {
+    this.#isForBun = true;
     this.#net.busySockets.letGo(this);
   }
 
@@ -398,6 +402,7 @@ class SystemSocket implements Socket, SmallSender, BusySocket {
     if (!this.#open || (!send.isCold && !this.#isWorthThread(send.length))) return null;
     const job = this.#net.fileSenders.start(descriptorOf(this.#bun), send);
     if (job === null) return null;
+    this.#leaveToBun(); // to poll for requests would take time from the threads
     this.#beside = job;
     return job.taken.then((taken) => {
       this.#beside = null;
