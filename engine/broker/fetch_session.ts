@@ -113,6 +113,7 @@ export class FetchSession {
   readonly #awake = new Set<FetchPartition>();
   readonly #listeners = new Set<WakeListener>();
   #view = "";
+  #brokerEpoch = -1;
   #isClosed = false;
 
   constructor(id: number, usesTopicIds: boolean, now: MonotonicMs) {
@@ -159,9 +160,14 @@ export class FetchSession {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Who looks otherwise, at another isolation level say, finds other news. */
-  lookAs(view: string): void {
-    if (view !== this.#view) for (const fetched of this.#order) this.#wake(fetched);
+  /**
+   * Who looks otherwise, at another isolation level say, finds other news. And each partition has to hear of a
+   * follower that has registered again: under its old epoch it gets into no in-sync set.
+   */
+  lookAs(view: string, brokerEpoch = -1): void {
+    const isOther = view !== this.#view || brokerEpoch !== this.#brokerEpoch;
+    if (isOther) for (const fetched of this.#order) this.#wake(fetched);
+    this.#brokerEpoch = brokerEpoch;
     this.#view = view;
   }
 

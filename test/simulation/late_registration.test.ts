@@ -10,6 +10,7 @@ test("the process that lives takes its place back", () => {
   const node = cluster.nodes[2]!;
   const registered = () => cluster.image.brokers.get(node.id)!;
   harness.createTopic("t", [3, 1, 2]);
+  harness.createTopic("quiet", [1, 2, 3]);
   node.kill();
   network.delayOf = (_, bytes) => {
     if (bytes[API_KEY_AT] !== brokerRegistrationRequest.apiKey) return 0;
@@ -24,4 +25,6 @@ test("the process that lives takes its place back", () => {
   harness.until(() => registered().incarnationId !== incarnationId);
   harness.until(() => cluster.image.topic("t")!.partitions[0]!.leader === node.id, 10_000);
   expect(registered()).toMatchObject({ incarnationId, fenced: false, epoch: node.member!.epoch });
+  // Its leader stays and nothing is written, so no fetch names it again.
+  harness.until(() => cluster.image.topic("quiet")!.partitions[0]!.isr.includes(node.id), 10_000);
 }, 60_000);

@@ -136,7 +136,7 @@ class FetchCall implements Reply {
     this.#isolation = this.#replicaId >= 0
       ? "written"
       : request.isolationLevel === READ_COMMITTED ? "committed" : "uncommitted";
-    this.#context.session?.lookAs(this.#isolation);
+    this.#context.session?.lookAs(this.#isolation, this.#brokerEpoch);
     const maxBytes = Math.min(request.maxBytes, store.config.number("fetch.max.bytes"));
     const isLimited = quotas !== null && this.#replicaId < 0;
     this.#maxBytes = Math.max(0, isLimited ? Math.min(maxBytes, quotas.fetchBytesMax(call)) : maxBytes);
