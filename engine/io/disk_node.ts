@@ -56,11 +56,12 @@ export class NodeDisk implements Disk {
   }
 
   list(dir: string): string[] {
-    return this.#latch.run("list", dir, () => fs.readdirSync(dir)).sort();
+    return this.#latch.run("list", dir, () => this.#descriptors.withRoom(() => fs.readdirSync(dir))).sort();
   }
 
   listEntries(dir: string): DirectoryEntry[] {
-    const found = this.#latch.run("list", dir, () => fs.readdirSync(dir, { withFileTypes: true }));
+    const read = () => fs.readdirSync(dir, { withFileTypes: true });
+    const found = this.#latch.run("list", dir, () => this.#descriptors.withRoom(read));
     return found.map((entry) => ({
       name: entry.name,
       isDirectory: entry.isSymbolicLink()

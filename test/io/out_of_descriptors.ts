@@ -24,15 +24,25 @@ const target = new Uint8Array(1);
 const intact = files.every((file, index) => file.read(target, 0, 1, 0) === 1 && target[0] === index);
 const lowered = descriptors.limit < 48;
 
-// With everything pinned, or taken by others, there is nothing to give up: an error, not a hang.
-disk.closeIdle();
-for (let taken = true; taken; ) {
-  try {
-    openSync("/dev/null", "r");
-  } catch {
-    taken = false;
+function takeAll(): void {
+  for (let taken = true; taken; ) {
+    try {
+      openSync("/dev/null", "r");
+    } catch {
+      taken = false;
+    }
   }
 }
+
+// A listing needs one, too.
+takeAll();
+disk.list(dir);
+takeAll();
+disk.listEntries(dir);
+
+// With everything pinned, or taken by others, there is nothing to give up: an error, not a hang.
+disk.closeIdle();
+takeAll();
 let allPinned = "nothing";
 try {
   files[0]!.borrow();
