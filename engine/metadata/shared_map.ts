@@ -45,11 +45,11 @@ export class SharedMap<Value> {
   }
 
   *entries(): IterableIterator<[string, Value]> {
-    for (const shard of this.#shards) yield* shard.entries();
+    for (const shard of this.#shards) if (shard !== EMPTY_SHARD) yield* shard.entries();
   }
 
   *values(): IterableIterator<Value> {
-    for (const shard of this.#shards) yield* shard.values();
+    for (const shard of this.#shards) if (shard !== EMPTY_SHARD) yield* shard.values();
   }
 
   /** What is not the very same value as in `earlier` (null: an empty map). Shared shards cost nothing. */
