@@ -62,6 +62,8 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   plan: ((point: DiskPoint) => PointOutcome) | null = null;
   /** Decides whether a read fails: an error name, or null. */
   planRead: ((path: string, position: number, length: number) => string | null) | null = null;
+  /** Decides whether opening a file or directory fails. What is open stays so. */
+  lacksDescriptors: (() => boolean) | null = null;
   /** Syncs begun now wait for `releaseSyncs`. */
   holdSyncs = false;
   /** Reads that waited for the device: on the event loop, all others would have waited, too. */
@@ -199,6 +201,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   // Disk
 
   list(dir: string): string[] {
+    this.checkDescriptor("list", dir);
     return [...this.#directory("list", dir).entries.keys()].sort();
   }
 
@@ -271,6 +274,11 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   syncDirectory(dir: string): void {
+    this.checkDescriptor("open", dir);
+    this.#syncDirectory(dir);
+  }
+
+  #syncDirectory(dir: string): void {
     this.guard(SYNC_STAGE, dir);
     const directory = this.#directory("open", dir);
     this.#syncPoint("sync directory", dir);
@@ -279,8 +287,9 @@ export class SimulatedDisk implements Disk, SimulatedHost {
 
   async syncDirectoryLater(dir: string): Promise<void> {
     this.guard(SYNC_STAGE, dir);
+    this.checkDescriptor("open", dir);
     await this.whenSyncMayEnd();
-    this.syncDirectory(dir);
+    this.#syncDirectory(dir);
   }
 
   async syncFileSystem(): Promise<boolean> {
@@ -308,6 +317,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   readAll(path: string): Uint8Array | null {
+    this.checkDescriptor("read", path);
     const node = this.find(path);
     if (node === null) return null;
     if (node instanceof SimulatedDirectory) this.fail("read", path, "EISDIR");
@@ -430,6 +440,10 @@ export class SimulatedDisk implements Disk, SimulatedHost {
 
   latch(fault: DiskFault): DiskFault {
     return this.#latch.latchIfGrave(fault);
+  }
+
+  checkDescriptor(stage: string, path: string): void {
+    if (this.lacksDescriptors?.() === true) this.fail(stage, path, "EMFILE");
   }
 
   checkRead(path: string, position: number, length: number): void {

@@ -25,6 +25,7 @@ export interface SimulatedHost {
   fail(stage: string, path: string, code: string): never;
   /** Latches a grave fault, and returns it. */
   latch(fault: DiskFault): DiskFault;
+  checkDescriptor(stage: string, path: string): void;
   checkRead(path: string, position: number, length: number): void;
   /** How many of `bytes` more the file system can hold. */
   room(bytes: number): number;
@@ -43,6 +44,7 @@ export class SimulatedFile implements DiskFile {
   /** Set while a descriptor would be held: borrowed, or a promise pending. */
   #pinned: SimulatedInode | null = null;
   #pins = 0;
+  #wasOpened = false;
   #isClosed = false;
   #isRemoved = false;
   readonly #maps = new Set<SimulatedMap>();
@@ -58,6 +60,7 @@ export class SimulatedFile implements DiskFile {
 
   create(ifThere: "refuse" | "keep" = "refuse"): void {
     this.#disk.guard("create", this.#path);
+    this.#open("create");
     if (this.#disk.exists(this.#path)) {
       if (ifThere === "refuse") this.#disk.fail("create", this.#path, "EEXIST");
       return;
@@ -224,9 +227,15 @@ export class SimulatedFile implements DiskFile {
     if (this.#isClosed && this.#pinned === null) throw new DiskFault(stage, this.#path, FILE_CLOSED);
   }
 
+  #open(stage: string): void {
+    this.#disk.checkDescriptor(stage, this.#path);
+    this.#wasOpened = true;
+  }
+
   #inode(): SimulatedInode {
     if (this.#pinned !== null) return this.#pinned;
     assert(!this.#isClosed, "file used after close", this.#path);
+    if (!this.#wasOpened) this.#open("open");
     const node = this.#disk.find(this.#path);
     if (node === null) this.#disk.fail("open", this.#path, "ENOENT");
     if (!(node instanceof SimulatedInode)) this.#disk.fail("open", this.#path, "EISDIR");

@@ -188,7 +188,8 @@ export class SimulatedInode {
     const first = Math.floor(start / SECTOR_BYTES);
     for (let sector = first; sector * SECTOR_BYTES < end; sector++) {
       const at = sector * SECTOR_BYTES;
-      const older = { state: this.#content.slice(at, at + SECTOR_BYTES), endedBy: change };
+      const state = at >= this.#size ? EMPTY_SECTOR : this.#content.slice(at, at + SECTOR_BYTES);
+      const older = { state, endedBy: change };
       const list = this.#sectors.get(sector);
       if (list === undefined) this.#sectors.set(sector, [older]);
       else list.push(older);
@@ -213,6 +214,7 @@ export class SimulatedInode {
 }
 
 const NO_CONTENT = new Uint8Array(0);
+const EMPTY_SECTOR = new Uint8Array(SECTOR_BYTES);
 
 /** What a sector holds that was caught in the middle of being written. */
 const GARBAGE = 0xdb;

@@ -70,6 +70,8 @@ export class SimulatedNetwork {
   messages = 0;
   /** How much longer these bytes of a client are on their way, and with them all behind them. */
   delayOf: ((from: string, bytes: Uint8Array) => number) | null = null;
+  /** May change these bytes of a server, just before its client gets them. */
+  onAnswer: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
 
   constructor(time: SimulatedTime, random: Random, settings = CALM_NETWORK) {
     this.time = time;
@@ -308,6 +310,7 @@ class Connection {
       else this.socket.received(item);
     });
     this.#down = new Lane(network, server, client, (item) => {
+      if (item instanceof Uint8Array) network.onAnswer?.(client, ends.port, item);
       if (this.stream.isForgotten) this.#answerReset(this.#up, item);
       else this.stream.received(item);
       this.socket.hasRoom();

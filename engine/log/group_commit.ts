@@ -146,6 +146,10 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     return this.#tail !== null || this.#mustReachFiles;
   }
 
+  get hasUnsyncedNames(): boolean {
+    return this.#directories.size > 0 || (this.#inFlight?.directories.length ?? 0) > 0;
+  }
+
   /** A file or a name that the next sync must cover. */
   touchFile(file: DiskFile): void {
     this.#files.add(file);

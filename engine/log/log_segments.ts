@@ -191,6 +191,7 @@ export class LogSegments {
       this.#replaceEmpty(active, baseOffset, config);
       return;
     }
+    this.#keepFirstName(active);
     const { hasRoomAhead } = active;
     const sealed = active.seal(this.#environment.indexCache);
     const snapshot = this.#snapshots.take(producers);
@@ -207,6 +208,16 @@ export class LogSegments {
     this.#commit.touchFile(sealed.files.timeIndex);
     if (snapshot !== null) this.#commit.touchFile(snapshot);
     if (hasRoomAhead) this.#giveBackRoom(sealed);
+  }
+
+  /**
+   * Recovery sees that a segment is missing between two others, but takes a missing first one for deleted. A
+   * replica would then be in sync without its records.
+   */
+  #keepFirstName(active: ActiveSegment): void {
+    const { disk, hasPeers } = this.#environment;
+    const isNew = this.#sealed.length === 0 && this.#commit.syncedOffset <= active.baseOffset;
+    if (hasPeers && isNew && this.#commit.hasUnsyncedNames) disk.syncDirectory(this.#dir);
   }
 
   /** A help, too: a grave error has latched the disk, after any other the blocks go with the file. */

@@ -2,6 +2,7 @@ import type { Uuid } from "../base/uuid.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
 import { Turn, endOfTick } from "../io/turn.ts";
+import { DiskFault } from "../model/errors.ts";
 
 /**
  * What one log needs on the device: bytes already written to `files`, and entries of `directories`.
@@ -122,6 +123,9 @@ const ALONE_MAX = 64;
 /** Jobs of several files that run at one time: each of their files holds a descriptor meanwhile. */
 const RUNNING_MAX = 64;
 
+const NO_DESCRIPTOR: ReadonlySet<string> = new Set(["EMFILE", "ENFILE"]);
+const DESCRIPTOR_WAIT_MS = 100;
+
 /** One fdatasync per file, all files of a job at once; directories follow when the files are down. */
 export class FileSyncer implements Syncer {
   readonly #disk: Disk;
@@ -129,6 +133,7 @@ export class FileSyncer implements Syncer {
   readonly #sharedFrom: number;
   #running = 0;
   #alone = 0;
+  #isStopped = false;
   readonly #queue: (() => void)[] = [];
   /**
    * Jobs that do not go alone and were not begun; how many of them are for new names; all their files and
@@ -150,7 +155,17 @@ export class FileSyncer implements Syncer {
     const isSmall = first !== undefined && job.files.size === 1 && job.directories.length === 0;
     const isAlone = isSmall && this.#alone < ALONE_MAX;
     const syncing = isAlone ? this.#syncAlone(first) : this.#syncWithOthers(job);
-    syncing.then(() => waiter.synced(), (error: Error) => waiter.syncFailed(error));
+    syncing.then(() => waiter.synced(), (error: Error) => this.#failed(job, waiter, error));
+  }
+
+  /** What could not be opened was not synced in vain: nothing is lost, and a failure would end the log. */
+  #failed(job: SyncJob, waiter: SyncWaiter, error: Error): void {
+    const mayPass = error instanceof DiskFault && NO_DESCRIPTOR.has(error.systemCode);
+    if (!mayPass || this.#disk.fault !== null) return waiter.syncFailed(error);
+    this.#clock.after(DESCRIPTOR_WAIT_MS, () => {
+      if (this.#isStopped) waiter.syncFailed(error);
+      else this.sync(job, waiter);
+    });
   }
 
   #syncAlone(file: DiskFile): Promise<void> {
@@ -193,7 +208,9 @@ export class FileSyncer implements Syncer {
 
   async close(): Promise<void> {}
 
-  stop(): void {}
+  stop(): void {
+    this.#isStopped = true;
+  }
 
   /** Waits for all of them even when one fails: nothing of this job may still run afterwards. */
   async #syncAll(job: SyncJob): Promise<void> {

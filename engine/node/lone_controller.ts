@@ -29,7 +29,8 @@ export function startController(options: LoneControllerOptions): LoneController 
   const { clock, config, dir, disk, random } = options;
   const clusterId = clusterIdOf(disk, dir, config);
   const expected = { clusterId, nodeId: config.nodeId };
-  const { directory, environment, first } = holdAll({ ...options, expected, configNow: () => config });
+  const holding = { ...options, hasPeers: true, expected, configNow: () => config };
+  const { directory, environment, first } = holdAll(holding);
   try {
     const { directoryId } = openIdentity({ directory: first, config, disk, clock, random, clusterId });
     const { wasCleanlyClosed } = directory;

@@ -86,3 +86,32 @@ test("replicas that could not be opened on a full disk are followed when there i
   node.disk.plan = null;
   harness.until(() => harness.partition("t").isr.length === 3);
 });
+
+test("a sync that finds no descriptor for a folder waits for one", () => {
+  const harness = new ClusterHarness(56, 3);
+  harness.createTopic("t", [ALL]);
+  const node = harness.node(1);
+  node.disk.plan = ({ kind, path }) => {
+    if (kind !== "sync" || !path.endsWith(".log")) return "go";
+    node.disk.plan = null;
+    node.exhaustAllDescriptors(500);
+    return "go";
+  };
+  expect(harness.produce("t", "one").errorCode).toBe(0);
+  expect(node.disk.plan).toBeNull();
+});
+
+test("no power cut leaves a replica its later segments without the first", () => {
+  const harness = new ClusterHarness(57, 3, { "flush.mode": "os" });
+  harness.createTopic("t", [ALL], { "internal.segment.bytes": "100" });
+  const values = ["one", "two", "three"];
+  const node = harness.node(3);
+  node.stallDisk(2_000);
+  for (const value of values) expect(harness.produce("t", value).errorCode).toBe(0);
+  node.kill();
+  node.disk = node.disk.crash({ sector: () => true, size: () => true, name: ({ path }) => !path.endsWith("00.log") });
+  harness.until(() => harness.partition("t").isr.length === 2);
+  harness.world.wait(node.start());
+  harness.until(() => harness.partition("t").isr.length === 3);
+  expect(harness.valuesAt(3, "t")).toEqual(values);
+});

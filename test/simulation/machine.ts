@@ -137,6 +137,12 @@ export abstract class Machine {
     this.#exhaustedUntilMs = this.world.time.nowMs + ms;
   }
 
+  /** Nor is there one for a file, while this process lives: it has no idle ones to give up. */
+  exhaustAllDescriptors(ms: number): void {
+    this.exhaustDescriptors(ms);
+    if (this.isUp) this.disk.lacksDescriptors = () => this.world.time.nowMs < this.#exhaustedUntilMs;
+  }
+
   /** Its wall clock is wrong by so much from now on. */
   jumpClock(ms: number): void {
     if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;

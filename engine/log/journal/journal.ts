@@ -156,6 +156,7 @@ export class Journal implements Syncer {
   stop(): void {
     this.#isClosed = true;
     this.#isStopped = true;
+    this.#files.stop();
     this.#stopLooking?.();
   }
 
