@@ -9,6 +9,7 @@ import { findApi } from "../../engine/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
 import { CONTROLLER } from "./cluster.ts";
+import { sendLaterEpoch } from "./later_epoch.ts";
 import type { Cluster, Machine } from "./machine.ts";
 import { aimAtQuorum } from "./quorum_faults.ts";
 import { SIEGED_TOPICS, SIEGES } from "./sieges.ts";
@@ -140,6 +141,8 @@ export class Faults {
     this.#isCalm = true;
     this.#options.tell("calm");
     this.#options.cluster.world.network.mendAll();
+    this.#options.cluster.world.network.onAnswer = null;
+    for (const node of this.#options.cluster.machines) node.disk.lacksDescriptors = null;
     for (const node of [...this.#down]) if (!node.isRunning) this.#bringBack(node);
   }
 
@@ -208,7 +211,11 @@ export class Faults {
         this.#powerOff(node, 0);
         this.#dieAtWork(node);
       },
-      ...(!losesMemory && { "has a disk that fails": () => this.#failDisk(node) }),
+      // It may end for these, whoever else has died.
+      ...(!losesMemory && {
+        "has a disk that fails": () => this.#failDisk(node),
+        "can open no file": () => node.exhaustAllDescriptors(chance.below(STALL_MS_MAX)),
+      }),
     };
     const kind = chance.one(Object.keys(kinds));
     this.#tell(`${node.name} ${kind}`);
@@ -315,6 +322,7 @@ export class Faults {
       "follower hears nothing of the controller": () => this.#cut(CONTROLLER, following.name),
       "leader and follower parted": () => this.#part(leading.name, following.name),
       "leader alone": () => this.#isolate(leading),
+      "follower gets a batch of a later epoch": () => sendLaterEpoch(cluster.world.network, following.name),
       "follower's disk stands still": () => following.stallDisk(chance.below(STALL_MS_MAX)),
     };
     const kind = chance.one(Object.keys(kinds));

@@ -85,7 +85,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: 'case "end of the one before": return Math.min(leader.endOffset, log.logEndOffset) as Offset;',
   },
   "kip-320": {
-    what: "nobody compares leader epochs: a leader answers who asks under another one, and a follower takes it (KAFKA-18723)",
+    what: "nobody compares leader epochs: a leader answers who asks under another one, and a follower takes it",
     file: "engine/broker/cluster_view.ts",
     right: "if (clientEpoch === NO_EPOCH || clientEpoch === partition.leaderEpoch) return ErrorCode.NONE;",
     wrong: "return ErrorCode.NONE;",
@@ -94,6 +94,12 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
       right: "if (leaderEpochOf(piece, start) > this.leaderEpoch) break;",
       wrong: "",
     },
+  },
+  "kafka-18723": {
+    what: "a follower takes batches of a later epoch than it has asked with",
+    file: "engine/replication/follower.ts",
+    right: "if (leaderEpochOf(piece, start) > this.leaderEpoch) break;",
+    wrong: "",
   },
   "kafka-14704": {
     what: "a follower takes over the high watermark with an answer that tells it to cut its log",

@@ -10,6 +10,7 @@ import { committedValues } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
+import { sendLaterEpoch } from "./later_epoch.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
@@ -202,6 +203,13 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
     harness.world.time.advance(3_000);
     const { leaderEpoch, log } = harness.node(3).store!.partitions.openedAt("t", 0)!;
     expect(log.epochs.latestEpoch).toBeLessThanOrEqual(leaderEpoch);
+  },
+  "kafka-18723": (harness) => {
+    const { network } = harness.world;
+    sendLaterEpoch(network, "n3");
+    while (network.onAnswer !== null) expect(harness.produce("t", "all").errorCode).toBe(0);
+    const { leaderEpoch, log } = harness.node(3).store!.partitions.openedAt("t", 0)!;
+    expect(log.epochs.latestEpoch).toBe(leaderEpoch);
   },
   "early-acknowledgement": (harness) => {
     expect(harness.produce("t", "before").errorCode).toBe(0);

@@ -75,10 +75,12 @@ const SHORT_METADATA_LOG = {
   "metadata.log.max.record.bytes.between.snapshots": "2000", "metadata.max.retention.bytes": "1",
   "metadata.log.segment.ms": "500", "controller.quorum.fetch.snapshot.max.bytes": "2000",
 };
+/** Some batches each: cuts and losses of power meet rolls. */
+const SHORT_SEGMENTS = { name: "internal.segment.bytes", value: "500" };
 /** After a disk was damaged. */
 const LATER_OPERATIONS = 40;
-/** Why a node may end by itself: its disk, or no controllers for a minute. */
-const EXCUSES = /ENOSPC|EIO|no controller answers/;
+/** Why a node may end by itself: its disk, no descriptors, or no controllers for a minute. */
+const EXCUSES = /ENOSPC|EIO|EMFILE|no controller answers/;
 /** A mistake in the program that was caught, and logged. */
 const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 
@@ -253,7 +255,9 @@ class Story {
     const assignments = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
       partitionIndex, brokerIds: Array.from({ length: REPLICAS }, (__, at) => 1 + (partitionIndex + at) % nodes),
     }));
-    const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs: [{ name: "min.insync.replicas", value: "2" }], assignments };
+    const configs = [{ name: "min.insync.replicas", value: "2" }];
+    if (this.#world.random("segments").below(3) === 0) configs.push(SHORT_SEGMENTS);
+    const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs, assignments };
     const caller = this.#caller("founder");
     for (;;) {
       await caller.anybody(CREATE, { topics: [topic], timeoutMs: 3_000 });
