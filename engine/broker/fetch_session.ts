@@ -161,8 +161,8 @@ export class FetchSession {
   }
 
   /**
-   * Who looks otherwise, at another isolation level say, finds other news. And each partition has to hear of a
-   * follower that has registered again: under its old epoch it gets into no in-sync set.
+   * Who looks otherwise, at another isolation level say, finds other news. And each partition has to hear of
+   * a follower that has registered again: under its old epoch it gets into no in-sync set.
    */
   lookAs(view: string, brokerEpoch = -1): void {
     const isOther = view !== this.#view || brokerEpoch !== this.#brokerEpoch;

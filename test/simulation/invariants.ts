@@ -24,7 +24,9 @@ export class Invariants {
   readonly #pasts = new Map<Partition["topicId"], Past[]>();
   readonly #replicas = new Map<Partition, { readonly past: Past; committed: number }>();
 
-  check({ image, nodes }: Cluster): void {
+  check(cluster: Cluster): void {
+    const { nodes } = cluster;
+    const image = newestImage(cluster);
     for (const node of nodes) {
       for (const partition of node.store?.partitions.opened() ?? []) {
         const wrong = this.#whatIsWrong(node, partition, image);
@@ -68,6 +70,15 @@ export function checkFencing(index: number, log: Uint8Array): void {
     if (epoch < before) throw new Violation(`${index}:${baseOffsetOf(log, start)} is of epoch ${epoch} of producer ${id}, behind epoch ${before}`);
     epochs.set(id, epoch);
   }
+}
+
+/** A broker may apply a commit before any controller does: their leader waits for its own sync. */
+function newestImage({ image, nodes }: Cluster): MetadataImage {
+  let newest = image;
+  for (const { store } of nodes) {
+    if (store !== null && store.image.position.offset > newest.position.offset) newest = store.image;
+  }
+  return newest;
 }
 
 function mayBeElected({ id }: Machine, { index, topicId }: Partition, image: MetadataImage): boolean {

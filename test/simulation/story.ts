@@ -131,7 +131,12 @@ class Story {
     const losesMemory = chance.is(0.3);
     const common: ClusterOptions = {
       brokers: nodes,
-      properties: losesMemory ? { ...PROPERTIES, "flush.mode": "os" } : PROPERTIES,
+      properties: {
+        ...PROPERTIES,
+        ...(losesMemory && { "flush.mode": "os" }),
+        // Recovery then begins in the middle of logs.
+        ...(this.#world.random("checkpoints").below(3) === 0 && { "log.flush.offset.checkpoint.interval.ms": "2000" }),
+      },
       syncMsMax: chance.one([0, 0, 3, 100]),
       logger: (name) => this.#listen(name),
     };
