@@ -123,7 +123,7 @@ function* ofReplicas(image: MetadataImage, changed: ChangedPartition): Generator
   const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
   if ((added ?? removed) !== undefined) yield ["info", "replicas reassigned", { added, removed }];
   for (const brokerId of missingIn(now.isr, before.isr).filter((id) => now.replicas.includes(id))) {
-    const reason = whyAway(image, changed, brokerId) ?? "it did not keep up, or its disk failed";
+    const reason = whyAway(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
     const level = image.brokers.get(brokerId)?.inControlledShutdown === true ? "info" : "warn";
     yield [level, "replicas are out of sync", { brokerId, reason }];
   }

@@ -11,7 +11,7 @@ const TRAFFIC = "kafka_server_brokertopicmetrics";
 
 // Nobody is taken for dead because the machine is slow.
 const nodes = new Nodes(["controller", "broker", "broker"], {
-  "broker.session.timeout.ms": "120000", "replica.lag.time.max.ms": "120000",
+  "broker.session.timeout.ms": "15000", "replica.lag.time.max.ms": "120000",
 });
 const ports = freePorts(3);
 const at = ["--bootstrap-server", `127.0.0.1:${nodes.node(2).port}`];
@@ -57,10 +57,11 @@ test("each node tells its own part, and lag is known without a replica", async (
 
 test("a broker dies, and comes back", async () => {
   await nodes.node(3).kill();
+  // It is the only replica of one partition: that waits for the end of its session, the others do not.
   const why = 'reason="broker 3 is out of service"';
-  await logged(`leader moved from=3 to=2 ${why} count=8 partitions=both-0,both-1,both-2,both-3,both-4,...`);
+  await logged("leader moved from=3 to=2 count=8 partitions=both-0,both-1,both-2,both-3,both-4,...");
   await logged(`warn  partitions are offline: no other replica is in sync from=3 ${why} count=1 partitions=far-0`);
-  await logged(`warn  replicas are out of sync brokerId=3 ${why}`);
+  await logged('warn  replicas are out of sync brokerId=3 reason="it fell behind, seems dead, or its disk failed"');
   await told(`${CONTROLLER}_offlinepartitionscount`, 1, null);
   await told("kafka_server_replicamanager_underreplicatedpartitions", null, 8);
   await told("kafka_server_replicamanager_isrshrinks_total", null, 8);
