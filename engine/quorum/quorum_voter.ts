@@ -276,7 +276,7 @@ export class QuorumVoter implements MetadataQuorum {
 
   /** V1: what is known now may be told when this has resolved. */
   async #settled(): Promise<void> {
-    await this.#ballots.settled().catch(() => {}); // V3: it does not run any more
+    await this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
     await this.#begun;
   }
 
