@@ -80,9 +80,12 @@ export class SnapshotKeeper {
     this.#bytesSince = options.loaded.bytesSinceSnapshot;
   }
 
-  /** Whole ones, oldest first. */
+  /**
+   * Whole ones, oldest first. Without those below the log that the disk would not remove yet: a leader takes
+   * the epoch of the first for that at the start of its log.
+   */
   get snapshots(): readonly SnapshotFile[] {
-    return this.#snapshots;
+    return this.#snapshots.filter(({ endOffset }) => endOffset >= this.#options.log.logStartOffset);
   }
 
   /** Begins to watch the age of changes, and clears away what a crash left. */

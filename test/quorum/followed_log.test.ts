@@ -217,3 +217,17 @@ describe("a snapshot", () => {
     for (const again of having) expect([again.startOffset, again.endOffset, again.lastEpoch]).toEqual([at(4), at(4), ID.epoch]);
   });
 });
+
+test("no snapshot below the log's start is counted, though the disk would not remove it", async () => {
+  const disk = simulatedDisk();
+  const { log } = open(disk, false, { ...METADATA_SETTINGS, snapshotBytes: 1, retentionBytes: 1 });
+  disk.plan = ({ path }) => (path.endsWith(".checkpoint") && disk.exists(path) ? "ENOSPC" : "go");
+  for (const bytes of [FIRST, batch(2, 2, set("2"))]) {
+    log.append(bytes);
+    await log.flush();
+    log.commitTo(log.endOffset);
+    while (log.snapshots.at(-1)?.endOffset !== log.endOffset) await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(log.startOffset).toBe(at(3));
+  expect(log.snapshots).toMatchObject([{ endOffset: 3, epoch: 2 }]);
+});
