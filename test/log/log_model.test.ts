@@ -43,6 +43,8 @@ const FIRST_SEEDS = 50;
 /** Each failed once. They do again only while the draws of chance keep their order: new ones come last. */
 const SEEDS_WITH_HISTORY = [
   61, // a rollback before the first write cut off the index of aborted transactions
+  65, // a check wanted an entry for a transaction that was aborted before the log start
+  110, // and sequences and open transactions from there in a snapshot
   118, // a segment that was sealed just before a kill was not synced
   427, // the name of the first index of aborted transactions was not synced
   1075, // nor was that index when the marker of an aborted transaction was taken back

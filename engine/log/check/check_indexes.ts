@@ -1,6 +1,7 @@
 import { readInt16, readInt32, readInt64 } from "../../base/int64.ts";
 import type { Offset } from "../../model/offsets.ts";
 import type { CheckReport, Severity } from "./check_report.ts";
+import type { SeenAbort } from "./check_state.ts";
 import { OFFSET_ENTRY_BYTES } from "../offset_index.ts";
 import { TIME_ENTRY_BYTES } from "../time_index.ts";
 import { TXN_ENTRY_BYTES, decodeTxnEntry } from "../txn_index.ts";
@@ -136,12 +137,12 @@ export class TxnIndexCheck {
     this.#end = endOfEntries({ ...file, mayHaveTail: false }, TXN_ENTRY_BYTES, report);
   }
 
-  /** `null` first offset: it lies before what was read, and any is taken. */
-  see(aborted: Omit<AbortedTransaction, "firstOffset"> & { firstOffset: Offset | null }): void {
+  see(aborted: SeenAbort): void {
     while (this.#at < this.#end && this.#entry().lastOffset < aborted.lastOffset) {
       this.#complain(`entry names a marker at ${this.#entry().lastOffset}, where none is`);
     }
     if (this.#at >= this.#end || this.#entry().lastOffset !== aborted.lastOffset) {
+      if (aborted.mayLackEntry) return;
       const { path, severity } = this.#file;
       this.#report.add(severity, path, `no entry for the marker at ${aborted.lastOffset}`);
       return;
@@ -153,7 +154,7 @@ export class TxnIndexCheck {
       this.#complain(`entry names producer ${entry.producerId}, its marker ${aborted.producerId}`);
     } else if (aborted.firstOffset !== null && entry.firstOffset !== aborted.firstOffset) {
       this.#complain(`entry begins at ${entry.firstOffset}, its transaction at ${aborted.firstOffset}`);
-    } else if (entry.lastStableOffset !== aborted.lastStableOffset) {
+    } else if (aborted.lastStableOffset !== null && entry.lastStableOffset !== aborted.lastStableOffset) {
       this.#complain(
         `entry has last stable offset ${entry.lastStableOffset}, not ${aborted.lastStableOffset}`,
       );

@@ -113,7 +113,7 @@ class PartitionChecker {
   #logStart(firstBase: Offset): Offset {
     const { logStart, isClean } = this.#check;
     const known = Math.max(firstBase, logStart ?? 0) as Offset;
-    // DeleteRecords trims the epochs at once; the log start follows with the next checkpoint.
+    // The file of epochs may be trimmed before the log start is in a checkpoint.
     const firstEpochStart = this.#epochs?.[0]?.startOffset ?? known;
     return isClean || firstEpochStart < known ? known : firstEpochStart;
   }

@@ -20,12 +20,14 @@ interface SeenProducer {
   txnFirstOffset: Offset | null;
 }
 
-/** An aborted transaction as the batches show it. Null: it began before what was read. */
+/** An aborted transaction as the batches show it. Null: that lies before the log start, and any is taken. */
 export interface SeenAbort {
   readonly producerId: number;
   readonly firstOffset: Offset | null;
   readonly lastOffset: Offset;
-  readonly lastStableOffset: Offset;
+  readonly lastStableOffset: Offset | null;
+  /** All its records lie there. */
+  readonly mayLackEntry: boolean;
 }
 
 /**
@@ -188,9 +190,10 @@ export class LogContinuity {
     }
     return {
       producerId: scan.producerId,
-      firstOffset: first,
+      firstOffset: first !== null && this.#mayBeForgotten(first) ? null : first,
       lastOffset: scan.baseOffset as Offset,
-      lastStableOffset: stable as Offset,
+      lastStableOffset: this.#mayBeForgotten(stable) ? null : stable as Offset,
+      mayLackEntry: seen !== undefined && this.#mayBeForgotten(seen.lastOffset),
     };
   }
 
@@ -202,7 +205,8 @@ export class LogContinuity {
     if (entry.producerEpoch !== seen.epoch) {
       return `${who} has epoch ${entry.producerEpoch}, the log says ${seen.epoch}`;
     }
-    const isTold = seen.lastSequence !== UNTOLD;
+    const isForgotten = entry.lastSequence < 0 && this.#mayBeForgotten(seen.lastOffset);
+    const isTold = seen.lastSequence !== UNTOLD && !isForgotten;
     if (isTold && entry.lastSequence !== seen.lastSequence) {
       return `${who} has last sequence ${entry.lastSequence}, the log says ${seen.lastSequence}`;
     }
@@ -213,10 +217,16 @@ export class LogContinuity {
     const txnFirst = seen.txnFirstOffset;
     // Its first batches may have been deleted with the front of the log.
     if (txnFirst !== null && open >= 0 && open < this.#firstBase) return null;
+    if (txnFirst !== null && this.#mayBeForgotten(txnFirst) && open > txnFirst) return null;
     if (open < 0 ? txnFirst !== null : txnFirst !== null && open !== txnFirst) {
       return `${who} has its open transaction at ${open}, the log at ${txnFirst}`;
     }
     return null;
+  }
+
+  /** Producers that are read anew, for want of a snapshot, are read from the log start. */
+  #mayBeForgotten(offset: number): boolean {
+    return offset >= 0 && offset < this.#logStart;
   }
 
   #epochAt(offset: number): LeaderEpoch | typeof NO_LINE {
