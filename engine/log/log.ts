@@ -111,7 +111,7 @@ export class Log {
   #changes = 0;
   /** As of this many changes the files are as a stop leaves them. */
   #tidyChanges = 0;
-  /** Retention moved the log start past epochs that the checkpoint file still names. */
+  /** The log start moved past epochs that the checkpoint file still names. */
   #epochsFileLags = false;
   /** The file lacks the last epochs. A recovery finds them, until a snapshot lets it start later. */
   #hasUnstoredEpochs = false;
@@ -609,7 +609,7 @@ export class Log {
    */
   deleteRecordsBefore(offset: Offset): Offset {
     assert(offset <= this.stableOffset, "records beyond the high watermark deleted", offset);
-    if (offset > this.#logStartOffset && this.#moveStart(offset)) this.#storeEpochs();
+    this.#moveStart(offset);
     return this.#logStartOffset;
   }
 
@@ -636,10 +636,7 @@ export class Log {
     try {
       this.#segments.deleteOldest(count, this.#config.fileDeleteDelayMs);
     } finally {
-      const start = this.#segments.all[0]!.baseOffset;
-      // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
-      // need not follow before the stop. To replace it takes two syncs, which others would wait for.
-      if (start > this.#logStartOffset && this.#moveStart(start)) this.#epochsFileLags = true;
+      this.#moveStart(this.#segments.all[0]!.baseOffset);
     }
     return due;
   }
@@ -649,14 +646,17 @@ export class Log {
     return this.#segments.deletionSync;
   }
 
-  /** Returns whether the epochs changed with it. */
-  #moveStart(offset: Offset): boolean {
+  #moveStart(offset: Offset): void {
+    if (offset <= this.#logStartOffset) return;
     this.#logStartOffset = offset;
     this.#tail.writeStaged(); // an undone write must not bring old epochs back
-    const hasOtherEpochs = this.#epochs.truncateFromStart(offset);
-    if (hasOtherEpochs) this.#tail.epochsMoved();
+    if (this.#epochs.truncateFromStart(offset)) {
+      this.#tail.epochsMoved();
+      // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
+      // need not follow before the stop. To replace it takes two syncs, which others would wait for.
+      this.#epochsFileLags = true;
+    }
     this.#tail.tellListener();
-    return hasOtherEpochs;
   }
 
   #storeEpochs(): void {

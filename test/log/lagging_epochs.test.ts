@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { Disk } from "../../engine/io/disk.ts";
 import { checkDirectory } from "../../engine/log/check/check.ts";
 import type { Log } from "../../engine/log/log.ts";
+import type { Offset } from "../../engine/model/offsets.ts";
 import { crashVariants, enumerateCrashes } from "../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../support/directory_harness.ts";
 import { LOG_DIR, appended, codecs, doNotVerify, makeBatch, openLog, simulatedDisk } from "../support/log_harness.ts";
@@ -23,6 +24,16 @@ test("a new epoch is written down later", async () => {
   expect(stored(disk)).toBe("0\n1\n0 0\n");
   await log.close();
   expect(stored(disk)).toBe("0\n2\n0 0\n1 1\n");
+});
+
+test("a log start that moves, as it does on a follower with each segment of its leader, waits for no sync", async () => {
+  const { disk, log } = openLog();
+  for (let count = 0; count < 3; count++) await appendNext(log);
+  log.deleteRecordsBefore(1 as Offset);
+  expect(log.epochs.entries.map(({ epoch }) => epoch)).toEqual([1, 2] as never);
+  expect(stored(disk)).toBe("0\n3\n0 0\n1 1\n2 2\n");
+  await log.close();
+  expect(stored(disk)).toBe("0\n2\n1 1\n2 2\n");
 });
 
 test.each([false, true])("every epoch is known after a crash at any step (only the process died: %p)", async (isRemembered) => {
