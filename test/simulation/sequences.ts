@@ -207,9 +207,16 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
   "kafka-18723": (harness) => {
     const { network } = harness.world;
     sendLaterEpoch(network, "n3");
-    while (network.onAnswer !== null) expect(harness.produce("t", "all").errorCode).toBe(0);
-    const { leaderEpoch, log } = harness.node(3).store!.partitions.openedAt("t", 0)!;
-    expect(log.epochs.latestEpoch).toBe(leaderEpoch);
+    while (network.onAnswer !== null) {
+      let errorCode: number | null = null;
+      void send(harness, "all", -1).then((code) => (errorCode = code));
+      // At every step: a follower that took the batch cuts it off again at its next fetch.
+      harness.until(() => {
+        const { leaderEpoch, log } = harness.node(3).store!.partitions.openedAt("t", 0)!;
+        expect(log.epochs.latestEpoch).toBeLessThanOrEqual(leaderEpoch);
+        return errorCode !== null;
+      });
+    }
   },
   "early-acknowledgement": (harness) => {
     expect(harness.produce("t", "before").errorCode).toBe(0);
