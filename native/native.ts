@@ -153,6 +153,8 @@ export interface Native {
   getSendBuffer(socketFd: number): number;
   getReceiveBuffer(socketFd: number): number;
   setNoDelay(socketFd: number, on: boolean): number;
+  /** TCP_CORK: while it is on, only full packets leave. */
+  setCork(socketFd: number, on: boolean): number;
   /** TCP_CONGESTION "reno": no timers between segments. Accepted sockets have it from their listener. */
   setReno(socketFd: number): number;
   /** How many connections may wait until a listening socket accepts them; the system has its own bound. */

@@ -231,6 +231,10 @@ export class PortableNative {
     return -ENOSYS;
   }
 
+  setCork(_socketFd: number, _on: boolean): number {
+    return -ENOSYS;
+  }
+
   setReno(_socketFd: number): number {
     return -ENOSYS;
   }

@@ -20,6 +20,7 @@ const SO_RCVBUF = 8;
 const SO_BUF_LOCK = 72;
 const IPPROTO_TCP = 6;
 const TCP_NODELAY = 1;
+const TCP_CORK = 3;
 const TCP_CONGESTION = 13;
 /** A name of four letters, as the number that lies in memory like them. */
 const RENO = new Uint32Array(new TextEncoder().encode("reno").buffer)[0]!;
@@ -349,6 +350,10 @@ export class ShimNative {
 
   setNoDelay(socketFd: number, on: boolean): number {
     return this.#setOption(socketFd, IPPROTO_TCP, TCP_NODELAY, on ? 1 : 0);
+  }
+
+  setCork(socketFd: number, on: boolean): number {
+    return this.#setOption(socketFd, IPPROTO_TCP, TCP_CORK, on ? 1 : 0);
   }
 
   setReno(socketFd: number): number {

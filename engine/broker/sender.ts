@@ -126,6 +126,8 @@ export class Sender {
     } catch (error) {
       this.#fail(error);
       return;
+    } finally {
+      this.#socket.cork?.(false);
     }
     if (this.isIdle) this.#reset();
   }
@@ -179,6 +181,8 @@ export class Sender {
       this.#warm(range, position, length);
       return false;
     }
+    // Else the few bytes behind a range are a packet of their own, for which the reader wakes once more.
+    if (range !== this.#parts.at(-1)) this.#socket.cork?.(true);
     const taken = this.#socket.sendFile(head, head.length, range.file, position, length);
     return this.#advance(taken, head.length + length);
   }

@@ -127,6 +127,11 @@ export interface Socket {
    */
   sendFileBeside(send: FileSend): Promise<number> | null;
   readonly besideBytes: number;
+  /**
+   * True: more follows at once, and what does not fill a packet waits for it. Whoever says so says false
+   * before the event loop turns.
+   */
+  cork?(isCorked: boolean): void;
   /** An array of `onData` that nobody will look at again. Never required: it spares an allocation. */
   giveBack(bytes: Uint8Array): void;
   /** What is needed now stays as it is for good, whatever `neededBytes` says later. */

@@ -229,6 +229,7 @@ class SystemSocket implements Socket, SmallSender, BusySocket {
   #isFirst = false;
   /** Nothing was to be gained by reading the last request past Bun; the next is likely to be the same. */
   #isForBun = false;
+  #isCorked = false;
   #open = true;
   #hasEnded = false;
   #isLeaving = false;
@@ -317,8 +318,14 @@ class SystemSocket implements Socket, SmallSender, BusySocket {
     if (!this.#open) return SOCKET_CLOSED;
     if (this.#rest !== null) return 0;
     this.#net.fileSenders.answeredOther();
-    if (this.#net.smallSends.take(this, bytes, start, end)) return end - start;
+    if (!this.#isCorked && this.#net.smallSends.take(this, bytes, start, end)) return end - start;
     return this.#writeNow(bytes, start, end);
+  }
+
+  cork(isCorked: boolean): void {
+    if (isCorked === this.#isCorked || !this.#open) return;
+    this.#isCorked = isCorked;
+    this.#net.native.setCork(this.descriptor, isCorked);
   }
 
   fellShort(bytes: Uint8Array, errno: number): void {

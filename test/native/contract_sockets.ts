@@ -172,6 +172,8 @@ export function socketsContract(native: Native): void {
       expect(native.getReceiveBuffer(pair.far)).toBe(131_072);
       expect(native.setNoDelay(pair.near, true)).toBe(0);
       expect(native.setNoDelay(file, true)).toBeLessThan(0);
+      expect(native.setCork(pair.near, false)).toBe(0);
+      expect(native.setCork(file, true)).toBeLessThan(0);
       expect(native.setReno(pair.near)).toBe(0); // the kernel knows the name, or it would say ENOENT
       expect(native.setReno(file)).toBeLessThan(0);
       expect(() => native.setSendBuffer(pair.near, -1)).toThrow("bad socket option");
