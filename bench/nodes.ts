@@ -16,7 +16,7 @@ import { type Kind, Trio } from "./nodes/trio.ts";
 const ROW_NAMES = [START, ...LOADS, ...EVENTS].map(({ name }) => name);
 const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
   --vs kafka           three nodes of Apache Kafka beside, samples in turn
-  --warm-seconds N     of Kafka, before acks=all is measured (default 240); Millrace gets an eighth
+  --warm-seconds N     of Kafka, before acks=all is measured (default 240); Millrace gets a quarter
   --samples N          of each row and side, in place of the row's own numbers
   --set KEY=VALUE      a property of Millrace's (flush.mode is os, as Kafka does not sync); may be repeated
   --json               a line of JSON for each figure, with its samples`;
@@ -109,7 +109,7 @@ async function measure(row: Row): Promise<void> {
 /** A Java that has just begun may leave the generator without an answer for so long that it gives up. */
 async function warm(loads: readonly Row[]): Promise<void> {
   for (const [side, trio] of [...trios].reverse()) {
-    const endMs = performance.now() + Number(flags["warm-seconds"]) * 1_000 / (side === "kafka" ? 1 : 8);
+    const endMs = performance.now() + Number(flags["warm-seconds"]) * 1_000 / (side === "kafka" ? 1 : 4);
     for (let turn = 0; turn < loads.length || performance.now() < endMs; turn++) {
       const row = loads[turn % loads.length]!;
       const values = await row.sample(trio, WARMING).catch(() => []);

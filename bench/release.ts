@@ -16,6 +16,7 @@ import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { shortNumber } from "../engine/bench/units.ts";
 import type { BrokerPool } from "./load/broker_pool.ts";
+import { WARMUPS_MAX } from "./load/network_run.ts";
 import type { RunOptions } from "./load/network_run.ts";
 import { fillPageCache } from "./load/machine.ts";
 import { measureRows } from "./release/measure.ts";
@@ -78,12 +79,13 @@ function rowOf(name: string): Row {
   return row;
 }
 
-function optionsOf(row: Row, { minutes, stealMax, foreignMax }: Arguments, pool: BrokerPool): RunOptions {
+function optionsOf(row: Row, { minutes, quick, stealMax, foreignMax }: Arguments, pool: BrokerPool): RunOptions {
   const share = minutes / WHOLE_MINUTES;
   return {
     rounds: Math.max(ROUNDS_MIN, Math.round(ROUNDS * share)),
     warmupMs: WARMUP_MS,
     durationMs: DURATION_MS,
+    warmupsMax: quick ? 1 : WARMUPS_MAX,
     seed: 1,
     rule: { stealShareMax: stealMax, foreignShareMax: foreignMax, processors: cpus().length },
     dirRoot: null,

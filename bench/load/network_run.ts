@@ -14,6 +14,7 @@ import type { FloorSpec, NetworkScenario } from "./scenarios.ts";
 import { newDir, removeDir, startBunFloor, startFloor, startKafka, startMillrace, type Target } from "./targets.ts";
 import { SCENARIO_WARMUP_MS } from "./broker_pool.ts";
 import type { BrokerPool } from "./broker_pool.ts";
+import { warm } from "./warming.ts";
 
 export interface RunOptions {
   readonly rounds: number;
@@ -32,6 +33,8 @@ export interface RunOptions {
   readonly pool: BrokerPool | null;
   /** Of each scenario's floors, the first so many. */
   readonly floorsMax: number;
+  /** Slices that a broker may get before the first round, while it still compiles; absent: one. */
+  readonly warmupsMax?: number;
   /** No new round begins after it. */
   readonly secondsMax: number;
   /** Of the scenario `partitions`; absent: ten thousand, not watched while they are idle. */
@@ -45,6 +48,9 @@ const ATTEMPTS_PER_ROUND = 3;
 /** With fewer rounds that count, the calmest of the others do, and a note says so. */
 const ROUNDS_MIN = 3;
 export const DISTURBED = "disturbed: the calmest rounds count, although others used the machine";
+export const NOT_WARM = "still compiling after the warm-up: ";
+/** For figures that are to be reported. */
+export const WARMUPS_MAX = 10;
 /** A JVM compiles for about a minute before it is itself. */
 const KAFKA_WARMUP_MS = 60_000;
 const KAFKA_WARMUP_QUICK_MS = 10_000;
@@ -165,6 +171,7 @@ class NetworkRun {
   readonly #options: RunOptions;
   readonly #lanes: readonly Lane[];
   readonly #slices: Slice[] = [];
+  readonly notes: string[] = [];
   #topics = 0;
 
   constructor(scenario: NetworkScenario, options: RunOptions, lanes: readonly Lane[]) {
@@ -185,12 +192,7 @@ class NetworkRun {
 
   async #takeAll(): Promise<readonly Slice[]> {
     const { rounds, durationMs } = this.#options;
-    for (const lane of this.#lanes) {
-      if (lane.target?.isBroker !== true) continue;
-      const isCold = lane.name.startsWith("kafka") && this.#options.pool === null;
-      const own = durationMs < 1500 ? KAFKA_WARMUP_QUICK_MS : KAFKA_WARMUP_MS;
-      await this.#slice(lane, isCold ? own : SCENARIO_WARMUP_MS);
-    }
+    for (const lane of this.#lanes) await this.#warm(lane);
     const deadline = performance.now() + this.#options.secondsMax * 1000;
     let complete = 0;
     for (let round = 0; complete < rounds && round < rounds * ATTEMPTS_PER_ROUND; round++) {
@@ -206,6 +208,15 @@ class NetworkRun {
       if (whole) complete++;
     }
     return this.#slices;
+  }
+
+  async #warm(lane: Lane): Promise<void> {
+    if (lane.target?.isBroker !== true) return;
+    const { durationMs, pool, warmupsMax = 1 } = this.#options;
+    const isCold = lane.name.startsWith("kafka") && pool === null;
+    if (isCold) await this.#slice(lane, durationMs < 1500 ? KAFKA_WARMUP_QUICK_MS : KAFKA_WARMUP_MS);
+    const load = () => this.#slice(lane, SCENARIO_WARMUP_MS);
+    if (!(await warm(lane.target.pid, load, SCENARIO_WARMUP_MS, warmupsMax))) this.notes.push(`${NOT_WARM}${lane.name}`);
   }
 
   async #measure(lane: Lane, round: number): Promise<Slice> {
@@ -256,10 +267,11 @@ function generatorCores(slices: readonly Slice[], target: string): number {
 export async function runNetworkScenario(scenario: NetworkScenario, options: RunOptions): Promise<Outcome> {
   const lanes = await startLanes(scenario, options);
   try {
-    const taken = await new NetworkRun(scenario, options, lanes).slices();
+    const run = new NetworkRun(scenario, options, lanes);
+    const taken = await run.slices();
     const slices = withCalmestRounds(taken, Math.min(ROUNDS_MIN, options.rounds), options.rule.processors);
     const outcome = summarize(scenario, lanes, slices, options);
-    return slices === taken ? outcome : { ...outcome, notes: [...outcome.notes, DISTURBED] };
+    return { ...outcome, notes: [...outcome.notes, ...run.notes, ...(slices === taken ? [] : [DISTURBED])] };
   } finally {
     await stopLanes(lanes, options.pool);
   }

@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { cpus } from "node:os";
 import { resolve } from "node:path";
 import { machineFacts, machineLine } from "./machine.ts";
+import { WARMUPS_MAX } from "./network_run.ts";
 import type { RunOptions } from "./network_run.ts";
 import { formatOutcome, type Outcome, type Report } from "./report.ts";
 import { runScenario } from "./run_scenario.ts";
@@ -73,6 +74,7 @@ function runOptions(parsed: Arguments): RunOptions {
     rounds: number("rounds", quick ? 3 : 10),
     durationMs: number("duration-ms", quick ? 1000 : 2000),
     warmupMs: number("warmup-ms", quick ? 700 : 1000),
+    warmupsMax: quick ? 1 : WARMUPS_MAX,
     seed: number("seed", 1),
     rule: {
       stealShareMax: number("steal-max", quick ? 1 : 0.01),

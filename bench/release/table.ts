@@ -4,7 +4,7 @@ import { median } from "../../engine/bench/statistics.ts";
 import { shortNumber } from "../../engine/bench/units.ts";
 import type { EmbeddedTable } from "../load/embedded_scenario.ts";
 import type { Line } from "../load/lines.ts";
-import { DISTURBED } from "../load/network_run.ts";
+import { DISTURBED, NOT_WARM } from "../load/network_run.ts";
 import type { Measurement, Release } from "./release_file.ts";
 import { GROUPS } from "./rows.ts";
 import type { Group, Row } from "./rows.ts";
@@ -121,6 +121,8 @@ function machineLine(release: Release, folder: string): string {
     `(${folder}${release.version}.md); every slice: [${release.version}.json](${folder}${release.version}.json).`;
 }
 
+/** How notes begin that limit what a row says. */
+const LIMITS = ["the generator", DISTURBED, NOT_WARM];
 const LONG_HEAD = ["", "figure", "Millrace", "Apache Kafka", "Millrace / Kafka", "floor", "Millrace / floor", "goals"];
 
 /** Every line, with the intervals of its ratios and each goal. */
@@ -143,7 +145,7 @@ export function longTable(release: Release): string {
       ]),
     ]);
     const limits = measuredRows(release, group).flatMap(([row, { notes }]) =>
-      notes.filter((note) => note.startsWith("the generator") || note === DISTURBED).map((note) => `\n${row.title}: ${note}.\n`));
+      notes.filter((note) => LIMITS.some((limit) => note.startsWith(limit))).map((note) => `\n${row.title}: ${note}.\n`));
     return rows.length === 0 ? "" : `## ${group.title}\n\n${markdownTable(LONG_HEAD, rows)}\n${limits.join("")}`;
   });
   if (foreign !== "") groups.push(`## Generators that others wrote: medians\n\n${foreign}\n`);
