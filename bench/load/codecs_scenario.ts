@@ -25,6 +25,8 @@ const CODECS = [Codec.none, Codec.gzip, Codec.snappy, Codec.lz4, Codec.zstd]
   .map((codec) => ({ codec, name: codecName(codec)! }));
 const BATCH_BYTES = 256 * 1024;
 const SHARE_MIN = 0.95;
+/** The default unpacks every batch to check its records. */
+const PASSED_THROUGH = { "compressed.batch.check": "head" };
 /** Five codecs are one round. */
 const ROUNDS_SHARE = 0.5;
 
@@ -47,7 +49,7 @@ async function takeSlice(target: Target, file: string, options: RunOptions): Pro
   const { port, pid } = target;
   const topic = "codecs";
   touchMemory(options.warmupMs + options.durationMs);
-  await createTopic(port, { name: topic, partitions: 1, configs: PRODUCE_TOPIC });
+  await createTopic(port, { name: topic, partitions: 1, configs: { ...PRODUCE_TOPIC, ...PASSED_THROUGH } });
   const times = { "warmup-ms": options.warmupMs, "duration-ms": options.durationMs };
   const measured = await measureWith(generatorCommand({ port, pid, topic, "batch-file": file, "in-flight": 5, ...times }));
   await deleteTopic(port, topic);
