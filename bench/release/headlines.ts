@@ -18,7 +18,7 @@ const HEADLINES: readonly Headline[] = [
     figure: "requestsPerSecond",
     title: "records of 1 KB acknowledged when they are on the device, 128 in flight",
   },
-  { scenario: "latency-10k", figure: "p99Us", title: "latency to the consumer at 10,000 messages a second, p99" },
+  { scenario: "latency-half", figure: "p99Us", title: "latency to the consumer at half of Kafka's top rate, p99" },
   { scenario: "life", figure: "startMs", title: "start until the first answer" },
   { scenario: "life", figure: "idleMib", title: "memory, idle" },
 ];
