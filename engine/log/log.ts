@@ -773,6 +773,11 @@ export class Log {
         this.#segments.finishProducers(this.#producers, this.#logStartOffset);
         await this.#commit.flush();
       }
+    } catch (error) {
+      // A full disk can still sync. Else a journal would keep this log's bytes for good, and never be retired.
+      this.#commit.touchDirectory(this.dir);
+      await this.#commit.flush().catch(ignore);
+      throw error;
     } finally {
       this.#release(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.dir} was closed`));
       this.closeFiles();

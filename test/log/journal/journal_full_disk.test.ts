@@ -10,7 +10,7 @@ import { DiskFault } from "../../../engine/model/errors.ts";
 import { enumerateFaults, randomBits } from "../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../support/directory_harness.ts";
-import { EAGER_JOURNAL, append, codecs, makeBatch, readValues } from "../../support/log_harness.ts";
+import { EAGER_JOURNAL, append, codecs, makeBatch, openLog, readValues } from "../../support/log_harness.ts";
 
 interface Model {
   /** By topic, in order; refused appends are not among them. */
@@ -87,3 +87,16 @@ test("a full disk, then a power cut, beside logs that share a journal", async ()
   });
   expect(runs).toBeGreaterThan(200);
 }, 300_000);
+
+test("a log that could not be closed for want of room does not hold the journal for good", async () => {
+  const disk = formattedDisk();
+  const { environment, log } = openLog({ disk, journal: true });
+  for (const value of ["in its file", "in the journal"]) {
+    append(log, makeBatch([value]));
+    await log.flush();
+  }
+  disk.plan = ({ kind, path }) => (kind === "write" && path.endsWith("index") ? "ENOSPC" : "go");
+  await expect(log.close()).rejects.toBeInstanceOf(DiskFault);
+  disk.plan = null;
+  await environment.syncer.retire();
+});
