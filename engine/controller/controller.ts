@@ -185,7 +185,7 @@ export class Controller {
     if (planned.isNewIncarnation) {
       this.#sessions.begin(brokerId, planned.brokerEpoch, true, clock.monotonicMs());
     }
-    await metadata.append(planned.records);
+    await this.#append(planned.records);
     return planned.brokerEpoch;
   }
 

@@ -1,5 +1,5 @@
 import type { Uuid } from "../base/uuid.ts";
-import type { EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
+import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { METADATA_VERSION_FEATURE } from "../metadata/image.ts";
 import { Refusal } from "../metadata/plan.ts";
 import { registerBrokerVersion } from "../metadata/record_versions.ts";
@@ -32,7 +32,7 @@ export interface RegistrationContext {
 }
 
 export interface PlannedRegistration {
-  /** The registration itself is the last one. */
+  /** The registration itself is the last one. None: it is in the log already. */
   readonly records: readonly MetadataRecord[];
   readonly brokerEpoch: number;
   readonly isNewIncarnation: boolean;
@@ -65,6 +65,10 @@ export function registerBroker(
   }
   if (image.metadataVersion >= METADATA_VERSION_OF_DIRECTORIES) checkDirectories(view, registration);
   checkFeatures(image, registration);
+  // A broker asks again when the quorum is slow, and a record for each try would make it slower still.
+  if (!isNewIncarnation && isAsKnown(known, registration)) {
+    return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
+  }
   const wasClean = known === undefined || known.epoch === registration.previousEpoch;
   const records = isNewIncarnation && known !== undefined ? replaceIncarnation(view, brokerId, wasClean) : [];
   const brokerEpoch = isNewIncarnation ? context.nextOffset + records.length : known!.epoch;
@@ -87,6 +91,11 @@ export function registerBroker(
     },
   });
   return { records, brokerEpoch, isNewIncarnation };
+}
+
+function isAsKnown(known: BrokerImage, registration: BrokerRegistration): boolean {
+  const told = ["endpoints", "features", "rack", "logDirs"] as const;
+  return told.every((name) => Bun.deepEquals(known[name], registration[name]));
 }
 
 function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegistration): void {

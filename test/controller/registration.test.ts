@@ -54,6 +54,14 @@ describe("registration", () => {
     expect(partitionsAfter(view, records)[0]).toMatchObject({ leader: 2, isr: [2], eligibleLeaderReplicas: [] });
   });
 
+  test("the same registration again gets its epoch, and writes nothing", () => {
+    const next = { ...NEW, brokerId: 9, logDirs: [directoryOf(9)] };
+    const first = registerBroker(view, next, CONTEXT);
+    const later = view.with(replayed(view.image, first.records).brokers.get(9)!);
+    const { brokerEpoch, records } = registerBroker(later, next, { ...CONTEXT, isAlive: true });
+    expect([brokerEpoch, records]).toEqual([first.brokerEpoch, []]);
+  });
+
   test("the same incarnation may change its endpoints, and stays in service with its epoch", () => {
     const again = { ...NEW, incarnationId: brokers[0]!.incarnationId, endpoints: [] };
     const { brokerEpoch, records } = registerBroker(view, again, { ...CONTEXT, isAlive: true });
