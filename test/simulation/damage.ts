@@ -77,10 +77,11 @@ function recoveryStart(disk: SimulatedDisk, index: number, names: readonly strin
   return snapshots.findLast((offset) => offset <= point) ?? 0;
 }
 
-/** What `millrace check` says of a folder. */
+/** What `millrace check` says of a folder. A last batch of zeros shows only beside the recovery point. */
 export function findingsIn(disk: SimulatedDisk, dir: string): string[] {
+  const ofPoint = `recovery point of ${dir.slice(DATA_DIR.length + 1).replace(/-(\d+)$/, " $1")} is`;
   return checkDirectory(disk, DATA_DIR, { codecs, isOfCluster: true })
-    .filter(({ path }) => path.startsWith(`${dir}/`))
+    .filter(({ message, path }) => path.startsWith(`${dir}/`) || message.startsWith(ofPoint))
     .map(({ message, path, position }) => `${path} ${position?.start}: ${message}`);
 }
 
