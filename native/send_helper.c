@@ -26,6 +26,27 @@ struct helper {
   thread_id thread;
 };
 
+/* True: `word` was `expected`, and is `next` now. May fail without cause. */
+static int exchange_if(i32 *word, i32 expected, i32 next) {
+#ifdef __aarch64__
+  /* For the built-in one a compiler calls a function of its own library, which the shim is not linked with. */
+  i32 found, failed = 1;
+  __asm__ volatile("ldaxr %w0, %2\n\tcmp %w0, %w3\n\tb.ne 1f\n\tstlxr %w1, %w4, %2\n1:"
+                   : "=&r"(found), "+&r"(failed), "+Q"(*word)
+                   : "r"(expected), "r"(next)
+                   : "cc", "memory");
+  return !failed;
+#else
+  return __atomic_compare_exchange_n(word, &expected, next, 1, __ATOMIC_ACQ_REL, __ATOMIC_RELAXED);
+#endif
+}
+
+static void add_to(i32 *word, i32 count) {
+  i32 before;
+  do before = __atomic_load_n(word, __ATOMIC_RELAXED);
+  while (!exchange_if(word, before, before + count));
+}
+
 /* Sends until no job is left to claim. Returns the counts that say so. */
 static i32 send_offered(struct helper *helper, double ring) {
   for (;;) {
@@ -33,11 +54,9 @@ static i32 send_offered(struct helper *helper, double ring) {
     i32 first = counts % ONE_OFFERED;
     i32 count = (i32)min_i64(counts / ONE_OFFERED - first, CLAIM_JOBS_MAX);
     if (counts == HELPER_STOPS || count == 0) return counts;
-    if (!__atomic_compare_exchange_n(&helper->counts, &counts, counts + count, 0, __ATOMIC_ACQ_REL, __ATOMIC_RELAXED)) {
-      continue;
-    }
+    if (!exchange_if(&helper->counts, counts, counts + count)) continue;
     mr_ring_send(ring, helper->bytes, helper->jobs + first * RING_JOB_WORDS, count);
-    __atomic_fetch_add(&helper->done, count, __ATOMIC_RELEASE);
+    add_to(&helper->done, count);
   }
 }
 
@@ -57,7 +76,7 @@ static void *run_helper(void *given) {
 
 static void offer_jobs(struct helper *helper, i32 count) {
   i32 before = __atomic_load_n(&helper->counts, __ATOMIC_RELAXED) / ONE_OFFERED;
-  __atomic_fetch_add(&helper->counts, (count - before) * ONE_OFFERED, __ATOMIC_RELEASE);
+  add_to(&helper->counts, (count - before) * ONE_OFFERED);
 }
 
 /* The address of the whole, or -errno. `ring` stays the caller's, and open for longer. */
