@@ -29,7 +29,7 @@ struct helper {
 /* True: `word` was `expected`, and is `next` now. May fail without cause. */
 static int exchange_if(i32 *word, i32 expected, i32 next) {
 #ifdef __aarch64__
-  /* For the built-in one a compiler calls a function of its own library, which the shim is not linked with. */
+  /* For the built-in one a compiler calls a function of its own library, which the shim lacks. */
   i32 found, failed = 1;
   __asm__ volatile("ldaxr %w0, %2\n\tcmp %w0, %w3\n\tb.ne 1f\n\tstlxr %w1, %w4, %2\n1:"
                    : "=&r"(found), "+&r"(failed), "+Q"(*word)

@@ -216,7 +216,8 @@ class NetworkRun {
     const isCold = lane.name.startsWith("kafka") && pool === null;
     if (isCold) await this.#slice(lane, durationMs < 1500 ? KAFKA_WARMUP_QUICK_MS : KAFKA_WARMUP_MS);
     const load = () => this.#slice(lane, SCENARIO_WARMUP_MS);
-    if (!(await warm(lane.target.pid, load, SCENARIO_WARMUP_MS, warmupsMax))) this.notes.push(`${NOT_WARM}${lane.name}`);
+    const isWarm = await warm(lane.target.pid, load, SCENARIO_WARMUP_MS, warmupsMax);
+    if (!isWarm) this.notes.push(`${NOT_WARM}${lane.name}`);
   }
 
   async #measure(lane: Lane, round: number): Promise<Slice> {

@@ -774,7 +774,7 @@ export class Log {
         await this.#commit.flush();
       }
     } catch (error) {
-      // A full disk can still sync. Else a journal would keep this log's bytes for good, and never be retired.
+      // A full disk can still sync. Else a journal would keep this log's bytes, and never be retired.
       this.#commit.touchDirectory(this.dir);
       await this.#commit.flush().catch(ignore);
       throw error;
