@@ -278,15 +278,17 @@ export class ActiveSegment implements ReadableSegment {
 
   /**
    * Writes what is staged, then `pieces`: everything accounted. `isJournaled`: the file itself will be synced
-   * later, with much else, so that nothing is gained by preparing it. Throws DiskFault: then `rollback`.
+   * later, with much else, so that nothing is gained by preparing it. `isDeviceBusy`: with the segment before.
+   * To look for room would wait behind that, and hold up the event loop for up to 200 ms (bench/load,
+   * produce-1m). Throws DiskFault: then `rollback`.
    */
-  write(pieces: readonly Uint8Array[], isJournaled = false): void {
+  write(pieces: readonly Uint8Array[], isJournaled = false, isDeviceBusy = false): void {
     let stagedBytes = this.#sizeBytes - this.#readableBytes;
     for (const piece of pieces) stagedBytes -= piece.length;
     assert(stagedBytes >= 0, "more written than accounted", stagedBytes);
     if (this.#hasRemains) this.#cut();
     if (this.#txnIndex !== null) this.#persist(this.#txnIndex, this.files.txnIndex);
-    if (!isJournaled || this.#settings.reserve === "segment") this.#allocate();
+    if (!isJournaled || this.#settings.reserve === "segment") this.#allocate(isDeviceBusy);
     const all = stagedBytes === 0 ? pieces : this.#staged(stagedBytes, pieces);
     if (this.#settings.zeroesAhead && !isJournaled) this.#writeZeroed(all);
     else this.files.log.write(all, this.#readableBytes);
@@ -504,10 +506,11 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   /** Reserves blocks ahead: a sync of a file that does not grow costs less. */
-  #allocate(): void {
+  #allocate(isDeviceBusy: boolean): void {
     const { reserve, segmentBytes } = this.#settings;
     if (reserve === "nothing" || this.#sizeBytes <= this.#allocatedBytes) return;
     if (reserve === "room") {
+      if (isDeviceBusy) return;
       this.#room.prepare(this.files.log, this.#allocatedBytes, this.#sizeBytes, segmentBytes);
       return;
     }

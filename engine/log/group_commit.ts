@@ -150,6 +150,11 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     return this.#directories.size > 0 || (this.#inFlight?.directories.length ?? 0) > 0;
   }
 
+  /** A sync is in flight, and records below `offset` are not on the device yet. */
+  isSyncingBelow(offset: Offset): boolean {
+    return this.#inFlight !== null && this.#syncedOffset < offset;
+  }
+
   /** A file or a name that the next sync must cover. */
   touchFile(file: DiskFile): void {
     this.#files.add(file);

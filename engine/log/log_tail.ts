@@ -236,7 +236,7 @@ export class LogTail implements StagedTail {
     const active = this.#segments.active!;
     const from = active.readableBytes;
     try {
-      active.write(pieces, this.#commit.isJournaled);
+      active.write(pieces, this.#commit.isJournaled, this.#commit.isSyncingBelow(active.baseOffset));
     } catch (error) {
       this.#rollback(error);
       if (error instanceof DiskFault) return error;

@@ -85,6 +85,23 @@ describe("a log", () => {
     await log.close();
   });
 
+  test("reserves nothing while the segment before is on its way to the device", async () => {
+    const disk = simulatedDisk();
+    const calls = watched(disk);
+    const { log } = openLog({ disk, config: { flushMode: "os" } });
+    await appended(log, batchOfSize(MIB / 2)).settled;
+    disk.holdSyncs = true;
+    log.roll();
+    for (let index = 0; index < 3; index++) await appended(log, batchOfSize(MIB / 2)).settled;
+    expect(calls).toEqual([]);
+    disk.holdSyncs = false;
+    disk.releaseSyncs();
+    await log.flush();
+    await appended(log, batchOfSize(MIB / 2)).settled;
+    expect(calls).toEqual(["reserve"]);
+    await log.close();
+  });
+
   test("in mode commit its file has grown already", async () => {
     const disk = simulatedDisk();
     const calls = watched(disk);
