@@ -21,7 +21,7 @@ export class DescriptorPool {
   #count = 0;
   #pinned = 0;
   /** Head of the ring: `next` is the oldest, `previous` the newest. */
-  readonly #ring = new DescriptorSlot("", false);
+  readonly #ring = new DescriptorSlot("", false, new WriteNumbers());
 
   constructor(limit: number) {
     assert(limit >= 1, "a pool of no descriptors", limit);
@@ -119,7 +119,7 @@ export class DescriptorPool {
 
   /** Closes up to `wanted` idle descriptors, oldest first; those with unsynced writes only after others. */
   #evict(wanted: number): void {
-    let left = wanted - this.#evictWhere(wanted, (slot) => slot.writes === slot.syncedWrites);
+    let left = wanted - this.#evictWhere(wanted, (slot) => slot.isSynced);
     if (left > 0) left -= this.#evictWhere(left, () => true);
   }
 
@@ -147,7 +147,7 @@ export class DescriptorPool {
     slot.fd = -1;
     // The last descriptor of an unlinked file frees it, and one of a file that is written back may wait for
     // that: tens of milliseconds for a full segment.
-    const mayTakeLong = slot.isUnlinked || (slot.dropped && slot.writes !== slot.syncedWrites);
+    const mayTakeLong = slot.isUnlinked || (slot.dropped && !slot.isSynced);
     if (mayTakeLong) fs.close(fd, () => {});
     else fs.closeSync(fd);
   }
@@ -159,6 +159,13 @@ export class DescriptorPool {
     slot.next = this.#ring;
     this.#ring.previous = slot;
   }
+}
+
+/** The writes to all files of one disk are numbered, so that one number says what a sync has covered. */
+export class WriteNumbers {
+  last = 0;
+  /** By a sync of the whole file system. */
+  synced = 0;
 }
 
 /** One file's place in the pool. */
@@ -173,15 +180,25 @@ export class DescriptorSlot {
   pins = 0;
   dropped = false;
   isUnlinked = false;
-  /** Counts writes; equal to `syncedWrites` when a sync has covered them all. */
-  writes = 0;
-  syncedWrites = 0;
+  /** Numbers of its last write, and of the last that a sync of this file has covered. */
+  lastWrite = 0;
+  syncedWrite = 0;
+  readonly #writes: WriteNumbers;
   next: DescriptorSlot = this;
   previous: DescriptorSlot = this;
 
-  constructor(path: string, readOnly: boolean) {
+  constructor(path: string, readOnly: boolean, writes: WriteNumbers) {
     this.path = path;
     this.readOnly = readOnly;
+    this.#writes = writes;
+  }
+
+  get isSynced(): boolean {
+    return this.lastWrite <= Math.max(this.syncedWrite, this.#writes.synced);
+  }
+
+  noteWrite(): void {
+    this.lastWrite = ++this.#writes.last;
   }
 }
 

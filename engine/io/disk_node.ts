@@ -7,9 +7,11 @@ import { pause } from "./clock.ts";
 import { Durations } from "../base/durations.ts";
 import type { Cancel } from "./clock.ts";
 import type { DirectoryEntry, Disk, DiskFile, DiskLock } from "./disk.ts";
+import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
 import { FaultLatch, SYNC_STAGE, codeOf } from "./disk_fault.ts";
 import { NodeDiskFile, Scratch, syncLater, unlinkIfThere, writeWhole } from "./disk_node_file.ts";
+import type { FileContext } from "./disk_node_file.ts";
 
 export interface NodeDiskOptions {
   readonly native: Native;
@@ -25,9 +27,8 @@ export class NodeDisk implements Disk {
   readonly #descriptors: DescriptorPool;
   readonly #readOnly: boolean;
   readonly #latch: FaultLatch;
-  readonly #scratch = new Scratch();
   readonly syncTimes = new Durations();
-  readonly #pace = { lastSyncMs: Infinity, times: this.syncTimes };
+  readonly #fileContext: FileContext;
   #lock: NodeDiskLock | null = null;
   /** Syncs of the file system that run. */
   readonly #fileSystemSyncs = new Set<Promise<void>>();
@@ -41,6 +42,13 @@ export class NodeDisk implements Disk {
     this.#readOnly = options.readOnly;
     this.#latch = new FaultLatch(options.readOnly);
     this.#latch.onFault(() => this.#lock?.doubtPageCache());
+    this.#fileContext = {
+      ...options,
+      latch: this.#latch,
+      scratch: new Scratch(),
+      pace: { lastSyncMs: Infinity, times: this.syncTimes },
+      writes: new WriteNumbers(),
+    };
   }
 
   get fault(): DiskFault | null {
@@ -168,13 +176,17 @@ export class NodeDisk implements Disk {
     const fd = this.#tellingDescriptor();
     const sync = fd === null ? -1 : this.native.beginSyncfs(fd);
     if (sync < 0) return false;
+    const { writes } = this.#fileContext;
+    const covered = writes.last;
     const ended = this.#fileSystemSynced(sync);
     this.#fileSystemSyncs.add(ended);
     await ended;
     this.#fileSystemSyncs.delete(ended);
     await Promise.all(this.#fileSystemSyncs);
     if (this.#latch.fault !== null) throw this.#latch.fault;
-    return !this.#hasLostPages;
+    if (this.#hasLostPages) return false;
+    writes.synced = Math.max(writes.synced, covered);
+    return true;
   }
 
   syncFileSystemNow(): boolean {
@@ -183,6 +195,7 @@ export class NodeDisk implements Disk {
     if (fd === null || this.#fileSystemSyncs.size > 0) return false;
     const result = this.native.syncfs(fd);
     if (result < 0 && result !== -ENOSYS) this.#hasLostPages = true;
+    if (result === 0) this.#fileContext.writes.synced = this.#fileContext.writes.last;
     return result === 0;
   }
 
@@ -272,14 +285,7 @@ export class NodeDisk implements Disk {
   }
 
   file(path: string): DiskFile {
-    return new NodeDiskFile(path, {
-      native: this.native,
-      descriptors: this.#descriptors,
-      latch: this.#latch,
-      scratch: this.#scratch,
-      pace: this.#pace,
-      readOnly: this.#readOnly,
-    });
+    return new NodeDiskFile(path, this.#fileContext);
   }
 
   lock(path: string): DiskLock | null {

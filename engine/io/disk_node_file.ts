@@ -14,7 +14,7 @@ import { DiskFault } from "../model/errors.ts";
 import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "./disk.ts";
 import type { DiskFile, Reservation } from "./disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
-import type { DescriptorPool } from "./disk_descriptors.ts";
+import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
 import { SYNC_STAGE, codeOf } from "./disk_fault.ts";
 import type { FaultLatch } from "./disk_fault.ts";
 
@@ -54,6 +54,7 @@ export interface FileContext {
   readonly latch: FaultLatch;
   readonly scratch: Scratch;
   readonly pace: SyncPace;
+  readonly writes: WriteNumbers;
   readonly readOnly: boolean;
 }
 
@@ -78,7 +79,7 @@ export class NodeDiskFile implements DiskFile {
 
   constructor(path: string, context: FileContext) {
     this.#context = context;
-    this.#slot = new DescriptorSlot(path, context.readOnly);
+    this.#slot = new DescriptorSlot(path, context.readOnly, context.writes);
   }
 
   get path(): string {
@@ -123,7 +124,7 @@ export class NodeDiskFile implements DiskFile {
     const { latch, native } = this.#context;
     latch.guard("write", this.path);
     const fd = this.#use();
-    this.#slot.writes++;
+    this.#slot.noteWrite();
     const end = writeWhole(native, latch, { fd, path: this.path, pieces, position });
     if (position !== this.#runEnd) this.#runStart = position;
     this.#runEnd = end;
@@ -134,7 +135,7 @@ export class NodeDiskFile implements DiskFile {
     const { latch, native } = this.#context;
     latch.guard("allocate", this.path);
     const fd = this.#use();
-    this.#slot.writes++;
+    this.#slot.noteWrite();
     const result = native.fallocate(fd, FALLOCATE_GROW, position, length);
     if (result < 0) this.#fail("allocate", result);
   }
@@ -175,7 +176,7 @@ export class NodeDiskFile implements DiskFile {
     this.#assertUnmapped();
     latch.guard("truncate", this.path);
     const fd = this.#use();
-    this.#slot.writes++;
+    this.#slot.noteWrite();
     const result = native.ftruncate(fd, size);
     if (result < 0) this.#fail("truncate", result);
   }
@@ -192,7 +193,7 @@ export class NodeDiskFile implements DiskFile {
     } catch (error) {
       return Promise.reject(error);
     }
-    const covered = slot.writes;
+    const covered = slot.lastWrite;
     const startedMs = performance.now();
     const bytes = this.#runEnd - this.#runStart;
     this.#startEarly(fd, bytes);
@@ -201,7 +202,7 @@ export class NodeDiskFile implements DiskFile {
       const done = (error: unknown): void => {
         pace.lastSyncMs = performance.now() - startedMs;
         pace.times.add(pace.lastSyncMs, startedMs + pace.lastSyncMs);
-        if (error == null && covered > slot.syncedWrites) slot.syncedWrites = covered;
+        if (error == null && covered > slot.syncedWrite) slot.syncedWrite = covered;
         descriptors.unpin(slot);
         settleSync(latch, slot.path, error, resolve, reject);
       };
@@ -222,7 +223,7 @@ export class NodeDiskFile implements DiskFile {
     const fd = this.#use();
     const result = native.fdatasync(fd);
     if (result < 0) this.#fail(SYNC_STAGE, result);
-    this.#slot.syncedWrites = this.#slot.writes;
+    this.#slot.syncedWrite = this.#slot.lastWrite;
     this.#runStart = this.#runEnd;
   }
 

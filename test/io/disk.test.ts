@@ -404,6 +404,41 @@ describe("NodeDisk", () => {
     }
   });
 
+  function openAmong(dir: string, names: string[]): string[] {
+    const opened = new Set(readdirSync("/proc/self/fd").flatMap((fd) => {
+      try {
+        return [readlinkSync(`/proc/self/fd/${fd}`)];
+      } catch {
+        return []; // the descriptor of this very listing
+      }
+    }));
+    return names.filter((name) => opened.has(join(dir, name)));
+  }
+
+  test.each([
+    ["covers what was written before it began", 0, ["during", "next"]],
+    ["that has failed covers nothing", -5, ["before", "next"]],
+  ])("a sync of the file system %s", async (_, result, left) => {
+    const results = [-EAGAIN, result];
+    const { disk, dir } = diskWith(failing({ beginSyncfs: () => 0, endSyncfs: () => results.shift()! }), 2);
+    const lock = disk.lock(join(dir, ".lock"))!;
+    const write = (name: string) => {
+      const file = disk.file(join(dir, name));
+      file.create();
+      file.write([bytes("x")], 0);
+      return file;
+    };
+    const before = write("before");
+    const syncing = disk.syncFileSystem();
+    const during = write("during");
+    await syncing;
+    before.size(); // the one that was used last, which goes only because it is synced
+    const next = write("next");
+    expect(openAmong(dir, ["before", "during", "next"])).toEqual(left);
+    for (const file of [before, during, next]) file.close();
+    lock.release();
+  });
+
   test("evicts the longest unused, spares what is pinned, prefers what is synced", () => {
     const { disk, dir, descriptors } = diskWith(loadNative(), 3);
     const open = (name: string) => {
@@ -419,15 +454,7 @@ describe("NodeDisk", () => {
     const later = open("d");
     expect(descriptors.count).toBe(3);
     expect(descriptors.pinned).toBe(1);
-    const opened = new Set(readdirSync("/proc/self/fd").flatMap((fd) => {
-      try {
-        return [readlinkSync(`/proc/self/fd/${fd}`)];
-      } catch {
-        return []; // the descriptor of this very listing
-      }
-    }));
-    const names = ["a", "b", "c", "d"].filter((name) => opened.has(join(dir, name)));
-    expect(names).toEqual(["a", "c", "d"]);
+    expect(openAmong(dir, ["a", "b", "c", "d"])).toEqual(["a", "c", "d"]);
     files[2]!.giveBack();
     for (const file of [...files, later]) file.close();
     expect(descriptors.count).toBe(0);
