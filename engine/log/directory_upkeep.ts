@@ -220,7 +220,7 @@ export class DirectoryUpkeep {
 
   #noteLogStart(log: Log): void {
     if (!log.isOnDisk) return;
-    const firstBase = log.segments[0]?.baseOffset ?? log.logStartOffset;
+    const firstBase = log.sealedSegments[0]?.baseOffset ?? log.activeBaseOffset;
     const start = log.logStartOffset > firstBase ? log.logStartOffset : null;
     this.#options.checkpoints.setLogStart(log.topic, log.partition, start);
   }

@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
 
-/** Entries that fit at first: 512 KiB of log between two index entries of 4 KiB each. */
-const FIRST_ENTRIES = 128;
+/** Entries that fit at first. Most logs of a large directory have one, which their stop adds. */
+const FIRST_ENTRIES = 4;
 
 /**
  * GrowingBytes: an array of fixed-size entries in file format, kept in memory while its segment grows.
@@ -57,10 +57,8 @@ export class GrowingBytes {
 
   /** The entries that the file lacks. */
   unpersisted(): Uint8Array {
-    return this.#bytes.subarray(
-      this.#persistedCount * this.entryBytes,
-      this.#count * this.entryBytes,
-    );
+    // A view would make the runtime move a small array out of its heap, which costs more than a copy.
+    return this.#bytes.slice(this.#persistedCount * this.entryBytes, this.#count * this.entryBytes);
   }
 
   markPersisted(): void {
@@ -70,7 +68,7 @@ export class GrowingBytes {
   #grow(): void {
     const entries = Math.max(FIRST_ENTRIES, this.#count * 2);
     const grown = new Uint8Array(entries * this.entryBytes);
-    grown.set(this.#bytes.subarray(0, this.#count * this.entryBytes));
+    grown.set(this.#bytes);
     this.#bytes = grown;
   }
 }
