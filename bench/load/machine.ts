@@ -28,11 +28,18 @@ export function processMemory(pid: number): ProcessMemory {
   return { residentMib: field(status, "VmRSS") / 1024, anonymousMib: field(status, "RssAnon") / 1024 };
 }
 
-/** CPU seconds (user and system, all threads) of a process so far; ticks of 10 ms. */
+const TICK_MS = 10;
+
+/** Of the process or thread that has this folder in /proc: its user and system time so far. */
+export function taskTime(folder: string): { readonly name: string; readonly ms: number } {
+  const [, name, rest] = /\((.*)\) (.*)/s.exec(readFileSync(`${folder}/stat`, "latin1"))!;
+  const fields = rest!.split(" ");
+  return { name: name!, ms: (Number(fields[11]) + Number(fields[12])) * TICK_MS };
+}
+
+/** Of all threads of a process so far. */
 export function processCpuSeconds(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / 100;
+  return taskTime(`/proc/${pid}`).ms / 1000;
 }
 
 /**

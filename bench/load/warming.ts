@@ -1,11 +1,11 @@
 /** When a broker counts as warm: a slow processor takes minutes to compile what a fast one does in seconds. */
-import { readFileSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
+import { taskTime } from "./machine.ts";
 
 /** Names of the threads that compile, as Linux shortens them: those of the JVM, and of Bun's engine. */
 const COMPILERS = /^(C[12] Compiler|JITWorker)/;
 /** Of one processor. */
 const COMPILING_SHARE_MAX = 0.05;
-const TICK_MS = 10;
 
 /** Processor time so far, by thread: they come and go. */
 export type CompilerTimes = ReadonlyMap<string, number>;
@@ -14,9 +14,8 @@ export function compilerTimes(pid: number): CompilerTimes {
   const times = new Map<string, number>();
   for (const id of readdirSync(`/proc/${pid}/task`)) {
     try {
-      const [, name, rest] = /\((.*)\) (.*)/s.exec(readFileSync(`/proc/${pid}/task/${id}/stat`, "latin1"))!;
-      const fields = rest!.split(" ");
-      if (COMPILERS.test(name!)) times.set(id, (Number(fields[11]) + Number(fields[12])) * TICK_MS);
+      const { name, ms } = taskTime(`/proc/${pid}/task/${id}`);
+      if (COMPILERS.test(name)) times.set(id, ms);
     } catch {
       // It has ended meanwhile.
     }
