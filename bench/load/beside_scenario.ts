@@ -8,14 +8,16 @@ import { createTopic, deleteTopic } from "./admin.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";
 import { type Goal, lineOf } from "./lines.ts";
 import { touchMemory } from "./machine.ts";
-import type { Measured } from "./measurement.ts";
+import { reasonToThrowOut, withCalmestRounds } from "./measurement.ts";
+import type { Measured, RejectRule, Slice } from "./measurement.ts";
 import { buildProgram } from "./native_build.ts";
 import { measureWith } from "./generator.ts";
-import { BROKER_PROPERTIES, type RunOptions } from "./network_run.ts";
+import { BROKER_PROPERTIES, DISTURBED, NOT_WARM, type RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
 import { median } from "../../engine/bench/statistics.ts";
 import { bootstrapMedian } from "./statistics.ts";
 import type { Target } from "./targets.ts";
+import { warm } from "./warming.ts";
 
 const BATCH_BYTES = 2 ** 20;
 const QUICK_ROUNDS = 3;
@@ -35,6 +37,8 @@ export interface Beside {
   readonly isCold: boolean;
   /** With 10 GiB for each slice, or seconds for p99, a round takes longer than those of other scenarios. */
   readonly roundsShare: number;
+  /** So many times as many rounds are taken at most, until enough count. */
+  readonly attempts: number;
   /** The p99 through the p99 alone: at most so much, or so many times Kafka's. */
   readonly ratioMax: Pick<Goal, "of" | "value">;
 }
@@ -49,6 +53,7 @@ export const BESIDE_SCENARIOS: readonly Beside[] = [
     quickGib: 3,
     isCold: true,
     roundsShare: 0.3,
+    attempts: 1,
     ratioMax: { of: null, value: 1.5 },
   },
   {
@@ -60,6 +65,7 @@ export const BESIDE_SCENARIOS: readonly Beside[] = [
     quickGib: 0.5,
     isCold: false,
     roundsShare: 0.4,
+    attempts: 3,
     ratioMax: { of: "kafka", value: 1 },
   },
 ];
@@ -125,54 +131,89 @@ async function fill(broker: Target, batches: number): Promise<void> {
   if ((filled.errors ?? 0) > 0) throw new Error(`filling: ${filled.firstProblem}`);
 }
 
-async function takeRounds(broker: Target, beside: Beside, size: Size, options: RunOptions): Promise<Round[]> {
-  const taken: Round[] = [];
-  const rounds = Math.max(Math.min(QUICK_ROUNDS, options.rounds), Math.round(options.rounds * beside.roundsShare));
-  for (let i = 0; i < rounds; i++) {
-    touchMemory();
-    const alone = await measureWith(hotCommand(broker, beside, size));
-    if (beside.isCold) evictStored(broker.dir);
-    const [loaded, readers] = await Promise.all([
-      measureWith(hotCommand(broker, beside, size)),
-      measureWith(readersCommand(broker, beside, size)),
-    ]);
-    taken.push({ alone, beside: loaded, readers });
-    options.log(
-      `  ${broker.name} ${i} p99 ${shortNumber(alone.latencyUs.p99)} us alone, ` +
-        `${shortNumber(loaded.latencyUs.p99)} us beside readers of ` +
-        `${shortNumber(readers.megabytesPerSecond ?? Number.NaN)} MB/s`,
-    );
-  }
-  return taken;
+async function takeRound(broker: Target, beside: Beside, size: Size): Promise<Round> {
+  const alone = await measureWith(hotCommand(broker, beside, size));
+  if (beside.isCold) evictStored(broker.dir);
+  const [loaded, readers] = await Promise.all([
+    measureWith(hotCommand(broker, beside, size)),
+    measureWith(readersCommand(broker, beside, size)),
+  ]);
+  return { alone, beside: loaded, readers };
 }
 
-interface Result {
+export interface Result {
   readonly name: string;
   readonly rounds: readonly Round[];
 }
 
-async function measure(broker: Target, beside: Beside, size: Size, options: RunOptions): Promise<Result> {
-  try {
-    await fill(broker, size.batches);
-    return { name: broker.name, rounds: await takeRounds(broker, beside, size, options) };
-  } finally {
-    for (const topic of ["hot", "stored"]) await deleteTopic(broker.port, topic).catch(() => {});
+/** As other scenarios have them, so that one rule throws out. The readers' generator is no other process. */
+function slicesOf(results: readonly Result[], rule: RejectRule): Slice[] {
+  return results.flatMap(({ name, rounds }) => rounds.flatMap(({ alone, beside, readers }, round) => {
+    const generatorCpuSeconds = (beside.generatorCpuSeconds ?? 0) + (readers.generatorCpuSeconds ?? 0);
+    const errors = (beside.errors ?? 0) + (readers.errors ?? 0);
+    return [alone, { ...beside, generatorCpuSeconds, errors }].map((measured) =>
+      ({ target: name, round, measured, thrownOut: reasonToThrowOut(measured, rule) }));
+  }));
+}
+
+/** Without the rounds in which a slice of anybody was thrown out; the `calmest` count, unless they have errors. */
+export function countingRounds(results: readonly Result[], rule: RejectRule, calmest = 0): Result[] {
+  const slices = withCalmestRounds(slicesOf(results, rule), calmest, rule.processors);
+  const lost = new Set(slices.filter(({ thrownOut }) => thrownOut !== null).map(({ round }) => round));
+  return results.map(({ name, rounds }) => ({ name, rounds: rounds.filter((_, round) => !lost.has(round)) }));
+}
+
+async function takeRounds(brokers: readonly Target[], beside: Beside, size: Size, options: RunOptions): Promise<Result[]> {
+  const { rounds, rule } = options;
+  const wanted = Math.max(Math.min(QUICK_ROUNDS, rounds), Math.round(rounds * beside.roundsShare));
+  const results = brokers.map(({ name }) => ({ name, rounds: [] as Round[] }));
+  const counting = (): number => countingRounds(results, rule)[0]!.rounds.length;
+  for (let round = 0; counting() < wanted && round < wanted * beside.attempts; round++) {
+    for (const [index, broker] of brokers.entries()) {
+      if (beside.isCold) touchMemory();
+      const taken = await takeRound(broker, beside, size);
+      results[index]!.rounds.push(taken);
+      options.log(
+        `  ${broker.name} ${round} p99 ${shortNumber(taken.alone.latencyUs.p99)} us alone, ` +
+          `${shortNumber(taken.beside.latencyUs.p99)} us beside readers of ` +
+          `${shortNumber(taken.readers.megabytesPerSecond ?? Number.NaN)} MB/s, ` +
+          `steal ${taken.alone.stealSeconds} and ${taken.beside.stealSeconds} s`,
+      );
+    }
   }
+  return results;
+}
+
+async function measure(brokers: readonly Target[], beside: Beside, options: RunOptions): Promise<Outcome> {
+  const { rounds, rule, seed, warmupsMax = 1 } = options;
+  const size = sizeOf(beside, rounds <= QUICK_ROUNDS);
+  const notes: string[] = [];
+  for (const broker of brokers) {
+    await fill(broker, size.batches);
+    const load = () => takeRound(broker, beside, size);
+    const isWarm = await warm(broker.pid, load, 2 * (size.warmupMs + size.durationMs), Math.ceil(warmupsMax / 2));
+    if (!isWarm) notes.push(`${NOT_WARM}${broker.name}`);
+  }
+  const taken = await takeRounds(brokers, beside, size, options);
+  const results = countingRounds(taken, rule, Math.min(QUICK_ROUNDS, rounds));
+  if (results[0]!.rounds.length > countingRounds(taken, rule)[0]!.rounds.length) notes.push(DISTURBED);
+  const outcome = summarize(beside, results, seed);
+  return { ...outcome, notes: [...outcome.notes, ...notes] };
 }
 
 export async function runBesideScenario(beside: Beside, options: RunOptions): Promise<Outcome> {
-  const size = sizeOf(beside, options.rounds <= QUICK_ROUNDS);
   const { dirRoot, properties } = options;
   const own = { dirRoot, properties: { ...BROKER_PROPERTIES, ...properties }, environment: {}, bunArguments: [] };
   const pool = options.pool ?? new BrokerPool(own, KAFKA_WARMUP_MS);
-  const results: Result[] = [];
+  const brokers: Target[] = [];
   try {
-    if (options.withMillrace) results.push(await measure(await pool.millrace("os"), beside, size, options));
-    if (options.withKafka) results.push(await measure(await pool.kafka("os"), beside, size, options));
+    if (options.withMillrace) brokers.push(await pool.millrace("os"));
+    if (options.withKafka) brokers.push(await pool.kafka("os"));
+    return await measure(brokers, beside, options);
   } finally {
+    for (const { port } of brokers) for (const topic of ["hot", "stored"]) await deleteTopic(port, topic).catch(() => {});
     if (options.pool === null) await pool.stop();
   }
-  return summarize(beside, results, options.seed);
 }
 
 function summarize(beside: Beside, results: readonly Result[], seed: number): Outcome {
@@ -191,20 +232,25 @@ function summarize(beside: Beside, results: readonly Result[], seed: number): Ou
       `${shortNumber(middle)} [${shortNumber(low)}, ${shortNumber(high)}]`,
     ];
   });
-  const ratioOf = (start: string): number | null =>
-    ratios[results.findIndex(({ name }) => name.startsWith(start))]?.median ?? null;
+  const sides = (values: readonly number[]) => {
+    const of = (start: string): number | null => values[results.findIndex(({ name }) => name.startsWith(start))] ?? null;
+    return { millrace: of("millrace"), kafka: of("kafka"), floor: null };
+  };
   const line = lineOf({
     figure: "p99Ratio",
     label: ["the producer's p99 / alone", "x", "less"],
-    millrace: ratioOf("millrace"),
-    kafka: ratioOf("kafka"),
-    floor: null,
+    ...sides(ratios.map((ratio) => ratio.median)),
   }, [{ figure: "p99Ratio", bound: "at most", ...beside.ratioMax }]);
+  const times = (["alone", "beside"] as const).map((when) => lineOf({
+    figure: `p99Us ${when}`,
+    label: [`the producer's p99 ${when === "alone" ? when : "beside them"}`, "us", "less"],
+    ...sides(results.map(({ rounds }) => median(rounds.map((round) => round[when].latencyUs.p99)))),
+  }, []));
   return {
     scenario: beside.name,
     about: beside.about,
     table: [HEADER, ...rows],
-    lines: [line],
+    lines: [line, ...times],
     verdicts: line.verdicts,
     notes: ["latencies in microseconds from the intended send time"],
     details: { results },
