@@ -506,6 +506,11 @@ export class Log {
     this.#tail.writeStaged();
   }
 
+  /** Resolves when the stable offset has reached the end as it is now. Rejects as an append does. */
+  settled(): Promise<void> {
+    return this.#tail.settledOnce(this.logEndOffset);
+  }
+
   // Segments
 
   /** Starts a new segment; nothing when the active one is empty. Throws DiskFault. */

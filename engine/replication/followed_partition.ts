@@ -27,6 +27,11 @@ export interface FollowedPartition extends FollowerLog {
    * resolves, they are on the device. Throws KafkaError for records that cannot be, DiskFault.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
+  /**
+   * Null: a fetch may acknowledge all of the log; else when it resolves. Not all came by a `take` that was
+   * waited for: some is of the leader before, or of this node as the leader, and a sync may have failed.
+   */
+  unsettled(): Promise<void> | null;
   /** Where the log starts behind `offset` nothing of it is left: it goes on where the leader's starts. */
   cut(offset: Offset, leaderStart: Offset): Promise<void>;
   beginAnew(offset: Offset): Promise<void>;

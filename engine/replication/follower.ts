@@ -124,6 +124,11 @@ export class Follower implements FollowedPartition {
     return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
   }
 
+  unsettled(): Promise<void> | null {
+    const { log } = this.#partition;
+    return log.stableOffset >= log.logEndOffset || this.isBehind ? null : log.settled();
+  }
+
   async #holdBack(): Promise<void> {
     const { after, isInSync, rate } = this.#options;
     while (this.isFollowing(this.leaderEpoch) && !isInSync()) {

@@ -172,8 +172,13 @@ export class ReplicaFetcher {
       const { leaderEpoch, notBeforeMs, partition } = followed;
       // Its log is closed while it is cut, be it for the leader before: that is no end.
       if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
-      if (followed.notBeforeMs <= nowMs) ready.push(followed);
-      else dueMs = Math.min(dueMs, followed.notBeforeMs - nowMs);
+      if (followed.notBeforeMs > nowMs) {
+        dueMs = Math.min(dueMs, followed.notBeforeMs - nowMs);
+        continue;
+      }
+      const unsettled = partition.unsettled(); // F1
+      if (unsettled === null) ready.push(followed);
+      else void this.#whileBusy(followed, unsettled);
     }
     return { ready, dueMs };
   }

@@ -36,6 +36,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/replication/follower.ts",
     right: "if (!counts) {",
     wrong: "if (true) {",
+    also: { file: "engine/replication/replica_fetcher.ts", right: "partition.unsettled();", wrong: "null;" },
   },
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
