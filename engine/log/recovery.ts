@@ -326,7 +326,7 @@ class LogRecovery {
    * offsets may not be missing, because the next segment (null: none) does not follow on.
    */
   #rebuild(listing: SegmentListing, nextBase: Offset | null): boolean {
-    const { cleanStop, dir, environment, settings } = this.#options;
+    const { cleanStop, dir, environment, isCompacted, recoveryPoint, settings } = this.#options;
     sharedScan ??= new RunScan();
     const context = {
       environment,
@@ -338,6 +338,9 @@ class LogRecovery {
       scan: sharedScan,
       nowMs: environment.clock.wallMs(),
       isRemembered: this.#rememberedUpTo !== null,
+      nextBase,
+      // A replica fetches a batch again that it has cut off, but never those in a gap.
+      gapsBelow: environment.hasPeers && !isCompacted ? recoveryPoint : Infinity,
     };
     const isFirst = !cleanStop && this.#scannedLogs.length === 0;
     const resumeAt = isFirst ? this.#resumeWithin(listing.baseOffset, nextBase) : null;

@@ -1,7 +1,7 @@
 import type { RunScan } from "../../native/scan.ts";
 import { assert } from "../base/assert.ts";
 import type { Offset, TimestampMs } from "../model/offsets.ts";
-import { CONTROL_BIT } from "../model/record_batch.ts";
+import { CONTROL_BIT, MAGIC_V2, magicOf } from "../model/record_batch.ts";
 import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "./active_segment.ts";
 import type { SegmentSettings } from "./active_segment.ts";
 import { endTransactionMarker } from "./control_record.ts";
@@ -27,6 +27,10 @@ export interface RebuildContext {
   readonly nowMs: TimestampMs;
   /** Only the process died: see recovery.ts. */
   readonly isRemembered: boolean;
+  /** Where the next segment begins; null: there is none. */
+  readonly nextBase: Offset | null;
+  /** The last batch of the log is believed behind its only gap if it ends below this. */
+  readonly gapsBelow: number;
 }
 
 export interface RebuildOutcome {
@@ -83,6 +87,11 @@ export function rebuildSegment(context: RebuildContext, segment: ActiveSegment):
     if (reason !== null) return reason;
     assert(position === segment.sizeBytes, "a batch is not where the last one ended", position);
     const first = scan.baseOffset[row]! as Offset;
+    // An old message tells its last offset only, and so may seem to follow a gap.
+    const isNew = magicOf(bytes, start) === MAGIC_V2;
+    if (first > segment.nextOffset && isAhead(context, segment, row, isDense && isNew)) {
+      return `offset ${first} where ${segment.nextOffset} was expected`;
+    }
     if (first !== segment.nextOffset || scan.recordsCount[row] !== scan.lastOffsetDelta[row]! + 1) {
       isDense = false;
     }
@@ -110,12 +119,28 @@ function misplacedReason(segment: ActiveSegment, scan: RunScan, row: number): st
     return `offset ${first} where ${segment.nextOffset} or more was expected`;
   }
   if (last < first) return `last offset ${last} below the first, ${first}`;
-  // No gap, but damage: the next batch begins where this one would end without it.
-  const isAhead = first > segment.nextOffset && row + 1 < scan.count &&
-    scan.baseOffset[row + 1] === segment.nextOffset + last - first + 1;
-  if (isAhead) return `offset ${first} where ${segment.nextOffset} was expected`;
   if (last - segment.baseOffset > SEGMENT_OFFSET_SPAN_MAX) {
     return `offset ${last} is too far from the segment's base`;
   }
   return null;
+}
+
+/**
+ * Whether the gap before a batch is damage to its offset, which no checksum covers: then what follows begins
+ * where the batch would end without the gap. Where nothing follows, see `gapsBelow`.
+ */
+function isAhead(context: RebuildContext, segment: ActiveSegment, row: number, isOnlyGap: boolean): boolean {
+  const { gapsBelow, scan } = context;
+  const last = scan.lastOffset[row]!;
+  const following = offsetAfter(context, segment, row);
+  if (following === null) return isOnlyGap && last >= gapsBelow;
+  return following === segment.nextOffset + last - scan.baseOffset[row]! + 1;
+}
+
+/** Where the batch or segment behind this row begins; null: there is none. */
+function offsetAfter(context: RebuildContext, segment: ActiveSegment, row: number): number | null {
+  const { environment: { scanner }, nextBase, scan } = context;
+  if (row + 1 < scan.count) return scan.baseOffset[row + 1]!;
+  scanner.start(segment.file, segment.sizeBytes + scan.size[row]!, segment.file.size());
+  return scanner.next() ? scanner.baseOffset : nextBase;
 }

@@ -80,6 +80,46 @@ test("a batch whose offset has jumped ahead of the next one is not kept behind a
   expect<number>(openLog({ disk: flipped(disk, 1, BATCH_LENGTH_AT, 3) }).log.logEndOffset).toBe(1);
 });
 
+test("nor is the last batch of a replica, whichever bit of its offset it is", async () => {
+  const { disk } = await written([[0, 0, 0]], true);
+  for (const bit of BITS) {
+    for (const recoveryPoint of [0, 3]) {
+      const { log } = openLog({ disk: flipped(disk, 2, BATCH_LENGTH_AT, bit), hasPeers: true, recoveryPoint });
+      expect<number>(log.logEndOffset, `bit ${bit}, recovery point ${recoveryPoint}`).toBe(2);
+    }
+  }
+});
+
+test("nor the last of a sealed segment", async () => {
+  const { disk } = await written([[0, 0, 0], [0, 0]]);
+  const { log } = openLog({ disk: flipped(disk, 2, BATCH_LENGTH_AT, 3) });
+  expect(log.segments.map(({ baseOffset }) => Number(baseOffset))).toEqual([0]);
+  expect<number>(log.logEndOffset).toBe(2);
+});
+
+test("nor the last that one read of the file brings", async () => {
+  const { disk, log } = openLog();
+  for (let count = 0; count < 3; count++) appended(log, makeBatch(["x".repeat(400_000)]));
+  await log.flush();
+  expect<number>(openLog({ disk: flipped(disk, 1, BATCH_LENGTH_AT, 3) }).log.logEndOffset).toBe(1);
+});
+
+test.each([
+  ["the topic is compacted", [0, 1, 10], { hasPeers: true, config: { cleanupPolicy: ["compact"] } }],
+  ["the recovery point lies behind it", [0, 1, 10], { hasPeers: true, recoveryPoint: 11 }],
+  ["there are other gaps", [0, 5, 10], { hasPeers: true }],
+  ["nobody else has the records", [0, 1, 10], { hasPeers: false }],
+] as const)("a gap before the last batch stays where %s", async (_, offsets, opening) => {
+  const { disk, log } = openLog();
+  for (const offset of offsets) {
+    const batch = makeBatch(["x"]);
+    batch[BATCH_LENGTH_AT - 1] = offset;
+    expect(log.appendAsFollower([batch]).ok).toBe(true);
+  }
+  await log.flush();
+  expect<number>(openLog({ ...opening, disk: disk.kill() }).log.logEndOffset).toBe(11);
+});
+
 test("records that are back before the start of the history get their own epochs, and keep them", async () => {
   const { bytes, disk: whole, entries } = await written([[1, 1, 2], [4, 4, 4]]);
   const disk = whole.kill();
