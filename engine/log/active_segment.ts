@@ -278,9 +278,9 @@ export class ActiveSegment implements ReadableSegment {
 
   /**
    * Writes what is staged, then `pieces`: everything accounted. `isJournaled`: the file itself will be synced
-   * later, with much else, so that nothing is gained by preparing it. `isDeviceBusy`: with the segment before.
-   * To look for room would wait behind that, and hold up the event loop for up to 200 ms (bench/load,
-   * produce-1m). Throws DiskFault: then `rollback`.
+   * later, with much else, so that nothing is gained by preparing it. `isDeviceBusy`: with the segment
+   * before. To look for room would wait behind that, and hold up the event loop for up to 200 ms
+   * (bench/load, produce-1m). Throws DiskFault: then `rollback`.
    */
   write(pieces: readonly Uint8Array[], isJournaled = false, isDeviceBusy = false): void {
     let stagedBytes = this.#sizeBytes - this.#readableBytes;
