@@ -18,7 +18,8 @@ interface Past {
  *  OneLeaderAnEpoch       at most one broker leads a partition in an epoch
  *  CommittedStays         what a broker takes for committed it does not cut off, while it runs
  *  NoRecordsOfTheFuture   a replica has no records of a later epoch than the one it is in
- *  InSyncHasAll           who may be elected, being in sync or eligible, has all that a leader took for committed
+ *  InSyncHasAll           who may be elected, being in sync or eligible, has all that a leader took for committed: in
+ *                         mode commit on its device, so that no power has to fail before a story shows it
  */
 export class Invariants {
   readonly #pasts = new Map<Partition["topicId"], Past[]>();
@@ -43,8 +44,8 @@ export class Invariants {
     if (highWatermark < replica.committed) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
     if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
-    if (log.logEndOffset < past.committed && mayBeElected(node, partition, image)) {
-      return `it may be elected with a log up to ${log.logEndOffset}, and ${past.committed} is committed`;
+    if (log.stableOffset < past.committed && mayBeElected(node, partition, image)) {
+      return `it may be elected with a log that is safe up to ${log.stableOffset}, and ${past.committed} is committed`;
     }
     if (leadership === null) return null;
     past.committed = Math.max(past.committed, highWatermark);
