@@ -15,7 +15,7 @@ export interface Group {
   readonly rows: readonly Row[];
 }
 
-export const WHOLE_MINUTES = 27;
+export const WHOLE_MINUTES = 28;
 
 function row(scenario: string, title: string, seconds: number): Row {
   return { scenario, title, seconds, withKafka: true };
@@ -75,8 +75,8 @@ export const GROUPS: readonly Group[] = [
   {
     title: "A producer beside readers at full speed",
     rows: [
-      row("beside-ten", "ten consumers of cached data", 70),
-      row("cold", "a consumer of 10 GiB from disk", 95),
+      row("beside-ten", "ten consumers of cached data", 100),
+      row("cold", "a consumer of 10 GiB from disk", 155),
     ],
   },
   {
