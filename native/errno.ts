@@ -26,6 +26,7 @@ const NUMBERS: Readonly<Record<string, number>> = {
   EMLINK: 31,
   EPIPE: 32,
   ENAMETOOLONG: 36,
+  ENOLCK: 37,
   ENOSYS: 38,
   ENOTEMPTY: 39,
   ELOOP: 40,

@@ -112,7 +112,7 @@ export interface Native {
   mapFile(fd: number, length: number): MappedFile;
   /**
    * Takes the OFD write lock over the whole file without waiting; the fd is open for writing. False:
-   * somebody else holds it. Without `capabilities.ofdLock` always true. Throws NativeError.
+   * somebody else holds it. Throws NativeError.
    */
   lockFile(fd: number): boolean;
   unlockFile(fd: number): void;
@@ -227,7 +227,6 @@ export interface NativeCapabilities {
   readonly cachestat: boolean;
   /** mapFile maps; otherwise it reads the whole file into memory. */
   readonly mmap: boolean;
-  readonly ofdLock: boolean;
   /** fallocate reserves blocks; otherwise it can only set the size. */
   readonly fallocate: boolean;
   /** CRC-32C folds with wide carry-less multiplication. */

@@ -13,6 +13,7 @@ import { scanBatch, scanRun } from "./batch_scan.ts";
 import { type RecordWalk, walkRecords } from "./record_walk.ts";
 import { crc32c, crc32cPieces } from "./crc32c.ts";
 import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
+import { setFileLock } from "./libc_lock.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { type BatchScan, type RunScan, SCAN_PRODUCE } from "./scan.ts";
 
@@ -31,7 +32,6 @@ export class PortableNative {
     unpacks: false,
     cachestat: false,
     mmap: false,
-    ofdLock: false,
     fallocate: false,
     wideCrc: false,
     vectoredWrite: true,
@@ -157,12 +157,13 @@ export class PortableNative {
     return new PortableMappedFile(bytes);
   }
 
-  /** Nothing to lock with: the caller reads `capabilities.ofdLock`. */
-  lockFile(_fd: number): boolean {
-    return true;
+  lockFile(fd: number): boolean {
+    return setFileLock(fd, true);
   }
 
-  unlockFile(_fd: number): void {}
+  unlockFile(fd: number): void {
+    setFileLock(fd, false);
+  }
 
   openSenders(_threadCount: number): null {
     return null;

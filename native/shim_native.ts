@@ -57,7 +57,6 @@ export class ShimNative {
     readonly unpacks: boolean;
     readonly cachestat: boolean;
     readonly mmap: boolean;
-    readonly ofdLock: boolean;
     readonly fallocate: boolean;
     readonly wideCrc: boolean;
     readonly vectoredWrite: boolean;
@@ -83,7 +82,6 @@ export class ShimNative {
       unpacks: build === "cc",
       cachestat: cachestat !== -ENOSYS && cachestat !== -EPERM,
       mmap: true,
-      ofdLock: true,
       fallocate: true,
       wideCrc: kind === CRC_FOLDING,
       vectoredWrite: true,

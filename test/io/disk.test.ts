@@ -538,8 +538,8 @@ describe.skipIf(Bun.which("javac") === null)("the lock and Java's", () => {
     };
   }
 
-  test("exclude each other, both ways", async () => {
-    const { disk, dir } = nodeDisk(undefined);
+  test.each([loadNative().build, "off"] as const)("exclude each other, both ways: build %s", async (build) => {
+    const { disk, dir } = nodeDisk(build);
     const path = join(dir, ".lock");
     const lock = disk.lock(path);
     const refused = await javaLocks(path);

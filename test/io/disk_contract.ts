@@ -196,7 +196,7 @@ function names(bench: () => Bench): void {
     const { disk, dir, at } = bench();
     const lock = disk.lock(at(".lock"));
     expect(lock).not.toBeNull();
-    if (disk.native.capabilities.ofdLock) expect(disk.lock(at(".lock"))).toBeNull();
+    expect(disk.lock(at(".lock"))).toBeNull();
     lock!.release();
     lock!.release();
     expect(disk.list(dir)).toEqual([".lock"]);

@@ -302,7 +302,7 @@ export function filesContract(native: Native): void {
       closeSync(fd);
     });
 
-    testWith(native.capabilities.ofdLock, "node:fs has no locks")("an OFD lock excludes another opener, not itself", () => {
+    test("an OFD lock excludes another opener, not itself", () => {
       withFile(new Uint8Array(0), (fd, path) => {
         const other = openSync(path, "r+");
         expect(native.lockFile(fd)).toBe(true);

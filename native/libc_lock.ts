@@ -1,0 +1,78 @@
+import { dlopen, read } from "bun:ffi";
+import type { Pointer } from "bun:ffi";
+import { constants } from "node:os";
+import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
+
+/**
+ * File locks through the system's C library, for the portable build: node:fs has none. They conflict with the
+ * shim's lock and with Apache Kafka's, belong to the open file, and end with the process.
+ */
+interface LibcLock {
+  /** 0, or -1 with errno set. */
+  set(fd: number, isLocked: boolean): number;
+  errnoAddress(): Pointer | null;
+}
+
+/** glibc's name, then musl's. */
+const LINUX_LIBRARIES = ["libc.so.6", "libc.so"];
+const F_OFD_SETLK = 37;
+const F_WRLCK = 1;
+const F_UNLCK = 2;
+/** A `struct flock` is 32 bytes and begins with its type. Zeros in the rest mean the whole file. */
+const FLOCK_WORDS = 16;
+
+const LOCK_EX = 2;
+const LOCK_NB = 4;
+const LOCK_UN = 8;
+
+let libc: LibcLock | null = null;
+
+/** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
+export function setFileLock(fd: number, isLocked: boolean): boolean {
+  libc ??= process.platform === "linux" ? openLinux() : openDarwin();
+  // Before the call: nothing may run between a failed call and the read of errno.
+  const address = libc.errnoAddress()!;
+  if (libc.set(fd, isLocked) === 0) return true;
+  const errno = read.i32(address);
+  if (errno === constants.errno.EAGAIN || errno === constants.errno.EACCES) return false;
+  const code = Object.entries(constants.errno).find(([, number]) => number === errno)?.[0];
+  throw new NativeError("lock", errnoOf({ code }));
+}
+
+function openLinux(): LibcLock {
+  const { symbols } = openFirst(LINUX_LIBRARIES, (name) => dlopen(name, {
+    fcntl: { args: ["i32", "i32", "ptr"], returns: "i32" },
+    __errno_location: { args: [], returns: "ptr" },
+  }));
+  const range = new Int16Array(FLOCK_WORDS);
+  return {
+    set(fd: number, isLocked: boolean): number {
+      range[0] = isLocked ? F_WRLCK : F_UNLCK;
+      return symbols.fcntl(fd, F_OFD_SETLK, range);
+    },
+    errnoAddress: symbols.__errno_location,
+  };
+}
+
+/** On macOS flock and fcntl locks conflict with each other, and bun:ffi cannot call the variadic fcntl. */
+function openDarwin(): LibcLock {
+  const { symbols } = openFirst(["/usr/lib/libSystem.B.dylib"], (name) => dlopen(name, {
+    flock: { args: ["i32", "i32"], returns: "i32" },
+    __error: { args: [], returns: "ptr" },
+  }));
+  return {
+    set: (fd: number, isLocked: boolean): number => symbols.flock(fd, isLocked ? LOCK_EX | LOCK_NB : LOCK_UN),
+    errnoAddress: symbols.__error,
+  };
+}
+
+function openFirst<Library>(names: readonly string[], open: (name: string) => Library): Library {
+  for (const name of names) {
+    try {
+      return open(name);
+    } catch {
+      // The next name may be this system's.
+    }
+  }
+  throw new NativeError(`lock through ${names.join(" or ")}`, -ENOSYS);
+}
