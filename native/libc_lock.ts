@@ -10,7 +10,7 @@ import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
 interface LibcLock {
   /** 0, or -1 with errno set. */
   set(fd: number, isLocked: boolean): number;
-  errnoAddress(): Pointer | null;
+  errnoAddress(): Pointer | bigint | null;
 }
 
 /** glibc's name, then musl's. */
@@ -31,7 +31,7 @@ let libc: LibcLock | null = null;
 export function setFileLock(fd: number, isLocked: boolean): boolean {
   libc ??= process.platform === "linux" ? openLinux() : openDarwin();
   // Before the call: nothing may run between a failed call and the read of errno.
-  const address = libc.errnoAddress()!;
+  const address = libc.errnoAddress() as Pointer;
   if (libc.set(fd, isLocked) === 0) return true;
   const errno = read.i32(address);
   if (errno === constants.errno.EAGAIN || errno === constants.errno.EACCES) return false;
