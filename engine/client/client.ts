@@ -83,6 +83,8 @@ export class Client {
   #stream: TcpStream | null = null;
   #nextCorrelationId = 1;
   #lost: Error | null = null;
+  /** It has sent requests without a response, which only an orderly close delivers. */
+  #hasTold = false;
 
   private constructor(options: ClientOptions) {
     this.host = options.host;
@@ -101,13 +103,15 @@ export class Client {
     late.promise.catch(() => {});
     const cancel = options.clock?.after(CONNECT_MS_MAX, () => {
       const what = `${options.host}:${options.port} does not answer as a Kafka broker would`;
-      client.#ended(null);
-      client.#stream?.close();
+      client.#abort(null);
       late.reject(new ConnectionLost(what));
     });
     try {
       await Promise.race([client.#greet(), late.promise]);
       return client;
+    } catch (error) {
+      client.close(); // a refused login leaves the connection open
+      throw error;
     } finally {
       cancel?.();
     }
@@ -127,7 +131,7 @@ export class Client {
       if (isRefused) throw new ConnectionLost(`${address}: ${(error as Error).message}`, { cause: error });
       throw new ConnectionLost(`no broker answers at ${address}`, { cause: error });
     }
-    if (this.#lost !== null) this.#stream.close(); // given up meanwhile
+    if (this.#lost !== null) this.#stream.reset(); // given up meanwhile
     const versions = await this.call(
       { request: apiVersionsRequest, response: apiVersionsResponse },
       { clientSoftwareName: "millrace", clientSoftwareVersion: "0" },
@@ -172,8 +176,7 @@ export class Client {
       await this.#logIn(login);
       for (const bytes of this.#held) this.#stream!.write(bytes);
     } catch (error) {
-      this.#ended(error as Error);
-      this.#stream!.close();
+      this.#abort(error as Error);
     }
     this.#held = null;
   }
@@ -210,8 +213,7 @@ export class Client {
 
   async #inTime<Answer>(answered: Promise<Answer>): Promise<Answer> {
     const cancel = this.#clock!.after(this.#answerMsMax, () => {
-      this.#ended(new Error(`no answer within ${this.#answerMsMax} ms`));
-      this.#stream!.close();
+      this.#abort(new Error(`no answer within ${this.#answerMsMax} ms`));
     });
     try {
       return await answered;
@@ -227,6 +229,7 @@ export class Client {
     version = this.versionOf(request),
   ): void {
     if (this.#lost !== null) throw this.#lost;
+    this.#hasTold = true;
     this.#send(request, version, value, this.#nextCorrelationId++);
   }
 
@@ -246,8 +249,19 @@ export class Client {
     return this.#lost !== null;
   }
 
+  /** Requests in flight fail, and are not delivered afterwards. */
   close(): void {
-    this.#stream?.close();
+    if (this.#waiting.size > 0 && !this.#hasTold) this.#abort(null);
+    else this.#stream?.close();
+  }
+
+  /**
+   * After an orderly close the kernel retransmits unacknowledged bytes for minutes, so a request that its
+   * caller saw fail could arrive after the caller's retry.
+   */
+  #abort(error: Error | null): void {
+    this.#ended(error);
+    this.#stream?.reset();
   }
 
   #send<Q extends Fields>(
@@ -285,8 +299,7 @@ export class Client {
         this.#answer(joinFrame(frame));
       }
     } catch (error) {
-      this.#stream?.close();
-      this.#ended(error as Error);
+      this.#abort(error as Error);
     }
   }
 

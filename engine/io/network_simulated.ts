@@ -261,6 +261,13 @@ class Lane {
     this.pendingBytes = 0;
   }
 
+  /** Discards what has not arrived; the peer gets a reset in its place. */
+  abort(): void {
+    this.#queue.fill("reset");
+    this.pendingBytes = 0;
+    this.send("reset");
+  }
+
   goOn(): void {
     const stopped = this.#stopped;
     this.#stopped = 0;
@@ -396,6 +403,12 @@ class SimulatedStream implements TcpStream {
   close(): void {
     if (!this.isOpen) return;
     this.#lane.send("end");
+    this.#ended(null);
+  }
+
+  reset(): void {
+    if (!this.isOpen) return;
+    this.#lane.abort();
     this.#ended(null);
   }
 

@@ -11,13 +11,16 @@ export interface TcpStream {
   drained(): Promise<void>;
   /** After this tick nobody looks at the answer that `bytes` lie in. At most once; never required. */
   giveBack?(bytes: Uint8Array): void;
+  /** Orderly close (FIN): the kernel still delivers what it has taken, however late. */
   close(): void;
+  /** Abortive close (RST): the kernel discards what it has not delivered yet. */
+  reset(): void;
 }
 
 export interface TcpEvents {
   /** `bytes` belong to the receiver. */
   onData(bytes: Uint8Array): void;
-  /** Once, however the connection ended; null after `close()` or an orderly end of the peer. */
+  /** Once, however the connection ended; null after `close()`, `reset()` or the peer's FIN. */
   onEnd(error: Error | null): void;
 }
 
@@ -106,6 +109,11 @@ export class BunTcpStream implements TcpStream {
 
   close(): void {
     this.#socket?.end();
+    this.ended(null);
+  }
+
+  reset(): void {
+    this.#socket?.terminate();
     this.ended(null);
   }
 

@@ -49,7 +49,7 @@ async function world(first: Answer = "there", configs: Record<string, string> = 
   const dialer = {
     connect(): Promise<TcpStream> {
       const answer = answers.length > 1 ? answers.shift()! : answers[0]!;
-      if (answer === "there") return Promise.resolve({ write() {}, pendingBytes: 0, drained: () => Promise.resolve(), close() {} });
+      if (answer === "there") return Promise.resolve({ write() {}, pendingBytes: 0, drained: () => Promise.resolve(), close() {}, reset() {} });
       return Promise.reject(Object.assign(new Error(answer), { code: answer }));
     },
   };
