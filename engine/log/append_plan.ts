@@ -108,7 +108,7 @@ export function planAppend(
   return planHeader(scan, rules);
 }
 
-function refuseScan(reason: number, scan: BatchScan, magic: number): AppendRefusal {
+export function refuseScan(reason: number, scan: BatchScan, magic: number): AppendRefusal {
   const isCorrupt = reason === SCAN_BAD_CRC || reason === SCAN_LENGTH_TOO_SMALL ||
     reason === SCAN_BAD_MAGIC && magic > MAGIC_V2;
   const message = `not a valid batch: ${scanReasonText(reason)}`;

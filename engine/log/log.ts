@@ -22,6 +22,7 @@ import { preparationOf, prepareBatch, prepareNow } from "./batch_preparation.ts"
 import type { Prepared } from "./batch_preparation.ts";
 import { encodeMarker, endTransactionMarker } from "./control_record.ts";
 import type { EndTransactionMarker, TransactionEnd } from "./control_record.ts";
+import { planCopy } from "./copy_plan.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "./log_environment.ts";
@@ -369,18 +370,18 @@ export class Log {
 
   /**
    * Appends one batch with the offsets and epoch that it carries. Its offsets may leave a gap, as
-   * compaction does, but not go back.
+   * compaction does, but not go back. Only the first batch of an empty log may begin below the log's end:
+   * DeleteRecords can put the leader's start offset inside a batch.
    */
   appendAsFollower(records: readonly Uint8Array[]): AppendResult {
     const unavailable = this.#refuseNow("raft");
     if (unavailable !== null) return this.#refuse(unavailable);
-    const { clock, disk, scan } = this.#environment;
+    const { disk, scan } = this.#environment;
     const batchBytes = totalBytes(records);
-    const rules = { config: this.#config, source: "raft" as const, nowMs: clock.wallMs() };
-    const reason = disk.native.scanBatch(records, scan, 0);
-    const plan = planAppend(reason, scan, records[0]![MAGIC_AT] ?? -1, batchBytes, rules);
+    const plan = planCopy(disk.native, records, scan, this.logEndOffset);
     if (!plan.ok) return this.#refuse(plan);
-    if (scan.baseOffset < this.logEndOffset) {
+    const lastOffset = scan.baseOffset + scan.lastOffsetDelta;
+    if (scan.baseOffset < this.logEndOffset && (lastOffset < this.logEndOffset || this.sizeBytes > 0)) {
       return this.#refuse(refusal(
         ErrorCode.OFFSET_OUT_OF_RANGE,
         `batch at ${scan.baseOffset}, the log ends at ${this.logEndOffset}`,
@@ -453,11 +454,16 @@ export class Log {
       const isNew = segments.active === null;
       if (isNew) {
         this.#files.materialize();
-        segments.start(baseOffset, this.#config);
-      } else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
+        // Compaction may have removed the first batches; the segment's name keeps the log start offset.
+        segments.start(isCompacted(this.#config) ? this.logEndOffset : baseOffset, this.#config);
+      }
+      if (baseOffset < segments.active!.baseOffset) segments.rebase(baseOffset, this.#config);
+      else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
         this.#rollTo(baseOffset);
       }
-      if (leaderEpoch > this.#epochs.latestEpoch) this.#assignEpoch(leaderEpoch, baseOffset);
+      if (leaderEpoch > this.#epochs.latestEpoch) {
+        this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
+      }
       // Once a partition, whatever the mode: Kafka does not start on a directory that lost its topic's id.
       if (isNew && this.#config.flushMode === "os") this.#commit.flush().catch(ignore);
       return null;
@@ -512,6 +518,18 @@ export class Log {
   }
 
   // Segments
+
+  /**
+   * Gives a log that is empty beyond offset 0 an empty segment, whose name is all that tells the next start
+   * (ours or Apache Kafka's) where the log goes on. Resolves when it is durable. Rejects with a DiskFault.
+   */
+  async persistEmptyStart(): Promise<void> {
+    if (this.isOnDisk || this.logEndOffset === 0) return;
+    this.#files.materialize();
+    this.#segments.start(this.logEndOffset, this.#config);
+    this.#changes++;
+    await this.#commit.flush();
+  }
 
   /** Starts a new segment; nothing when the active one is empty. Throws DiskFault. */
   roll(): void {

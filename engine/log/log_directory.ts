@@ -288,6 +288,8 @@ export class LogDirectory {
       entry.isStranger = false;
       entry.needsRecovery = false;
     }
+    // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
+    if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
     return log;
   }
 
@@ -359,12 +361,13 @@ export class LogDirectory {
       throw gone(topic, partition);
     }
     const offsets = { recoveryPoint: log.syncedOffset, logStartOffset };
-    entry.log = Log.open({
+    const replacement = entry.log = Log.open({
       ...this.#placeOf(topic, partition), ...offsets, topicId, config, cleanStop: false, isRemembered: true,
     });
     entry.needsRecovery = false;
     entry.isStranger = false;
-    return entry.log;
+    await replacement.persistEmptyStart();
+    return replacement;
   }
 
   // Moves between directories: partition_move.ts has the order of the steps
@@ -768,6 +771,8 @@ const UNUSED_KINDS = {
  * millisecond.
  */
 const CLOSES_AT_ONCE = 4096;
+
+function ignore(): void {}
 
 function gone(topic: string, partition: number): KafkaError {
   return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${topic}-${partition} is gone`);

@@ -233,6 +233,14 @@ export class LogSegments {
     void release.finally(() => this.#releases.delete(release));
   }
 
+  /** Replaces the empty active segment by one with a lower base, for a batch that spans the log start. */
+  rebase(baseOffset: Offset, config: LogConfig): void {
+    assert(this.sizeBytes === 0, "a log with batches is rebased", this.#dir);
+    this.#replaceEmpty(this.#active!, baseOffset, config);
+    // Recovery would take the old name for the log's end if it outlived the batch that follows.
+    this.#environment.disk.syncDirectory(this.#dir);
+  }
+
   /** An empty segment gives way to one with another base. */
   #replaceEmpty(active: ActiveSegment, baseOffset: Offset, config: LogConfig): void {
     if (active.baseOffset === baseOffset) return;

@@ -3,13 +3,11 @@ import type { Uuid } from "../base/uuid.ts";
 import type { EpochHistory } from "../log/epoch_history.ts";
 import type { Log } from "../log/log.ts";
 import type { CopyRate } from "../metadata/copy_rate.ts";
-import { batchesIn } from "../model/batch_run.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { DiskFault, KafkaError } from "../model/errors.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
-import { leaderEpochOf } from "../model/record_batch.ts";
 import type { Partition } from "../partition/partition.ts";
-import { damageText, isInOrder } from "./batch_order.ts";
+import { copiedSpans, damageText, epochOfCopied, isInOrder } from "./batch_order.ts";
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 
 /** Who cuts logs: the data directory. */
@@ -99,11 +97,11 @@ export class Follower implements FollowedPartition {
     let settled: Promise<void> | null = null;
     for (const piece of records) {
       this.#options.rate.copied(this, piece.length);
-      for (const span of batchesIn(piece, 0, piece.length)) {
+      for (const span of copiedSpans(piece)) {
         const { end, start } = span;
         // Of a newer leader, which has taken over while the answer was on its way (KAFKA-18723): its
         // history may differ.
-        if (leaderEpochOf(piece, start) > this.leaderEpoch) break;
+        if (epochOfCopied(piece, start) > this.leaderEpoch) break;
         if (!isInOrder(piece, span, this)) break;
         const appended = this.#partition.replicate([piece.subarray(start, end)]);
         if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;

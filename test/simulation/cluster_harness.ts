@@ -1,11 +1,13 @@
 /** A cluster for tests of single events: asked step by step, with waits for conditions. */
 import type { Call } from "../../engine/client/client.ts";
+import type { Log } from "../../engine/log/log.ts";
 import { planCreateTopics } from "../../engine/metadata/plan_topics.ts";
 import { planDeleteTopics } from "../../engine/metadata/plan_topic_deletion.ts";
 import type { PartitionImage } from "../../engine/metadata/image.ts";
 import { ZERO_UUID } from "../../engine/base/uuid.ts";
 import type { RecordInput } from "../../engine/model/records.ts";
 import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/wire/api/45_alter_partition_reassignments.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../engine/wire/schema.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
 import { SimulatedCluster } from "./cluster.ts";
@@ -14,6 +16,7 @@ import type { ClusterNode } from "./cluster.ts";
 import { World } from "./world.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
+const REASSIGN = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;
 const PRODUCE_BY_NAME = 12;
 const WAIT_MS_MAX = 60_000;
 
@@ -53,6 +56,28 @@ export class ClusterHarness {
     if (results[0]!.errorCode !== 0) throw new Error(`not deleted: ${results[0]!.errorMessage}`);
   }
 
+  /** Begins to move the topic's first partition. */
+  reassign(topic: string, replicas: readonly number[]): void {
+    const topics = [{ name: topic, partitions: [{ partitionIndex: 0, replicas }] }];
+    const { errorCode } = this.call(replicas[0]!, REASSIGN, { topics }).responses[0]!.partitions[0]!;
+    if (errorCode !== 0) throw new Error(`not reassigned: ${errorCode}`);
+  }
+
+  /** Until exactly these replicas are in the ISR. */
+  untilIsr(topic: string, isr: readonly number[], msMax = WAIT_MS_MAX): void {
+    this.until(() => this.partition(topic).isr.toSorted().join() === isr.join(), msMax);
+  }
+
+  logAt(id: number, topic: string): Log {
+    return this.node(id).store!.partitions.find(topic, 0)!.log;
+  }
+
+  /** A clean stop and a start. */
+  restart(id: number): void {
+    this.world.wait(this.node(id).stop());
+    this.world.wait(this.node(id).start());
+  }
+
   partition(topic: string, index = 0): PartitionImage {
     return this.cluster.image.topic(topic)!.partitions[index]!;
   }
@@ -65,8 +90,8 @@ export class ClusterHarness {
   }
 
   /** With acks=all, to the leader. */
-  produce(topic: string, value: string | RecordInput, index = 0, acks = -1) {
-    const partitionData = [{ index, records: [makeBatch([value])] }];
+  produce(topic: string, value: string | RecordInput | string[], index = 0, acks = -1) {
+    const partitionData = [{ index, records: [makeBatch([value].flat())] }];
     const body = { acks, timeoutMs: 5_000, topicData: [{ name: topic, partitionData }] };
     this.until(() => this.partition(topic, index).leader > 0 && this.isLed(topic, index));
     return this.call(this.partition(topic, index).leader, PRODUCE, body, PRODUCE_BY_NAME).responses[0]!.partitionResponses[0]!;

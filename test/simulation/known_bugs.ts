@@ -92,14 +92,14 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: "return ErrorCode.NONE;",
     also: {
       file: "engine/replication/follower.ts",
-      right: "if (leaderEpochOf(piece, start) > this.leaderEpoch) break;",
+      right: "if (epochOfCopied(piece, start) > this.leaderEpoch) break;",
       wrong: "",
     },
   },
   "kafka-18723": {
     what: "a follower takes batches of a later epoch than it has asked with",
     file: "engine/replication/follower.ts",
-    right: "if (leaderEpochOf(piece, start) > this.leaderEpoch) break;",
+    right: "if (epochOfCopied(piece, start) > this.leaderEpoch) break;",
     wrong: "",
   },
   "kafka-14704": {
