@@ -35,6 +35,8 @@ const NUMBERS: Readonly<Record<string, number>> = {
   EBADFD: 77,
   ENOTSOCK: 88,
   EOPNOTSUPP: 95,
+  EAFNOSUPPORT: 97,
+  EADDRNOTAVAIL: 99,
   ENETDOWN: 100,
   ENETUNREACH: 101,
   ECONNABORTED: 103,
@@ -43,7 +45,11 @@ const NUMBERS: Readonly<Record<string, number>> = {
   ENOTCONN: 107,
   ESHUTDOWN: 108,
   ETIMEDOUT: 110,
+  ECONNREFUSED: 111,
+  EHOSTDOWN: 112,
   EHOSTUNREACH: 113,
+  EALREADY: 114,
+  EINPROGRESS: 115,
   ESTALE: 116,
   EUCLEAN: 117,
   EREMOTEIO: 121,
@@ -61,6 +67,8 @@ export const EPIPE = 32;
 export const ENOSYS = 38;
 export const ENODATA = 61;
 export const EOPNOTSUPP = 95;
+export const EALREADY = 114;
+export const EINPROGRESS = 115;
 export const EDQUOT = 122;
 
 /** "ENOSPC" for a result of -28 (or for 28); "errno 999" for a number without a name. */

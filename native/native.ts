@@ -170,10 +170,14 @@ export interface Native {
   openSocketSet(wakerFd: number): SocketSet | null;
   /** A second descriptor for the same file or socket, closed on exec. */
   dup(fd: number): number;
-  /** Closes a descriptor that `dup` returned. */
+  /** Closes a descriptor that `dup` or `tcpSocket` returned. */
   close(fd: number): number;
   /** `how`: SHUTDOWN_*. */
   shutdownSocket(socketFd: number, how: number): number;
+  /** A non-blocking socket for connecting to `ip`, which has 4 or 16 bytes. */
+  tcpSocket(ip: Uint8Array): number;
+  /** Starts connecting, or polls the attempt: 0, -EINPROGRESS or -EALREADY while pending, or its error. */
+  connectSocket(socketFd: number, ip: Uint8Array, port: number): number;
 
   // Bytes
 

@@ -252,6 +252,14 @@ export class PortableNative {
     return attempt(() => closeSync(fd));
   }
 
+  tcpSocket(_ip: Uint8Array): number {
+    return -ENOSYS;
+  }
+
+  connectSocket(_socketFd: number, _ip: Uint8Array, _port: number): number {
+    return -ENOSYS;
+  }
+
   shutdownSocket(_socketFd: number, _how: number): number {
     return -ENOSYS;
   }

@@ -14,6 +14,8 @@ import { PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
 
+const AF_INET = 2;
+const AF_INET6 = 10;
 const SOL_SOCKET = 1;
 const SO_SNDBUF = 7;
 const SO_RCVBUF = 8;
@@ -372,6 +374,21 @@ export class ShimNative {
   close(fd: number): number {
     assertFd(fd);
     return this.#c.mr_close(fd);
+  }
+
+  tcpSocket(ip: Uint8Array): number {
+    return this.#c.mr_tcp_socket(ip.length === 4 ? AF_INET : AF_INET6);
+  }
+
+  connectSocket(socketFd: number, ip: Uint8Array, port: number): number {
+    assertFd(socketFd);
+    assert(ip.length === 4 || ip.length === 16, "not an IP address", ip.length);
+    const isV4 = ip.length === 4;
+    // struct sockaddr_in or sockaddr_in6: the family in host order (little-endian), the port big-endian.
+    const address = new Uint8Array(isV4 ? 16 : 28);
+    address.set([isV4 ? AF_INET : AF_INET6, 0, port >> 8, port & 0xff]);
+    address.set(ip, isV4 ? 4 : 8);
+    return this.#c.mr_connect(socketFd, address, address.length);
   }
 
   shutdownSocket(socketFd: number, how: number): number {

@@ -90,3 +90,13 @@ EXPORT double mr_shutdown(double socket, double how) {
 EXPORT double mr_listen(double socket, double backlog) {
   return (double)call(SYS_LISTEN, (i32)socket, (i32)backlog, 0, 0, 0, 0);
 }
+
+#define TCP_SOCKET_TYPE (1 | 04000 | 02000000) /* SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC */
+
+EXPORT double mr_tcp_socket(double family) {
+  return (double)call(SYS_SOCKET, (i32)family, TCP_SOCKET_TYPE, 0, 0, 0, 0);
+}
+
+EXPORT double mr_connect(double socket, const u8 *address, double length) {
+  return (double)call(SYS_CONNECT, (i32)socket, (i64)address, (i64)length, 0, 0, 0);
+}

@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 14;
+export const ABI_VERSION = 15;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -41,6 +41,8 @@ export const SHIM_SYMBOLS = {
   mr_unread: { args: ["f64"], returns: "f64" },
   mr_shutdown: { args: ["f64", "f64"], returns: "f64" },
   mr_listen: { args: ["f64", "f64"], returns: "f64" },
+  mr_tcp_socket: { args: ["f64"], returns: "f64" },
+  mr_connect: { args: ["f64", "ptr", "f64"], returns: "f64" },
   mr_set_open: { args: [], returns: "f64" },
   mr_set_change: { args: ["f64", "f64", "f64"], returns: "f64" },
   mr_set_readable: { args: ["f64", "ptr", "f64", "f64"], returns: "f64" },

@@ -1,3 +1,4 @@
+import { addressBytes } from "../base/ip_address.ts";
 import { encode, decode, decodeFrom } from "../wire/codec.ts";
 import { responseHeaderVersion } from "../wire/apis.ts";
 import { joinFrame } from "../wire/frame_splitter.ts";
@@ -15,7 +16,6 @@ import type { RemoteController } from "../store/remote_controller.ts";
 import type { Call, Reply, ServedApi } from "./call.ts";
 import { MessageReply, failCall } from "./call.ts";
 import { configRequest } from "./broker_configs.ts";
-import { addressBytes } from "./client_host.ts";
 
 /** What the controllers of a cluster decide (KIP-590). Kafka's brokers pass on the same. */
 const FORWARDED: ReadonlySet<string> = new Set([

@@ -1,5 +1,6 @@
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { SystemClock } from "../io/clock.ts";
+import { hasPendingDials } from "../io/dial.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../model/errors.ts";
 import { helpText, parseCommand } from "./command.ts";
 import type { Command } from "./command.ts";
@@ -12,6 +13,9 @@ const COMMAND_COLUMN = 20;
 
 /** Soon enough for whoever starts another broker in its place. */
 const LAUNCHER_LOOK_MS = 500;
+
+/** Time for the last lines to reach standard error. */
+const EXIT_CHECK_MS = 200;
 
 /** By name, each loaded when it is asked for. */
 export type Commands = Readonly<Record<string, () => Promise<Command>>>;
@@ -83,4 +87,6 @@ export async function runProcess(table: Commands): Promise<void> {
       throw error;
     }
   }
+  // The timer does not keep the process alive: it fires only if something else does.
+  new SystemClock().every(EXIT_CHECK_MS, () => hasPendingDials() && process.exit());
 }

@@ -1,5 +1,6 @@
 import type { Native } from "../../native/native.ts";
 import { readInt32 } from "../base/int64.ts";
+import { dial } from "./dial.ts";
 import { BunTcpStream } from "./tcp.ts";
 import type { Dialer, TcpEvents, TcpStream } from "./tcp.ts";
 
@@ -22,11 +23,15 @@ export class DirectDialer implements Dialer {
     this.#native = native;
   }
 
-  async connect(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
+  connect(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
+    return dial(host, port, events, (address, own) => this.#connectAddress(address, port, own));
+  }
+
+  async #connectAddress(address: string, port: number, events: TcpEvents): Promise<TcpStream> {
     const stream = new BunTcpStream(events);
     const receiver = new FrameReceiver(this.#native, (bytes) => events.onData(bytes));
     await Bun.connect({
-      hostname: host,
+      hostname: address,
       port,
       socket: {
         open: (socket) => stream.opened(socket),

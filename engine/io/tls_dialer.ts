@@ -1,3 +1,4 @@
+import { dial } from "./dial.ts";
 import { BunTcpStream } from "./tcp.ts";
 import type { Dialer, TcpEvents, TcpStream } from "./tcp.ts";
 import type { TlsIdentity } from "./tls_context.ts";
@@ -14,20 +15,25 @@ export class TlsRefused extends Error {
  * host that was asked for.
  */
 export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
-  const isHarmless = (code: string) => code === OTHER_HOST && !checksHost;
-  return { connect: (host, port, events) => connectTls(identity, isHarmless, host, port, events) };
+  return dialerOf(identity, (code) => code === OTHER_HOST && !checksHost);
 }
 
 /** Only for a port that this very process listens on: nobody else can be there, so no authority is needed. */
 export function ownTlsDialer(identity: TlsIdentity): Dialer {
-  return { connect: (host, port, events) => connectTls(identity, () => true, host, port, events) };
+  return dialerOf(identity, () => true);
+}
+
+function dialerOf(identity: TlsIdentity, isHarmless: (code: string) => boolean): Dialer {
+  return {
+    connect: (host, port, events) => dial(host, port, events, (address, own) =>
+      connectTls(identity, isHarmless, { host, address, port }, own)),
+  };
 }
 
 async function connectTls(
   identity: TlsIdentity,
   isHarmless: (code: string) => boolean,
-  host: string,
-  port: number,
+  { address, host, port }: { readonly host: string; readonly address: string; readonly port: number },
   events: TcpEvents,
 ): Promise<TcpStream> {
   const secured = Promise.withResolvers<void>();
@@ -40,10 +46,14 @@ async function connectTls(
     },
   });
   await Bun.connect({
-    hostname: host,
+    hostname: address,
     port,
     // Judged below: with the true reason, and without the name of the host where that is not wanted.
-    tls: { ...identity.context, rejectUnauthorized: false } as Bun.TLSOptions,
+    tls: {
+      ...identity.context,
+      ...(host !== address && { serverName: host }),
+      rejectUnauthorized: false,
+    } as Bun.TLSOptions,
     socket: {
       handshake: (socket, _, error) => {
         const code = (error as { code?: string } | null)?.code ?? null;

@@ -1,6 +1,6 @@
 import type { Call, Caller, ServedApi, Services } from "../broker/call.ts";
 import { servedApi } from "../broker/call.ts";
-import { addressOfBytes } from "../broker/client_host.ts";
+import { addressOfBytes } from "../base/ip_address.ts";
 import { Router } from "../broker/router.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { ANONYMOUS } from "../model/principal.ts";

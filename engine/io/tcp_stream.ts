@@ -1,0 +1,25 @@
+/**
+ * The client's side of a TCP connection: bytes in, bytes out, one end. What the socket does not take
+ * at once is kept here and sent when it drains, so `write` never loses a byte.
+ */
+export interface TcpStream {
+  /** Keeps the array until it is sent. After the end: no effect. */
+  write(bytes: Uint8Array): void;
+  /** Bytes given to `write` that the system has not taken yet. */
+  readonly pendingBytes: number;
+  /** Resolves at the next moment when nothing is pending, or when the connection ended. */
+  drained(): Promise<void>;
+  /** After this tick nobody looks at the answer that `bytes` lie in. At most once; never required. */
+  giveBack?(bytes: Uint8Array): void;
+  /** Orderly close (FIN): the kernel still delivers what it has taken, however late. */
+  close(): void;
+  /** Abortive close (RST): the kernel discards what it has not delivered yet. */
+  reset(): void;
+}
+
+export interface TcpEvents {
+  /** `bytes` belong to the receiver. */
+  onData(bytes: Uint8Array): void;
+  /** Once, however the connection ended; null after `close()`, `reset()` or the peer's FIN. */
+  onEnd(error: Error | null): void;
+}
