@@ -91,7 +91,11 @@ export class ControllerNode {
       },
       firstRecords: () => firstRecords(environment.disk, dir),
     });
-    const watch = new DeathWatch({ ...options, ownBrokerId, role, image: () => quorum.image });
+    const watch = new DeathWatch({
+      ...options, ownBrokerId, role,
+      preferredListener: quorumPlace(config).interBrokerListener,
+      image: () => quorum.image,
+    });
     // It judges only those whom it has reached.
     if (config.flag("fast.failover.enable")) quorum.onImage((image) => watch.follow(image));
     quorum.onLeadership(role);

@@ -1,7 +1,7 @@
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Dialer } from "../io/tcp.ts";
-import type { BrokerImage, MetadataImage } from "../metadata/image.ts";
+import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KafkaError } from "../model/errors.ts";
 import { isRefused } from "../quorum/peers.ts";
 import type { ControllerRole } from "./controller_role.ts";
@@ -14,6 +14,14 @@ export interface DeathWatchOptions {
   readonly image: () => MetadataImage;
   /** The broker in this process is not watched. */
   readonly ownBrokerId: number | null;
+  /** inter.broker.listener.name: the listener least likely to lie behind a proxy. */
+  readonly preferredListener: string;
+}
+
+/** Where a broker accepted connections in one of its epochs. */
+interface Reached {
+  readonly epoch: number;
+  readonly endpoints: readonly EndpointImage[];
 }
 
 /** So often in a row nobody listens where the broker did. */
@@ -37,8 +45,7 @@ const ANSWER_MS_MAX = 1_000;
  */
 export class DeathWatch {
   readonly #options: DeathWatchOptions;
-  /** By broker the epoch in which it was reached. */
-  readonly #reached = new Map<number, number>();
+  readonly #reached = new Map<number, Reached>();
   readonly #underWay = new Set<number>();
 
   constructor(options: DeathWatchOptions) {
@@ -48,7 +55,7 @@ export class DeathWatch {
   /** To be told of every image: by all controllers, for any may take over. */
   follow(image: MetadataImage): void {
     for (const broker of image.brokers.values()) {
-      const isKnown = this.#reached.get(broker.id) === broker.epoch || this.#underWay.has(broker.id);
+      const isKnown = this.#reached.get(broker.id)?.epoch === broker.epoch || this.#underWay.has(broker.id);
       if (!broker.fenced && !isKnown && broker.id !== this.#options.ownBrokerId) void this.#reach(broker);
     }
   }
@@ -64,11 +71,13 @@ export class DeathWatch {
     const broker = image().brokers.get(brokerId);
     const controller = role.active;
     if (controller === null || broker === undefined) return false;
-    if (this.#reached.get(brokerId) !== broker.epoch) return false;
+    const reached = this.#reached.get(brokerId);
+    if (reached?.epoch !== broker.epoch) return false;
     const sinceMs = clock.monotonicMs();
     for (let refusals = 0; refusals < REFUSALS; refusals++) {
       if (refusals > 0) await new Promise<void>((resolve) => clock.after(PAUSE_MS, resolve));
-      if (await this.#ask(broker) !== "refused") return false;
+      const answers = await Promise.all(reached.endpoints.map((endpoint) => this.#ask(endpoint)));
+      if (answers.some((answer) => answer !== "refused")) return false;
     }
     try {
       const isDead = await controller.declareDead(brokerId, broker.epoch, sinceMs);
@@ -82,14 +91,22 @@ export class DeathWatch {
 
   async #reach(broker: BrokerImage): Promise<void> {
     this.#underWay.add(broker.id);
-    if (await this.#ask(broker) === "there") this.#reached.set(broker.id, broker.epoch);
+    const preferred = broker.endpoints.filter(({ name }) => name === this.#options.preferredListener);
+    let endpoints = await this.#accepting(preferred);
+    if (endpoints.length === 0) {
+      endpoints = await this.#accepting(broker.endpoints.filter((endpoint) => !preferred.includes(endpoint)));
+    }
+    if (endpoints.length > 0) this.#reached.set(broker.id, { epoch: broker.epoch, endpoints });
     this.#underWay.delete(broker.id);
   }
 
-  async #ask({ endpoints }: BrokerImage): Promise<"there" | "refused" | "unknown"> {
+  async #accepting(endpoints: readonly EndpointImage[]): Promise<EndpointImage[]> {
+    const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+    return endpoints.filter((_, at) => answers[at] === "there");
+  }
+
+  async #ask(endpoint: EndpointImage): Promise<"there" | "refused" | "unknown"> {
     const { clock, dialer } = this.#options;
-    const [endpoint] = endpoints;
-    if (endpoint === undefined) return "unknown";
     const answer = dialer.connect(endpoint.host, endpoint.port, { onData() {}, onEnd() {} }).then(
       (stream) => {
         stream.close();

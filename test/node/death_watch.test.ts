@@ -54,7 +54,7 @@ async function world(first: Answer = "there", configs: Record<string, string> = 
     },
   };
   const role = { active: controller } as ControllerRole;
-  const watch = new DeathWatch({ clock, dialer, logger: SILENT_LOGGER, role, image: () => image, ownBrokerId: 3 });
+  const watch = new DeathWatch({ clock, dialer, logger: SILENT_LOGGER, role, image: () => image, ownBrokerId: 3, preferredListener: "PLAINTEXT" });
   watch.follow(image);
   await Bun.sleep(0);
   return {
@@ -111,4 +111,29 @@ test("a controller that stood still takes nobody for dead, and then it counts ag
   expect(fenced()).toBe(0);
   clock.advance(3_000);
   expect(fenced()).toBe(3);
+});
+
+test.each<[string, Record<string, [alive: Answer, later: Answer]>, boolean]>([
+  ["an unreachable first listener", { OUTSIDE: ["ETIMEDOUT", "ETIMEDOUT"], INSIDE: ["there", "ECONNREFUSED"] }, true],
+  ["a proxy that still accepts", { OUTSIDE: ["there", "there"], PLAINTEXT: ["there", "ECONNREFUSED"] }, true],
+  ["a proxy that has stopped", { OUTSIDE: ["there", "ECONNREFUSED"], INSIDE: ["there", "there"] }, false],
+])("the order of listeners does not matter: %s", async (_, answers, isDead) => {
+  const endpoints = Object.keys(answers).map((name) => ({ name, host: name, port: 1, securityProtocol: 0 }));
+  const image = clusterImage({ brokers: [broker(1, { endpoints })], partitions: [] });
+  let phase: 0 | 1 = 0;
+  const connect = (host: string): Promise<TcpStream> => answers[host]![phase] === "there"
+    ? Promise.resolve({ close() {} } as TcpStream)
+    : Promise.reject(Object.assign(new Error(host), { code: answers[host]![phase] }));
+  const role = { active: { declareDead: () => Promise.resolve(true) } } as unknown as ControllerRole;
+  const clock = new ManualClock();
+  const watch = new DeathWatch({
+    clock, dialer: { connect }, logger: SILENT_LOGGER, role, image: () => image, ownBrokerId: null, preferredListener: "PLAINTEXT",
+  });
+  watch.follow(image);
+  await Bun.sleep(0);
+  phase = 1;
+  const found = watch.suspect(1);
+  await Bun.sleep(0);
+  clock.advance(20);
+  expect(await found).toBe(isDead);
 });
