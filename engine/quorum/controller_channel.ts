@@ -3,6 +3,7 @@ import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Clock } from "../io/clock.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
+import type { MonotonicMs } from "../model/offsets.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../wire/schema.ts";
 import type { QuorumLeader, ServerAddress } from "./quorum_leader.ts";
 
@@ -13,17 +14,27 @@ export interface ChannelOptions {
   readonly connect: (address: ServerAddress) => Promise<Client>;
   /** A question is given up after this time, whoever should have answered it. */
   readonly answerMsMax: number;
+  /**
+   * While no leader is known, an open connection to the last one is still used. Only for requests that are
+   * harmless when a frozen controller reads them late.
+   */
+  readonly triesLastLeader?: boolean;
 }
 
 interface Line {
   readonly address: ServerAddress;
   readonly client: Promise<Client>;
+  readonly dialedMs: MonotonicMs;
+  /** Null until the connection is established. */
+  connected: Client | null;
   /** Who waits for the connection, or for an answer on it, gets ConnectionLost. */
   end(): void;
 }
 
 /** Before a controller is asked again that is not there, or not the active one any more. */
 const ASK_AGAIN_MS = 50;
+/** A connect outlives requests with a shorter timeout, or a slow handshake or login could never finish. */
+const CONNECT_MS_MIN = 2_000;
 
 /**
  * ControllerChannel: questions to the active controller, over one connection, in their order. When another
@@ -31,7 +42,7 @@ const ASK_AGAIN_MS = 50;
  *
  * Owner: whoever has a kind of question: a controller answers a connection's requests one by one, and a
  * heartbeat must not wait for the making of a thousand topics. Errors: KafkaError REQUEST_TIMED_OUT when no
- * controller answers in time; what was asked may or may not have happened then.
+ * controller answers in time; what was asked may or may not have happened then, but is not sent later.
  */
 export class ControllerChannel {
   readonly #options: ChannelOptions;
@@ -50,20 +61,24 @@ export class ControllerChannel {
     call: Call<Q, S>,
     value: InputOfFields<Q>,
   ): Promise<ValueOfFields<S>> {
-    const { answerMsMax, clock } = this.#options;
+    const { answerMsMax, clock, leader } = this.#options;
     const late = Promise.withResolvers<never>();
     late.promise.catch(ignore);
     let isLate = false;
+    let sentOn: Client | null = null;
     let last: string | null = null;
     const cancel = clock.after(answerMsMax, () => {
       isLate = true;
-      const why = last ?? this.#options.leader.whyUnknown;
+      const why = last ?? leader.whyUnknown;
       late.reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller answers: ${why}`));
+      this.#dropSilent(sentOn);
     });
     const ask = async (): Promise<ValueOfFields<S>> => {
-      for (;;) {
+      while (!isLate && !this.#isStopped) {
         try {
           const client = await this.#client();
+          if (isLate) break;
+          sentOn = client;
           const answer = await client.call(call, value);
           if (codeOf(answer) !== ErrorCode.NOT_CONTROLLER) return answer;
           last = `${client.host}:${client.port} is not the active one`;
@@ -71,9 +86,11 @@ export class ControllerChannel {
           if (!(error instanceof ConnectionLost)) throw error;
           last = error.message;
         }
-        if (isLate || this.#isStopped) return late.promise;
+        sentOn = null;
         await new Promise<void>((resolve) => clock.after(ASK_AGAIN_MS, resolve));
       }
+      if (this.#isStopped) last = "this broker stops";
+      return late.promise;
     };
     try {
       return await Promise.race([ask(), late.promise]);
@@ -87,6 +104,14 @@ export class ControllerChannel {
     this.#hangUp();
   }
 
+  /** After a timeout: the request must not arrive later, and the next one must not queue behind it. */
+  #dropSilent(sentOn: Client | null): void {
+    sentOn?.close();
+    const line = this.#line;
+    if (line?.connected !== null) return;
+    if (this.#options.clock.monotonicMs() - line.dialedMs >= CONNECT_MS_MIN) this.#hangUp();
+  }
+
   #hangUp(): void {
     this.#line?.end();
     this.#line = null;
@@ -95,16 +120,20 @@ export class ControllerChannel {
   #dial(address: ServerAddress): Line {
     const connecting = this.#options.connect(address);
     const { promise: client, reject, resolve } = Promise.withResolvers<Client>();
-    connecting.then(resolve, reject);
     const end = (): void => {
       reject(new ConnectionLost(`${address.host}:${address.port} is not asked any more`));
       connecting.then((connected) => connected.close(), ignore);
     };
-    return { address, client, end };
+    const line: Line = { address, client, dialedMs: this.#options.clock.monotonicMs(), connected: null, end };
+    connecting.then((connected) => resolve(line.connected = connected), reject);
+    return line;
   }
 
   async #client(): Promise<Client> {
-    const address = await this.#options.leader.found();
+    const { leader, triesLastLeader = false } = this.#options;
+    const open = this.#line?.connected;
+    if (triesLastLeader && leader.address === null && open?.isLost === false) return open;
+    const address = await leader.found();
     if (this.#isStopped) throw new ConnectionLost("this broker stops");
     const known = this.#line;
     if (known !== null && isSame(known.address, address)) {

@@ -112,6 +112,12 @@ export class QuorumLeader {
     this.#named = null;
   }
 
+  /** Whoever was to be asked is slow to connect: the others are asked meanwhile. */
+  skip(): void {
+    this.#known = null;
+    this.#named = null;
+  }
+
   /** Resolves once there is one. */
   found(): Promise<ServerAddress> {
     if (this.#known !== null) return Promise.resolve(this.#known);

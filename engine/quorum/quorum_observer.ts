@@ -14,6 +14,7 @@ import { formatHostAndPort } from "../model/listener.ts";
 import { METADATA_TOPIC_NAME } from "../model/topic_name.ts";
 import { fetchRequest, fetchResponse } from "../wire/api/01_fetch.ts";
 import type { ValueOf } from "../wire/schema.ts";
+import { ConnectAttempts } from "./connect_attempts.ts";
 import { FollowedLog } from "./followed_log.ts";
 import type { FollowedLogOptions } from "./followed_log.ts";
 import type { MetadataSource } from "./metadata_source.ts";
@@ -73,6 +74,7 @@ const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
 export class QuorumObserver implements MetadataSource {
   readonly #options: ObserverOptions;
   readonly #log: FollowedLog;
+  readonly #attempts: ConnectAttempts;
   #client: { readonly connection: Client; readonly address: ServerAddress } | null = null;
   #listener: (image: MetadataImage, delta: ImageDelta) => void = () => {};
   #waiting: Waiting[] = [];
@@ -86,6 +88,7 @@ export class QuorumObserver implements MetadataSource {
   constructor(options: ObserverOptions) {
     this.#options = options;
     this.#log = new FollowedLog(options, (image, delta) => this.#committed(image, delta));
+    this.#attempts = new ConnectAttempts(options.clock, options.connect);
     this.failed.catch(() => {}); // it is logged, whether or not somebody waits
   }
 
@@ -127,6 +130,7 @@ export class QuorumObserver implements MetadataSource {
     this.#isStopped = true;
     this.#client?.connection.close();
     await this.#ended;
+    this.#attempts.discard();
     return this.#log.close();
   }
 
@@ -215,6 +219,7 @@ export class QuorumObserver implements MetadataSource {
     }
     refuse(errorCode, `the controller at ${name} does not tell its metadata`);
     leader.confirm(address);
+    this.#attempts.discard();
     this.#isLost = false;
     await this.#take(partition);
     if (leader.epoch === this.#notedEpoch) return;
@@ -264,11 +269,18 @@ export class QuorumObserver implements MetadataSource {
 
   async #connected() {
     if (this.#client !== null && !this.#client.connection.isLost) return this.#client;
-    const address = this.#options.leader.next();
-    const connection = await this.#options.connect(address);
-    if (this.#isStopped) connection.close();
-    this.#client = { address, connection };
-    return this.#client;
+    const { leader } = this.#options;
+    while (!this.#isStopped) {
+      const address = leader.next();
+      const connection = await this.#attempts.take(address);
+      if (connection !== null) {
+        if (this.#isStopped) connection.close();
+        this.#client = { address, connection };
+        return this.#client;
+      }
+      leader.skip();
+    }
+    throw new ConnectionLost("this broker stops");
   }
 }
 

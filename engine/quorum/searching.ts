@@ -37,19 +37,27 @@ export class Searching {
   }
 
   async run(): Promise<void> {
-    const { clock, servers } = this.#options;
-    for (let turn = 0; !this.#isOver && servers.length > 0; turn++) {
-      try {
-        await this.#ask(servers[turn % servers.length]!);
-      } catch (error) {
-        if (!isOfPeer(error)) throw error;
-      }
-      if (!this.#isOver) await new Promise<void>((resolve) => clock.after(ASK_AGAIN_MS, resolve));
-    }
+    await Promise.all(this.#options.servers.map((server, turn) => this.#keepAsking(server, turn)));
   }
 
   end(): void {
     this.#isOver = true;
+  }
+
+  /** Each server has a loop of its own, so that a silent one does not delay the others. */
+  async #keepAsking(server: ServerAddress, turn: number): Promise<void> {
+    const { clock, servers } = this.#options;
+    const waitTurns = (turns: number): Promise<void> =>
+      new Promise((resolve) => clock.after(turns * ASK_AGAIN_MS, resolve));
+    if (turn > 0) await waitTurns(turn);
+    while (!this.#isOver) {
+      try {
+        await this.#ask(server);
+      } catch (error) {
+        if (!isOfPeer(error)) throw error;
+      }
+      if (!this.#isOver) await waitTurns(servers.length);
+    }
   }
 
   /** A fetch of nothing: whoever does not lead says who does. */

@@ -195,7 +195,8 @@ export class ClusterMember {
     const { clock, controller, nodeId, settings } = this.#options;
     // A frozen broker closes nothing, and transactions would wait for it long after others have taken over.
     this.#peers.hangUp((id) => this.#metadata!.image.brokers.get(id)?.fenced !== false);
-    this.#heardMs ??= clock.monotonicMs();
+    const sentMs = clock.monotonicMs();
+    this.#heardMs ??= sentMs;
     try {
       if (this.#isDisplaced()) {
         this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
@@ -221,7 +222,8 @@ export class ClusterMember {
       if (this.#wantsShutdown && unheardMs >= (settings.sessionMs ?? Infinity)) this.#left.resolve();
     } finally {
       this.#isBeating = false;
-      const waitMs = this.#hasNews ? 0 : settings.heartbeatMs;
+      // Counted from the send, so that a heartbeat that timed out is repeated at once.
+      const waitMs = this.#hasNews ? 0 : Math.max(0, sentMs + settings.heartbeatMs - clock.monotonicMs());
       if (!this.#isStopped) this.#cancelBeat = clock.after(waitMs, () => void this.#beat());
     }
   }

@@ -198,6 +198,7 @@ class ClusterConnection {
         registrationMsMax: memberNumber(config, "initial.broker.registration.timeout.ms"),
         answerMsMax,
         heartbeatMs: memberNumber(config, "broker.heartbeat.interval.ms"),
+        sessionMs: memberNumber(config, "broker.session.timeout.ms"),
       },
       until: (isWanted) => source.until(isWanted),
       kraftVersion: () => source.kraftVersion,

@@ -52,6 +52,8 @@ export interface RemoteControllerSettings {
   readonly answerMsMax: number;
   /** broker.heartbeat.interval.ms */
   readonly heartbeatMs: number;
+  /** broker.session.timeout.ms */
+  readonly sessionMs: number;
 }
 
 /** A heartbeat that takes longer is worth less than the next one. */
@@ -87,11 +89,12 @@ export class RemoteController {
 
   constructor(options: RemoteControllerOptions) {
     this.#options = options;
-    const { answerMsMax, heartbeatMs } = options.settings;
-    const channel = (ms: number) => new ControllerChannel({ ...options, answerMsMax: ms });
-    this.#life = channel(heartbeatMs * HEARTBEATS_WAITED);
-    this.#partitions = channel(answerMsMax);
-    this.#requests = channel(answerMsMax);
+    const { settings } = options;
+    const channel = (answerMsMax: number, triesLastLeader = false): ControllerChannel =>
+      new ControllerChannel({ ...options, answerMsMax, triesLastLeader });
+    this.#life = channel(heartbeatTimeoutMs(settings), true);
+    this.#partitions = channel(settings.answerMsMax);
+    this.#requests = channel(settings.answerMsMax);
   }
 
   /** Of the last registration; -1 before. */
@@ -287,6 +290,11 @@ export class RemoteController {
 
 const ASSIGN_DIRECTORIES = { request: assignReplicasToDirsRequest, response: assignReplicasToDirsResponse };
 const HEARTBEAT = { request: brokerHeartbeatRequest, response: brokerHeartbeatResponse };
+
+/** Short enough that a lost heartbeat and its retry on a new connection both fit into the session. */
+function heartbeatTimeoutMs({ heartbeatMs, sessionMs }: RemoteControllerSettings): number {
+  return Math.min(heartbeatMs * HEARTBEATS_WAITED, Math.max(sessionMs - heartbeatMs, heartbeatMs) / 2);
+}
 
 function refuse(errorCode: number, text: string): void {
   if (errorCode === ErrorCode.NONE) return;

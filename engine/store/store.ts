@@ -21,7 +21,7 @@ import { ownTopicConfigs } from "../metadata/topic_configs.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import type { Codecs } from "../model/compression.ts";
 import { ErrorCode } from "../model/error_code.ts";
-import { UsageError } from "../model/errors.ts";
+import { KafkaError, UsageError } from "../model/errors.ts";
 import type { FlushMode, LogConfig } from "../model/log_config.ts";
 import { Problems } from "../model/problem.ts";
 import { isInternalTopic } from "../model/topic_name.ts";
@@ -402,10 +402,12 @@ export class Store extends Administration {
     if (underWay !== undefined) return underWay;
     const request = { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] };
     const created = this.createTopics([request], CHANGE).then(([result]) => {
-      this.#creating.delete(name);
       const isThere = result!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
       return isThere ? DONE : { errorCode: result!.errorCode, errorMessage: result!.errorMessage };
-    });
+    }, (error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      return refused(ErrorCode.LEADER_NOT_AVAILABLE, error.message); // no controller: clients retry this
+    }).finally(() => this.#creating.delete(name));
     this.#creating.set(name, created);
     return created;
   }
