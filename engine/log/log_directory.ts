@@ -782,6 +782,11 @@ function notWritable(dir: string, cause?: unknown): DataDirectoryError {
   return new DataDirectoryError("READ_ONLY", `${dir} cannot be written to: check its owner and mount`, cause);
 }
 
+function notLockable(dir: string, code: string, cause: unknown): DataDirectoryError {
+  const advice = "use a file system that has locks, and a Bun in which bun:ffi and the JIT are enabled";
+  return new DataDirectoryError("LOCKED", `${dir} cannot be locked (${code}): ${advice}`, cause);
+}
+
 function takeLock(disk: Disk, dir: string, path: string): DiskLock {
   let lock: DiskLock | null;
   try {
@@ -789,6 +794,7 @@ function takeLock(disk: Disk, dir: string, path: string): DiskLock {
   } catch (error) {
     const code = error instanceof DiskFault ? error.systemCode : "";
     if (code === "EROFS" || code === "EACCES" || code === "EPERM") throw notWritable(dir, error);
+    if (code === "ENOSYS" || code === "ENOLCK") throw notLockable(dir, code, error);
     throw error;
   }
   if (lock !== null) return lock;

@@ -37,7 +37,7 @@ export function preservedChange(record: PreservedRecord): PreservedChange {
       return { key, frame: record.value.remove ? null : frame() };
     }
     case "zkMigrationState":
-      return { key: "2 migration", frame: frame() };
+      return { key: MIGRATION_KEY, frame: frame() };
     case "accessControlEntry":
       return { key: `3 acl ${record.value.id}`, frame: frame() };
     case "removeAccessControlEntry":
@@ -72,6 +72,17 @@ const KEY_STARTS = {
   clientQuota: "1 quota ",
   userScramCredential: "4 scram ",
 } as const;
+
+const MIGRATION_KEY = "2 migration";
+/** Kafka's MIGRATION and PRE_MIGRATION. */
+const MIGRATING_STATES: readonly number[] = [1, 2];
+
+/** Whether ZooKeeper still has to get every change of the metadata (KIP-866). */
+export function isMigratingFromZooKeeper(image: MetadataImage): boolean {
+  const frame = image.parts.preserved.get(MIGRATION_KEY);
+  if (frame === undefined) return false;
+  return MIGRATING_STATES.includes(decoded(frame, "zkMigrationState").zkMigrationState);
+}
 
 export function isQuotaKey(key: string): boolean {
   return key.startsWith(KEY_STARTS.clientQuota);

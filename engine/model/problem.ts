@@ -6,6 +6,7 @@ export const PROBLEM_LEVELS = {
   disk_failed: "error",
   disk_nearly_full: "error",
   partition_unreadable: "error",
+  topic_not_supported: "error",
   coordinator_not_loaded: "error",
   compaction_stopped: "warn",
   upkeep_failed: "warn",

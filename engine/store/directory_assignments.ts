@@ -1,7 +1,9 @@
 import type { Uuid } from "../base/uuid.ts";
+import { LOST_DIRECTORY } from "../controller/directories.ts";
 import type { Clock } from "../io/clock.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { PlaceOf } from "../metadata/place_replicas.ts";
+import { isTiered } from "../metadata/tiered_topics.ts";
 import { KafkaError } from "../model/errors.ts";
 
 /** A replica of this broker. */
@@ -46,12 +48,12 @@ export class DirectoryAssignments {
 
   /** The whole of the metadata. */
   begin(image: MetadataImage): void {
-    for (const topic of image.topics()) this.#look(topic);
+    for (const topic of image.topics()) this.#look(image, topic);
     this.#tell();
   }
 
   follow(image: MetadataImage, changedTopics: Iterable<Uuid>): void {
-    for (const id of changedTopics) this.#look(image.topicById(id)!);
+    for (const id of changedTopics) this.#look(image, image.topicById(id)!);
     this.#tell();
   }
 
@@ -59,8 +61,10 @@ export class DirectoryAssignments {
     this.#isStopped = true;
   }
 
-  #look({ id: topicId, name, partitions }: TopicImage): void {
-    const { nodeId, placeOf } = this.#options;
+  #look(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
+    const { nodeId } = this.#options;
+    // Every controller takes a replica in the lost directory out of the ISR, and never elects it.
+    const placeOf: PlaceOf = isTiered(image, name) ? () => LOST_DIRECTORY : this.#options.placeOf;
     partitions.forEach(({ directories, replicas }, partitionIndex) => {
       const at = replicas.indexOf(nodeId);
       const key = `${topicId} ${partitionIndex}`;

@@ -1,13 +1,15 @@
 import type { Uuid } from "../base/uuid.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
+import type { Log } from "../log/log.ts";
 import type { LogStorage } from "../log/log_directories.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ConfigResourceType, configKey } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
+import { changedTiering, isTiered, tieredReason } from "../metadata/tiered_topics.ts";
 import { ownTopicConfigs } from "../metadata/topic_configs.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
-import { DiskFault } from "../model/errors.ts";
+import { DataDirectoryError, DiskFault } from "../model/errors.ts";
 import type { LogConfig } from "../model/log_config.ts";
 import type { Problem } from "../model/problem.ts";
 import { Partition } from "../partition/partition.ts";
@@ -63,6 +65,8 @@ export class ServedTopics {
   #isRetired = false;
   /** They are opened when nothing tells of an older topic of their name any more. */
   readonly #heldBack = new Set<Uuid>();
+  /** Open when their topic became tiered. A log has one Partition, which serves again if tiering ends. */
+  readonly #suspended = new WeakMap<Log, Partition>();
   #isFinishing = false;
   #isOpeningLater = false;
 
@@ -183,9 +187,14 @@ export class ServedTopics {
     return this.#config;
   }
 
-  /** Configs that are not in force as they stand. */
-  problems(): Iterable<Problem> {
-    return this.#warnings.problems();
+  /** Configs that are not in force as they stand, and topics that cannot be served. */
+  *problems(): Generator<Problem, void, undefined> {
+    yield* this.#warnings.problems();
+    for (const { name, type } of this.#image.configResources()) {
+      if (type !== ConfigResourceType.TOPIC || !isTiered(this.#image, name)) continue;
+      const isAssigned = this.#image.topic(name)?.partitions.some((each) => this.#isHere(each)) === true;
+      if (isAssigned) yield { kind: "topic_not_supported", reason: tieredReason(name), topic: name };
+    }
   }
 
   /** For the upkeep of logs that nobody has asked for yet. Null: no partition of this node. */
@@ -193,6 +202,7 @@ export class ServedTopics {
     const topic = this.#image.topic(topicName);
     const state = topic?.partitions[partition];
     if (topic === undefined || state === undefined || this.#roles?.isHere(state) === false) return null;
+    if (isTiered(this.#image, topicName)) return null;
     return { topicId: topic.id, config: this.logConfigOf(topic) };
   }
 
@@ -213,7 +223,8 @@ export class ServedTopics {
     // A cluster goes on while this broker closes its logs: the next start finds out what became of them.
     if (this.#isRetired && this.#roles !== null) return;
     for (const topic of delta.deletedTopics.values()) this.#dropTopic(topic);
-    for (const id of delta.changedTopics) this.#followTopic(image.topicById(id)!);
+    const retiered = changedTiering(image, delta);
+    for (const id of new Set([...delta.changedTopics, ...retiered])) this.#followTopic(image.topicById(id)!);
     if (delta.changedConfigs.size > 0) this.#followConfigs(delta);
     this.#roles?.followBrokers(delta.base, image);
   }
@@ -251,7 +262,8 @@ export class ServedTopics {
     for (const partition of this.partitions.openedOf(topic.name)) {
       if (partition.topicId !== topic.id) continue;
       const image = topic.partitions[partition.index]!;
-      if (this.#roles === null) {
+      if (isTiered(this.#image, topic.name)) this.#suspend(partition);
+      else if (this.#roles === null) {
         if (image.leaderEpoch > partition.leaderEpoch) partition.becomeLeader(image.leaderEpoch);
       } else if (this.#roles.isHere(image)) {
         this.#roles.take(partition, image);
@@ -268,6 +280,13 @@ export class ServedTopics {
     if (gone.length > 0) this.#deleteLogs(topic.name, gone);
     this.#openReplicasOf(topic);
     if (this.#isForgetting(topic.name)) this.#holdBack(topic);
+  }
+
+  #suspend(partition: Partition): void {
+    this.partitions.remove(partition);
+    this.#roles?.letGo(partition);
+    partition.follow(partition.leaderEpoch, null);
+    this.#suspended.set(partition.log, partition);
   }
 
   #letGo(partition: Partition): void {
@@ -316,6 +335,7 @@ export class ServedTopics {
 
   #openPartition(topic: TopicImage, index: number): Partition {
     const { config: { nodeId }, directory, logger } = this.#options;
+    if (isTiered(this.#image, topic.name)) throw new DataDirectoryError("FOREIGN", tieredReason(topic.name));
     const state = topic.partitions[index]!;
     const named = state.directories[state.replicas.indexOf(nodeId)];
     const log = directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
@@ -327,7 +347,9 @@ export class ServedTopics {
       const fields = { topic: topic.name, partition: index, truncatedBytes, deletedSegments };
       logger.warn("the torn end of a log was cut off", fields);
     }
-    const partition = new Partition(log, state.leaderEpoch, this.partitions.traffic.of(topic.id));
+    if (this.#suspended.has(log)) log.configure(this.logConfigOf(topic));
+    const partition = this.#suspended.get(log) ??
+      new Partition(log, state.leaderEpoch, this.partitions.traffic.of(topic.id));
     this.#roles?.take(partition, state);
     return partition;
   }

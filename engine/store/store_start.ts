@@ -11,6 +11,7 @@ import { ImageDelta } from "../metadata/image_delta.ts";
 import type { MetadataLog } from "../metadata/metadata_log.ts";
 import { checkWhole, planStart } from "../metadata/plan_broker.ts";
 import type { SeveralDirectories } from "../metadata/plan_broker.ts";
+import { isMigratingFromZooKeeper } from "../metadata/preserved.ts";
 import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { orphanedConfigRecords } from "../metadata/topic_configs.ts";
@@ -121,6 +122,10 @@ export function checkVersion(dir: string, image: MetadataImage): void {
       "NEWER_FORMAT",
       `${dir} has metadata.version ${version}, this release knows up to ${METADATA_VERSION_LATEST}`,
     );
+  }
+  if (isMigratingFromZooKeeper(image)) {
+    const advice = "finish the migration with Apache Kafka's controllers first";
+    throw new DataDirectoryError("FOREIGN", `${dir} is being migrated from ZooKeeper: ${advice}`);
   }
   if (version < METADATA_VERSION_MIN) {
     throw new DataDirectoryError(

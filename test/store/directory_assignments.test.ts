@@ -7,6 +7,9 @@ import { DirectoryAssignments } from "../../engine/store/directory_assignments.t
 import type { ReplicaPlace } from "../../engine/store/directory_assignments.ts";
 import { partitionRecord } from "../../engine/metadata/image_records.ts";
 import type { PartitionImage } from "../../engine/metadata/image.ts";
+import { LOST_DIRECTORY } from "../../engine/controller/directories.ts";
+import { ConfigResourceType } from "../../engine/metadata/image.ts";
+import { configRecord } from "../../engine/metadata/topic_configs.ts";
 import { NODE_ID, bootstrapped, numberedId, replayed } from "../support/images.ts";
 import { NOW, microtasks } from "../support/log_harness.ts";
 import { TickingClock } from "../support/store_harness.ts";
@@ -66,4 +69,22 @@ test("a broker with several directories tells which replicas lie in each", async
   assignments.begin(image);
   await microtasks();
   expect(told).toEqual([[NEW, [0, 2]], [OLD, [1]]]);
+});
+
+test("a replica of a tiered topic is reported as lost, so that no controller elects it", async () => {
+  const tiered = (value: string) => configRecord(ConfigResourceType.TOPIC, "t", "remote.storage.enable", value);
+  const assigned = (directory: Uuid) => replayed(bootstrapped().image, [
+    { kind: "topic", version: 0, value: { name: "t", topicId: TOPIC } },
+    partitionRecord(TOPIC, 0, partition([NODE_ID, 7], [directory, OLD]), 30),
+  ]);
+  const told: Uuid[] = [];
+  const assignments = new DirectoryAssignments({
+    nodeId: NODE_ID, clock: new TickingClock(NOW), placeOf: () => NEW,
+    assign: (id) => Promise.resolve(void told.push(id)),
+  });
+  assignments.begin(replayed(assigned(NEW), [tiered("true")]));
+  await microtasks();
+  assignments.follow(replayed(assigned(LOST_DIRECTORY), [tiered("false")]), [TOPIC]);
+  await microtasks();
+  expect(told).toEqual([LOST_DIRECTORY, NEW]);
 });

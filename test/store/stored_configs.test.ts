@@ -44,3 +44,14 @@ test("configs that would do harm are left out and told at the start, and can be 
   expect(wrong()).toEqual([ofOthers, ofOthers, ofTopic]);
   await store.close();
 });
+
+test.each([[1, true], [2, true], [3, false]])("ZooKeeper migration state %d is refused: %p", async (zkMigrationState, isRefused) => {
+  const disk = simulatedDisk();
+  await (await openStore({ disk })).close();
+  const { log } = openMetadataLog(disk, {}, true);
+  log.lead();
+  await log.append([{ kind: "zkMigrationState", version: 0, value: { zkMigrationState } }]);
+  await log.close();
+  const outcome = await openStore({ disk }).then((store) => store.close().then(() => "opened"), String);
+  expect(outcome).toContain(isRefused ? "finish the migration" : "opened");
+});
