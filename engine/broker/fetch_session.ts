@@ -4,6 +4,7 @@ import type { Cancel, Clock } from "../io/clock.ts";
 import type { Random } from "../io/random.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
+import type { FetchSource } from "../partition/leadership.ts";
 import type { Partition } from "../partition/partition.ts";
 import { FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX } from "./broker_limits.ts";
 
@@ -47,7 +48,7 @@ export interface FetchSessionRequest {
 }
 
 /** One partition of a fetch, with what the client was told last. */
-export class FetchPartition {
+export class FetchPartition implements FetchSource {
   readonly topic: string;
   readonly topicId: Uuid;
   asked: AskedPartition;
@@ -58,6 +59,8 @@ export class FetchPartition {
   unwatch: Cancel | null = null;
   /** That partition. */
   restsOn: Partition | null = null;
+  /** Null: of a request without a session, or forgotten. */
+  session: FetchSession | null = null;
 
   constructor(topic: string, topicId: Uuid, asked: AskedPartition) {
     this.topic = topic;
@@ -67,6 +70,10 @@ export class FetchPartition {
 
   get index(): number {
     return this.asked.partition;
+  }
+
+  get askedAtMs(): MonotonicMs {
+    return this.session?.usedAt ?? (-Infinity as MonotonicMs);
   }
 }
 
@@ -105,6 +112,7 @@ export type WakeListener = (fetched: FetchPartition, partition: Partition) => vo
 export class FetchSession {
   readonly id: number;
   readonly usesTopicIds: boolean;
+  readonly isOfFollower: boolean;
   readonly createdAt: MonotonicMs;
   usedAt: MonotonicMs;
   epoch = 1;
@@ -116,8 +124,9 @@ export class FetchSession {
   #brokerEpoch = -1;
   #isClosed = false;
 
-  constructor(id: number, usesTopicIds: boolean, now: MonotonicMs) {
+  constructor(id: number, usesTopicIds: boolean, now: MonotonicMs, isOfFollower = false) {
     this.id = id;
+    this.isOfFollower = isOfFollower;
     this.usesTopicIds = usesTopicIds;
     this.createdAt = now;
     this.usedAt = now;
@@ -175,6 +184,7 @@ export class FetchSession {
   close(): void {
     this.#isClosed = true;
     for (const fetched of this.#order) {
+      fetched.session = null;
       if (fetched.restsOn !== null) this.#rouse(fetched, fetched.restsOn);
     }
   }
@@ -198,6 +208,7 @@ export class FetchSession {
         continue;
       }
       const partition = new FetchPartition(topic, topicId, asked);
+      partition.session = this;
       ofTopic.set(asked.partition, partition);
       this.#order.add(partition);
       this.#awake.add(partition);
@@ -212,6 +223,7 @@ export class FetchSession {
       const partition = ofTopic.get(index);
       if (partition === undefined) continue;
       ofTopic.delete(index);
+      partition.session = null;
       this.#order.delete(partition);
       this.#wake(partition);
       this.#awake.delete(partition);
@@ -238,7 +250,8 @@ export class FetchSession {
 /**
  * All fetch sessions of a broker, the least recently used first. A full cache gives up a session that
  * was idle for two minutes, or an old one with fewer partitions than the new one; else the client gets
- * no session, which is always legal: it names everything each time.
+ * no session, which is always legal: it names everything each time. A follower displaces consumers, and is
+ * displaced by none: replication must not depend on how many clients there are.
  */
 export class FetchSessionCache {
   readonly #clock: Clock;
@@ -265,11 +278,12 @@ export class FetchSessionCache {
    * Updates or makes the session that the request speaks of, and says what to fetch. From version 13 on
    * topics are named by id.
    */
-  open(request: FetchSessionRequest, usesTopicIds: boolean): FetchContext {
+  open(request: FetchSessionRequest, usesTopicIds: boolean, isOfFollower = false): FetchContext {
     const { sessionId, sessionEpoch } = request;
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
       if (sessionId !== NO_SESSION) this.#remove(sessionId);
-      const session = sessionEpoch === INITIAL_EPOCH ? this.#create(request, usesTopicIds) : null;
+      const isWanted = sessionEpoch === INITIAL_EPOCH;
+      const session = isWanted ? this.#create(request, usesTopicIds, isOfFollower) : null;
       if (session === null) return contextOf(NO_SESSION, false, partitionsOf(request), null);
       return contextOf(session.id, false, session.partitions, session);
     }
@@ -280,6 +294,7 @@ export class FetchSessionCache {
     }
     if (session.epoch !== sessionEpoch) return failed(ErrorCode.INVALID_FETCH_SESSION_EPOCH);
     this.#update(session, request);
+    if (session.isOfFollower) this.#displaceConsumers(0, 0);
     if (this.#partitionCount > FETCH_SESSION_PARTITIONS_MAX) {
       // The client begins anew, and names everything each time.
       this.#remove(session.id);
@@ -303,20 +318,30 @@ export class FetchSessionCache {
     this.#sessions.set(session.id, session);
   }
 
-  #create(request: FetchSessionRequest, usesTopicIds: boolean): FetchSession | null {
+  #create(request: FetchSessionRequest, usesTopicIds: boolean, isOfFollower: boolean): FetchSession | null {
     const wanted = request.topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
     if (wanted === 0 || this.#slots === 0) return null;
+    if (isOfFollower) this.#displaceConsumers(1, wanted);
     if (this.#partitionCount + wanted > FETCH_SESSION_PARTITIONS_MAX) return null;
     const now = this.#clock.monotonicMs();
     if (this.#sessions.size >= this.#slots && !this.#makeRoom(wanted, now)) return null;
     let id: number;
     do id = 1 + this.#random.below(EPOCH_MAX - 1);
     while (this.#sessions.has(id));
-    const session = new FetchSession(id, usesTopicIds, now);
+    const session = new FetchSession(id, usesTopicIds, now, isOfFollower);
     for (const topic of request.topics) session.put(topic);
     this.#sessions.set(id, session);
     this.#partitionCount += session.size;
     return session;
+  }
+
+  /** The least recently used first, until so many more sessions and partitions fit. */
+  #displaceConsumers(sessions: number, partitions: number): void {
+    for (const { id, isOfFollower } of this.#sessions.values()) {
+      const hasSlot = this.#sessions.size + sessions <= this.#slots;
+      if (hasSlot && this.#partitionCount + partitions <= FETCH_SESSION_PARTITIONS_MAX) return;
+      if (!isOfFollower) this.#remove(id);
+    }
   }
 
   #makeRoom(wanted: number, now: MonotonicMs): boolean {
@@ -328,7 +353,8 @@ export class FetchSessionCache {
     }
     let smallest: FetchSession | null = null;
     for (const session of this.#sessions.values()) {
-      if (now - session.createdAt <= FETCH_SESSION_IDLE_MS || session.size >= wanted) continue;
+      const isYoung = now - session.createdAt <= FETCH_SESSION_IDLE_MS;
+      if (isYoung || session.isOfFollower || session.size >= wanted) continue;
       if (smallest === null || session.size < smallest.size) smallest = session;
     }
     if (smallest === null) return false;

@@ -42,6 +42,11 @@ export class CommitWaiters {
     }
   }
 
+  /** This replica is the only one from now on: each append is committed when it is durable here. */
+  commitWhenSettled(): void {
+    for (const { reject, resolve, settled } of this.#groups.splice(0)) settled.then(resolve, reject);
+  }
+
   /** Nobody will know here whether they are committed. */
   rejectAll(error: Error): void {
     const groups = this.#groups;

@@ -1,6 +1,8 @@
 import { assert } from "../base/assert.ts";
 import type { MonotonicMs, Offset } from "../model/offsets.ts";
 
+const NEVER = -Infinity as MonotonicMs;
+
 /** A follower as its fetches tell of it. */
 interface Follower {
   /** One past the last record that it has: it asks for what follows. */
@@ -13,6 +15,15 @@ interface Follower {
   lastFetchMs: MonotonicMs;
   /** Where this log ended when it fetched last. */
   endAtLastFetch: Offset;
+  /** Its last fetch asked for more than the one before, and it has not been proposed for removal since. */
+  hasAdvanced: boolean;
+  source: FetchSource | null;
+}
+
+/** A partition in a follower's fetch session, whose requests do not name it again while it is idle. */
+export interface FetchSource {
+  /** Of the session's last request; -Infinity once the partition has left the session. */
+  readonly askedAtMs: MonotonicMs;
 }
 
 /** What a follower says with a fetch. */
@@ -21,6 +32,7 @@ export interface FollowerFetch {
   readonly brokerEpoch: number;
   readonly offset: Offset;
   readonly logStartOffset: Offset;
+  readonly source?: FetchSource;
 }
 
 /** The partition as the metadata has it. */
@@ -76,6 +88,7 @@ export interface ProposedIsr {
  *  E2  who was proposed for the set counts as in it, who was proposed to leave it does so, too, until the
  *      answer
  *  E3  nobody joins who has not reached the high watermark and the beginning of this epoch
+ *  E4  nobody joins who has stopped fetching, or whose fetches get no further
  *
  * Owner: one Partition while it leads. Concurrency: none; time is given. Errors: none.
  */
@@ -126,25 +139,35 @@ export class Leadership {
 
   /**
    * A follower that asks for `offset` has all below it. One that was replaced says nothing any more. True:
-   * its log starts further on than before.
+   * its log starts further on than before, or this fetch has overwritten what another session reported.
    */
   fetched(fetch: FollowerFetch, { nowMs, written }: LogEnds): boolean {
-    const { brokerEpoch, brokerId, logStartOffset, offset } = fetch;
+    const { brokerEpoch, brokerId, logStartOffset, offset, source = null } = fetch;
     const follower = this.#followers.get(brokerId);
     assert(follower !== undefined, "a stranger follows", brokerId);
     const isReplaced = brokerEpoch !== -1 && brokerEpoch < (follower.brokerEpoch ?? -1);
     if (isReplaced) return false;
     if (offset >= written) follower.caughtUpMs = nowMs;
+    // A late fetch on an abandoned connection sets the offset back until the live session reports again.
+    else if (follower.offset >= written) follower.caughtUpMs = this.#askedAtMs(follower);
     else if (offset >= follower.endAtLastFetch && follower.lastFetchMs > follower.caughtUpMs) {
       follower.caughtUpMs = follower.lastFetchMs;
     }
     const hasDeleted = logStartOffset > follower.logStartOffset;
+    const isOtherSource = source !== follower.source && (follower.source?.askedAtMs ?? NEVER) > NEVER;
+    follower.hasAdvanced = offset > follower.offset;
+    follower.source = source;
     follower.offset = offset;
     follower.logStartOffset = logStartOffset;
     follower.brokerEpoch = brokerEpoch;
     follower.lastFetchMs = nowMs;
     follower.endAtLastFetch = written;
-    return hasDeleted;
+    return hasDeleted || isOtherSource;
+  }
+
+  /** Whether this source gave the follower's last offset. If not, its session has to report again. */
+  isReportedBy(brokerId: number, source: FetchSource): boolean {
+    return this.#followers.get(brokerId)?.source === source;
   }
 
   /** Moves the high watermark as far as it may go. True: it moved. Called after every write. */
@@ -171,8 +194,11 @@ export class Leadership {
       return follower === undefined ? id === this.#options.nodeId : this.#isNear(follower, ends);
     });
     const join = [...this.#followers]
-      .filter(([id, follower]) => !isr.includes(id) && this.#hasReached(id, follower));
+      .filter(([id, follower]) => !isr.includes(id) && this.#hasReached(id, follower, ends));
     if (stay.length === isr.length && join.length === 0) return null;
+    for (const [id, follower] of this.#followers) {
+      if (isr.includes(id) && !stay.includes(id)) follower.hasAdvanced = false;
+    }
     this.#proposed = [...stay, ...join.map(([id]) => id)];
     return {
       isr: this.#proposed,
@@ -229,11 +255,18 @@ export class Leadership {
     return offset === written || nowMs - caughtUpMs <= this.#options.lagMsMax;
   }
 
-  /** E3 */
-  #hasReached(id: number, follower: Follower): boolean {
-    const { epochStart } = this.#options;
+  /** E3, E4 */
+  #hasReached(id: number, follower: Follower, ends: LogEnds): boolean {
+    const { epochStart, lagMsMax } = this.#options;
     const hasReached = follower.offset >= this.#highWatermark && follower.offset >= epochStart;
-    return hasReached && this.#mayJoin(id, follower);
+    // Below min.insync.replicas the high watermark stands still, so it alone proves nothing.
+    const isFetching = ends.nowMs - this.#askedAtMs(follower) <= lagMsMax &&
+      (follower.hasAdvanced || this.#isNear(follower, ends));
+    return hasReached && isFetching && this.#mayJoin(id, follower);
+  }
+
+  #askedAtMs({ lastFetchMs, source }: Follower): MonotonicMs {
+    return Math.max(lastFetchMs, source?.askedAtMs ?? NEVER) as MonotonicMs;
   }
 
   #mayJoin(id: number, { brokerEpoch }: Follower): boolean {
@@ -251,9 +284,11 @@ export class Leadership {
         offset: 0 as Offset,
         logStartOffset: 0 as Offset,
         brokerEpoch: null,
-        caughtUpMs: isInSync ? nowMs : (-Infinity as MonotonicMs),
-        lastFetchMs: -Infinity as MonotonicMs,
+        caughtUpMs: isInSync ? nowMs : NEVER,
+        lastFetchMs: NEVER,
         endAtLastFetch: Infinity as Offset,
+        hasAdvanced: false,
+        source: null,
       });
     }
   }

@@ -164,7 +164,7 @@ export class Partition {
     if (this.#sharedHighWatermark !== null) {
       this.#sharedHighWatermark = null;
       this.#log.commitAlone();
-      this.#commits.committed(this.highWatermark);
+      this.#commits.commitWhenSettled();
     }
     this.#wake();
   }
@@ -258,9 +258,9 @@ export class Partition {
   /** A follower has read up to where it asks, unless its log parts from this one. */
   fetchedBy(follower: FollowerFetch): void {
     if (this.#leadership?.hasFollower(follower.brokerId) !== true) return;
-    const hasDeleted = this.#leadership.fetched(follower, this.logEnds);
+    const isNews = this.#leadership.fetched(follower, this.logEnds);
     this.#advance();
-    if (hasDeleted) this.#wake();
+    if (isNews) this.#wake();
     if (!this.#leadership.isr.includes(follower.brokerId)) this.#leading!.onOutsider(this);
   }
 
@@ -331,10 +331,15 @@ export class Partition {
 
   /**
    * Ends a transaction here, with or without data of it. INVALID_PRODUCER_EPOCH: the producer has gone
-   * on; TRANSACTION_COORDINATOR_FENCED: another coordinator has.
+   * on; TRANSACTION_COORDINATOR_FENCED: another coordinator has; NOT_ENOUGH_REPLICAS: it could not commit.
    */
   appendMarker(end: TransactionEnd): AppendResult {
     if (this.#isGone || this.#isFollowing) return this.#refuseGone();
+    if (this.lacksReplicas) {
+      const message = "fewer replicas are in sync than min.insync.replicas";
+      const { logStartOffset } = this.log;
+      return { ok: false, errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message, logStartOffset };
+    }
     const result = this.log.appendMarker(end, this.#leaderEpoch);
     if (result.ok && this.#endListeners.size > 0) {
       void this.committed(result).then(() => this.#tellEnd(end), ignore);

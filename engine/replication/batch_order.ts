@@ -3,7 +3,14 @@ import type { BatchSpan } from "../model/batch_run.ts";
 import { legacyBytesOf } from "../model/legacy_message.ts";
 import { NO_EPOCH } from "../model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../model/offsets.ts";
-import { MAGIC_AT, MAGIC_V2, baseOffsetOf, lastOffsetOf, leaderEpochOf, magicOf } from "../model/record_batch.ts";
+import {
+  MAGIC_AT,
+  MAGIC_V2,
+  baseOffsetOf,
+  lastOffsetOf,
+  leaderEpochOf,
+  magicOf,
+} from "../model/record_batch.ts";
 
 /** The follower that a batch is to be appended to. */
 export interface CopyingLog {

@@ -3,7 +3,7 @@ import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
-import { ErrorCode } from "../model/error_code.ts";
+import { ErrorCode, errorName } from "../model/error_code.ts";
 import { DiskFault, KafkaError } from "../model/errors.ts";
 import type { LeaderEpoch, MonotonicMs, Offset } from "../model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../wire/api/01_fetch.ts";
@@ -50,6 +50,8 @@ interface Followed {
   notBeforeMs: MonotonicMs;
   /** How long it was left alone last; 0: the last answer was good. */
   backoffMs: number;
+  /** When the log is next to say that the leader refuses it; null: the last response was good. */
+  warnAtMs: MonotonicMs | null;
   /** A cut or a sync is under way. */
   isBusy: boolean;
 }
@@ -68,6 +70,9 @@ const SYNC_WAIT_MS_MAX = 50;
  * election a moment later than this node, and producers wait meanwhile.
  */
 const BACKOFF_MS_FIRST = 5;
+/** Shorter errors are those of a leader election. */
+const WARN_AFTER_MS = 5_000;
+const WARN_AGAIN_MS = 60_000;
 const FETCH = { request: fetchRequest, response: fetchResponse };
 export const CUT_MESSAGE = "records that the leader does not have were cut off";
 
@@ -112,7 +117,7 @@ export class ReplicaFetcher {
     const { leaderEpoch } = partition;
     const key = keyOf(partition.topicId, partition.index);
     const followed: Followed = {
-      partition, leaderEpoch, key, position: null, notBeforeMs, backoffMs: 0, isBusy: false,
+      partition, leaderEpoch, key, position: null, notBeforeMs, backoffMs: 0, warnAtMs: null, isBusy: false,
     };
     this.#followed.set(partition, followed);
     this.#byKey.set(key, followed);
@@ -233,9 +238,13 @@ export class ReplicaFetcher {
       forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
     });
     this.#wake = null;
+    if (answer.errorCode !== ErrorCode.NONE) {
+      // The leader has dropped the session: the next request begins a new one.
+      if (sessionId !== 0) return this.#session.reset();
+      const errorCode = answer.errorCode as ErrorCode;
+      throw new KafkaError(errorCode, `the leader responds to fetches with ${errorName(errorCode)}`);
+    }
     this.#backoffMs = 0;
-    // It knows no such session: the next request begins a new one.
-    if (answer.errorCode !== ErrorCode.NONE) return this.#session.reset();
     this.#session.answered(answer.sessionId);
     const syncs: Promise<void>[] = [];
     let records: Uint8Array | null = null;
@@ -244,6 +253,7 @@ export class ReplicaFetcher {
         if (records === null || records.length === 0) records = part.records as Uint8Array | null;
         const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
         if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
+        if (part.records !== null && part.records.length > 0) this.#moveToEnd(followed);
         const sync = this.#take(followed, part);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
         else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
@@ -251,6 +261,12 @@ export class ReplicaFetcher {
     }
     if (records !== null) client.giveBack(records); // logs write what they took within the tick
     if (syncs.length > 0) await this.#atMost(Promise.all(syncs), SYNC_WAIT_MS_MAX);
+  }
+
+  /** A leader fills its response in the order of a full request, so the others come first next time. */
+  #moveToEnd(followed: Followed): void {
+    this.#followed.delete(followed.partition);
+    this.#followed.set(followed.partition, followed);
   }
 
   #identity(client: Client) {
@@ -304,14 +320,17 @@ export class ReplicaFetcher {
       return null;
     }
     if (errorCode !== ErrorCode.NONE) {
-      this.#postpone(followed);
+      this.#refused(followed, errorName(errorCode as ErrorCode));
       return null;
     }
     try {
       if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
         const { endOffset, epoch } = divergingEpoch;
         const end = { epoch: epoch as LeaderEpoch, endOffset: endOffset as Offset };
-        return this.#cut(partition, cutOffset(partition, end), answer.logStartOffset as Offset);
+        const offset = cutOffset(partition, end);
+        // The same fetch would get the same response, at once.
+        if (offset >= partition.logEndOffset) this.#refused(followed, `a diverging epoch ${epoch}`);
+        return this.#cut(partition, offset, answer.logStartOffset as Offset);
       }
       const offsets = {
         highWatermark: answer.highWatermark as Offset,
@@ -320,6 +339,7 @@ export class ReplicaFetcher {
       const { records } = answer;
       const work = partition.take(records === null ? [] : [records as Uint8Array], offsets);
       followed.backoffMs = 0;
+      followed.warnAtMs = null;
       return work;
     } catch (error) {
       this.#failed(followed, error);
@@ -339,7 +359,7 @@ export class ReplicaFetcher {
     switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
       case "cut": return this.#cut(partition, leaderEnd, leaderStart);
       case "begin anew": return partition.beginAnew(leaderStart);
-      case "ask again": return this.#postpone(followed);
+      case "ask again": return this.#refused(followed, errorName(ErrorCode.OFFSET_OUT_OF_RANGE));
     }
   }
 
@@ -395,6 +415,17 @@ export class ReplicaFetcher {
     if (!this.#isStopped) logger.warn("a partition could not be followed", fields);
     followed.backoffMs = this.#options.settings.backoffMs; // this does not pass in a moment
     this.#postpone(followed);
+  }
+
+  #refused(followed: Followed, response: string): void {
+    const { clock, leaderId, logger } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#postpone(followed);
+    followed.warnAtMs ??= (nowMs + WARN_AFTER_MS) as MonotonicMs;
+    if (nowMs < followed.warnAtMs) return;
+    followed.warnAtMs = (nowMs + WARN_AGAIN_MS) as MonotonicMs;
+    const { index: partition, logEndOffset: offset, topic } = followed.partition;
+    logger.warn("replica fetches keep failing", { topic, partition, leaderId, offset, response });
   }
 
   #postpone(followed: Followed): void {

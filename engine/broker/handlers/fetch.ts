@@ -125,10 +125,11 @@ class FetchCall implements Reply {
     this.#call = call;
     this.#rights = access === null ? null : access.rightsOf(call);
     this.#byId = call.version >= TOPIC_IDS_SINCE;
-    this.#context = sessions.open(request, this.#byId);
     const isV15 = call.version >= REPLICA_STATE_SINCE;
     this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
     call.isOfConsumer = this.#replicaId < 0;
+    const isOfFollower = this.#replicaId >= 0 && this.#rights?.has(ACT_IN_CLUSTER) !== false;
+    this.#context = sessions.open(request, this.#byId, isOfFollower);
     this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
     if (this.#replicaId >= 0) hurryFetchBefore(call);
     this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
@@ -265,9 +266,14 @@ class FetchCall implements Reply {
   /** Those without news are not looked at again before their partitions move. */
   #letRest(): void {
     this.#planned = this.#planned.filter((planned) => {
-      if (hasNews(planned) || !isAtEnd(planned, this.#isolation)) return true;
+      if (hasNews(planned) || !isAtEnd(planned, this.#isolation) || this.#mustReport(planned)) return true;
       return !this.#context.session!.rest(planned.fetched, planned.partition!);
     });
+  }
+
+  /** The leader has this follower's offset from another session, such as that of an abandoned connection. */
+  #mustReport({ fetched, partition }: Planned): boolean {
+    return this.#replicaId >= 0 && partition!.leadership?.isReportedBy(this.#replicaId, fetched) !== true;
   }
 
   #planOne(fetched: FetchPartition, maxBytes: number, isFirst: boolean): Planned {
@@ -296,7 +302,7 @@ class FetchCall implements Reply {
       : this.#readNothing(partition);
     if (plan.errorCode !== ErrorCode.NONE) return failed(fetched, errorOf(plan, partition), partition);
     const diverging = end === "same" ? null : end;
-    if (diverging === null && this.#replicaId >= 0 && !this.#isParked) this.#noteFollower(partition, asked);
+    if (diverging === null && this.#replicaId >= 0 && !this.#isParked) this.#noteFollower(partition, fetched);
     return { fetched, errorCode: ErrorCode.NONE, plan, partition, diverging, preferred };
   }
 
@@ -314,8 +320,10 @@ class FetchCall implements Reply {
   }
 
   /** Once a request: later looks say nothing new of the follower. */
-  #noteFollower(partition: Partition, { fetchOffset, logStartOffset }: AskedPartition): void {
+  #noteFollower(partition: Partition, source: FetchPartition): void {
+    const { fetchOffset, logStartOffset } = source.asked;
     partition.fetchedBy({
+      source,
       brokerId: this.#replicaId,
       brokerEpoch: this.#brokerEpoch,
       offset: fetchOffset as Offset,
