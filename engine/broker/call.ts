@@ -114,6 +114,8 @@ export interface Caller {
   /** This node's address for clients that came the same way. */
   readonly endpoint: Endpoint;
   readonly remoteAddress: string;
+  /** Absent: the request came in an envelope. */
+  readonly openedAt?: MonotonicMs;
   /** The same for all requests of a connection. */
   readonly principal: Principal;
   /** Null: nobody logs in on this listener. */

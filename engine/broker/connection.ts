@@ -62,11 +62,11 @@ export interface ConnectionHost {
  *
  * Invariants:
  *  C1  answers leave in the order of the requests
- *  C2  produce and fetch are taken up while earlier requests are unanswered; any other request waits for
- *      all before it and holds up what follows, so at most one large answer exists per connection
+ *  C2  produce, fetch and markers are taken up while earlier requests are unanswered; any other request waits
+ *      for all before it and holds up what follows, so at most one large answer exists per connection
  *  C3  while answers wait for a slow reader, no request is taken up: memory stays bounded
  *  C4  the bytes of a request count until it is answered, those of an unfinished frame until it is whole
- *  C5  only produce and fetch are taken to be done with their bytes when they are answered
+ *  C5  only pipelined requests are taken to be done with their bytes when they are answered
  *
  * Owner: the Broker. Concurrency: handlers may answer at any time; what is answered within one turn
  * leaves in one write. Errors: bad bytes, deadlines and broken answers end the connection, nothing else.
@@ -77,6 +77,7 @@ export class Connection implements SocketHandler, Caller {
   readonly #splitter: FrameSplitter;
   readonly #sender: Sender;
   readonly endpoint: Endpoint;
+  readonly openedAt: MonotonicMs;
   /** Set once by whoever authenticates, before any request is handled that depends on it. */
   principal: Principal = ANONYMOUS;
   login: Login | null = null;
@@ -123,6 +124,7 @@ export class Connection implements SocketHandler, Caller {
     this.#host = host;
     this.#socket = socket;
     this.endpoint = endpoint;
+    this.openedAt = host.services.clock.monotonicMs();
     this.#splitter = new FrameSplitter(host.frameBytesMax);
     this.#sender = new Sender(socket, {
       onIdle: () => this.#run(),

@@ -38,6 +38,8 @@ interface Slot<S extends StateMachine> {
   readonly shard: PartitionShard<S>;
   /** Resolves when it is loaded or was given up; never rejects. */
   readonly settled: Promise<void>;
+  /** Resolves then, or as soon as the load waits for other replicas: the next load need not wait for that. */
+  readonly idle: Promise<void>;
 }
 
 interface Failure {
@@ -228,7 +230,9 @@ export class Coordinator<S extends StateMachine> {
     if (store.peers !== null && partition?.isLed !== true) throw this.#notLed(index);
     if (partition === undefined) throw this.#unavailable(index);
     const shard = this.#makeShard(partition);
-    const slot = { shard, settled: this.#load(shard) };
+    const { promise: idle, resolve: onIdle } = Promise.withResolvers<void>();
+    const slot = { shard, idle, settled: this.#load(shard, onIdle) };
+    void slot.settled.then(onIdle);
     if (!shard.isGone) this.#slots.set(index, slot);
     return slot;
   }
@@ -247,11 +251,11 @@ export class Coordinator<S extends StateMachine> {
     });
   }
 
-  async #load(shard: PartitionShard<S>): Promise<void> {
+  async #load(shard: PartitionShard<S>, onWait: () => void): Promise<void> {
     const { clock, logger, topic } = this.#options;
     const startedAt = clock.monotonicMs();
     try {
-      const { byteCount, recordCount } = await shard.load();
+      const { byteCount, recordCount } = await shard.load(onWait);
       this.#failures.delete(shard.index);
       this.#told.delete(shard.index);
       const tookMs = Math.round(clock.monotonicMs() - startedAt);
@@ -319,7 +323,7 @@ export class Coordinator<S extends StateMachine> {
     const { clock } = this.#options;
     for (let index = 0; index < this.#partitionCount && !this.#isStopped; index++) {
       try {
-        await (this.#slots.get(index) ?? this.#open(index)).settled;
+        await (this.#slots.get(index) ?? this.#open(index)).idle;
       } catch {
         // Told where it happened; whoever asks for it is answered so.
       }

@@ -17,9 +17,12 @@ export interface InternalTopic {
   ): readonly { readonly name: string; readonly value: string }[];
   /** What the batches of its coordinator are packed with. */
   codec(config: BrokerConfig): Codec;
-  /** How long a write may take before whoever waits for it is told so; null: as long as it takes. */
-  writeTimeoutMs(config: BrokerConfig): number | null;
+  /** How long a write may take before whoever waits for it is told so. */
+  writeTimeoutMs(config: BrokerConfig): number;
 }
+
+/** Apache Kafka has no setting for it; this is the default of the other two coordinators. */
+const TRANSACTION_WRITE_TIMEOUT_MS = 5_000;
 
 /** Committed offsets and groups. */
 export const OFFSETS_TOPIC: InternalTopic = {
@@ -48,7 +51,7 @@ export const TRANSACTION_STATE_TOPIC: InternalTopic = {
     segmentBytes(config.number("transaction.state.log.segment.bytes")),
   ],
   codec: () => 0,
-  writeTimeoutMs: () => null,
+  writeTimeoutMs: () => TRANSACTION_WRITE_TIMEOUT_MS,
 };
 
 /** What share groups have done with the records of partitions. */

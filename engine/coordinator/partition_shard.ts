@@ -18,8 +18,7 @@ export interface PartitionShardParts<S extends StateMachine> extends BatchTools 
   makeState(shard: Shard<S>): S;
   /** The codec of batches from now on. */
   codec(): Codec;
-  /** Null: a write may take as long as it takes. */
-  writeTimeoutMs(): number | null;
+  writeTimeoutMs(): number;
   /** It is unloaded, for `error`: no call of it does anything any more. */
   onUnloaded(shard: PartitionShard<S>, error: KafkaError): void;
 }
@@ -72,11 +71,11 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
   }
 
   /** Replays the log; resolves when the state is complete. Rejects with KafkaError or DiskFault. */
-  async load(): Promise<LoadReport> {
+  async load(onWait: () => void): Promise<LoadReport> {
     assert(this.#phase === "loading", "a shard is loaded once", this.index);
     let report: LoadReport | null = null;
     const isCancelled = () => this.#phase !== "loading";
-    await loadState({ ...this.#parts, isCancelled }, this.state, (found) => {
+    await loadState({ ...this.#parts, isCancelled, onWait }, this.state, (found) => {
       report = found;
       this.#phase = "loaded";
       this.#cancelListening = this.partition.onTransactionEnd((producerId, epoch, committed) => {
@@ -135,7 +134,6 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
   /** The write stays on its way: it may become durable all the same. */
   #limit(reject: (error: KafkaError) => void): Cancel {
     const timeoutMs = this.#parts.writeTimeoutMs();
-    if (timeoutMs === null) return ignore;
     return this.#parts.clock.after(timeoutMs, () => {
       const { index, topic } = this.partition;
       const text = `${topic}-${index} was not written within ${timeoutMs} ms`;

@@ -23,6 +23,8 @@ export interface LoadParts {
   readonly crc32c: Crc32c;
   /** Asked after every pause: nobody wants the result any more. */
   isCancelled(): boolean;
+  /** The load has read all that is committed, and waits for the ISR to commit the rest. */
+  onWait?(): void;
 }
 
 export interface LoadReport {
@@ -197,6 +199,7 @@ class StateLoad {
 
   /** Something was appended that is not readable yet. */
   #progress(): Promise<void> {
+    this.#parts.onWait?.();
     return new Promise((resolve) => {
       const cancel = this.#parts.partition.wait({
         onProgress: () => {

@@ -70,6 +70,8 @@ export class SimulatedNetwork {
   messages = 0;
   /** How much longer these bytes of a client are on their way, and with them all behind them. */
   delayOf: ((from: string, bytes: Uint8Array) => number) | null = null;
+  /** What a client has sent still arrives after it has reset the connection, as through a proxy. */
+  deliversAbandoned = false;
   /** May change these bytes of a server, just before its client gets them. */
   onAnswer: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
 
@@ -263,8 +265,10 @@ class Lane {
 
   /** Discards what has not arrived; the peer gets a reset in its place. */
   abort(): void {
-    this.#queue.fill("reset");
-    this.pendingBytes = 0;
+    if (!this.#network.deliversAbandoned) {
+      this.#queue.fill("reset");
+      this.pendingBytes = 0;
+    }
     this.send("reset");
   }
 

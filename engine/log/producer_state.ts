@@ -10,7 +10,6 @@ import {
 } from "../model/record_batch.ts";
 import type { EndTransactionMarker } from "./control_record.ts";
 import { ProducerEntry, incrementSequence } from "./producer_entry.ts";
-import type { LastOfProducer } from "./clean/clean_rules.ts";
 import type { ProducerSnapshotEntry } from "./producer_snapshot.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
 import { ONGOING_ONLY, VerificationGuard, WHATEVER_IS_HELD } from "./verification.ts";
@@ -155,7 +154,7 @@ export class ProducerState {
   }
 
   /** What is known of one producer: its epoch, and the last offset of its last batch of data in it. */
-  lastOf(producerId: number): LastOfProducer | undefined {
+  lastOf(producerId: number): ProducerSnapshotEntry | undefined {
     return this.#entries.get(producerId)?.toSnapshot(false);
   }
 

@@ -23,6 +23,7 @@ import {
   readShareGroupStateSummaryRequest,
   readShareGroupStateSummaryResponse,
 } from "../wire/api/87_read_share_group_state_summary.ts";
+import type { Fields, InputOfFields, Message, ValueOfFields } from "../wire/schema.ts";
 import { isRefusal } from "./share_coordinator.ts";
 import type { ShareCoordinator } from "./share_coordinator.ts";
 import type { Persister, ReadState } from "./share_partition.ts";
@@ -87,7 +88,7 @@ export class ShareStates implements Persister {
       if (broker === null) return this.#coordinator.initialize(key, stateEpoch, startOffset);
       return told(async () => {
         const request = about(key, { stateEpoch, startOffset });
-        checked(await this.#store.peers!.call(broker, INITIALIZE, request));
+        checked(await this.#call(broker, key, INITIALIZE, request));
         return null;
       });
     });
@@ -97,7 +98,7 @@ export class ShareStates implements Persister {
     return this.#patiently(key, (broker) => {
       if (broker === null) return this.#coordinator.delete(key);
       return told(async () => {
-        checked(await this.#store.peers!.call(broker, DELETE, about(key, {})));
+        checked(await this.#call(broker, key, DELETE, about(key, {})));
         return null;
       });
     });
@@ -111,7 +112,7 @@ export class ShareStates implements Persister {
       if (broker === null) return this.#coordinator.write(key, { ...rest, spans });
       return told(async () => {
         const request = about(key, { ...rest, stateBatches: spans.map(batchOf) });
-        checked(await this.#store.peers!.call(broker, WRITE, request));
+        checked(await this.#call(broker, key, WRITE, request));
         return null;
       });
     });
@@ -121,7 +122,7 @@ export class ShareStates implements Persister {
     return this.#patiently<ReadState>(key, (broker) => {
       if (broker === null) return this.#coordinator.read(key, leaderEpoch);
       return told(async () => {
-        const answer = await this.#store.peers!.call(broker, READ, about(key, { leaderEpoch }));
+        const answer = await this.#call(broker, key, READ, about(key, { leaderEpoch }));
         const { startOffset, stateBatches, stateEpoch } = checked(answer);
         return { startOffset: startOffset as Offset, stateEpoch, spans: spansOf({ stateBatches }) };
       });
@@ -133,11 +134,21 @@ export class ShareStates implements Persister {
     return this.#patiently<Summary | null>(key, (broker) => {
       if (broker === null) return this.#coordinator.readSummary(key);
       return told(async () => {
-        const answer = await this.#store.peers!.call(broker, SUMMARY, about(key, { leaderEpoch: -1 }));
+        const answer = await this.#call(broker, key, SUMMARY, about(key, { leaderEpoch: -1 }));
         const { deliveryCompleteCount, leaderEpoch, startOffset } = checked(answer);
         return { deliveryCompleteCount, leaderEpoch, startOffset: startOffset as Offset };
       });
     });
+  }
+
+  #call<Q extends Fields, S extends Fields>(
+    broker: number,
+    key: ShareKey,
+    call: { readonly request: Message<Q>; readonly response: Message<S> },
+    value: InputOfFields<Q>,
+  ): Promise<ValueOfFields<S>> {
+    const lane = `shares ${this.#coordinator.partitionOf(shareKeyText(key))}`;
+    return this.#store.peers!.call(broker, call, value, lane);
   }
 
   async #patiently<Answer>(

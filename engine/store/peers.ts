@@ -7,14 +7,15 @@ import type { Fields, InputOfFields, ValueOfFields } from "../wire/schema.ts";
 export type ConnectPeer = (brokerId: number) => Promise<Client>;
 
 /**
- * The other brokers of the cluster, for questions among themselves: one connection to each that was asked,
- * made again when it is lost.
+ * The other brokers of the cluster, for questions among themselves: one connection to each that was asked
+ * for each lane, made again when it is lost. Responses come in order, so requests that may wait for
+ * different partitions take different lanes.
  *
  * Owner: one Store. Errors: KafkaError with COORDINATOR_NOT_AVAILABLE when there is no answer.
  */
 export class Peers {
   readonly #connect: ConnectPeer;
-  readonly #clients = new Map<number, Promise<Client>>();
+  readonly #clients = new Map<number, Map<string, Promise<Client>>>();
   #isStopped = false;
 
   constructor(connect: ConnectPeer) {
@@ -25,9 +26,10 @@ export class Peers {
     brokerId: number,
     call: Call<Q, S>,
     value: InputOfFields<Q>,
+    lane = "",
   ): Promise<ValueOfFields<S>> {
     try {
-      const client = await this.#clientOf(brokerId);
+      const client = await this.#clientOf(brokerId, lane);
       return await client.call(call, value);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
@@ -43,30 +45,27 @@ export class Peers {
 
   /** What these were asked fails now, and can be asked of others. */
   hangUp(isGone: (brokerId: number) => boolean): void {
-    for (const [brokerId, connecting] of this.#clients) {
+    for (const [brokerId, lanes] of this.#clients) {
       if (!isGone(brokerId)) continue;
-      connecting.then((client) => client.close(), ignore);
+      for (const connecting of lanes.values()) connecting.then((client) => client.close(), ignore);
       this.#clients.delete(brokerId);
     }
   }
 
-  async #clientOf(brokerId: number): Promise<Client> {
+  async #clientOf(brokerId: number, lane: string): Promise<Client> {
     if (this.#isStopped) throw new ConnectionLost("this broker stops");
-    const connecting = this.#clients.get(brokerId) ?? this.#connect(brokerId);
-    this.#clients.set(brokerId, connecting);
+    const lanes = this.#clients.get(brokerId) ?? new Map<string, Promise<Client>>();
+    const connecting = lanes.get(lane) ?? this.#connect(brokerId);
+    this.#clients.set(brokerId, lanes.set(lane, connecting));
     try {
       const client = await connecting;
       if (!client.isLost) return client;
     } catch (error) {
-      this.#forget(brokerId, connecting);
+      if (lanes.get(lane) === connecting) lanes.delete(lane);
       throw error;
     }
-    this.#forget(brokerId, connecting);
-    return this.#clientOf(brokerId);
-  }
-
-  #forget(brokerId: number, connecting: Promise<Client>): void {
-    if (this.#clients.get(brokerId) === connecting) this.#clients.delete(brokerId);
+    if (lanes.get(lane) === connecting) lanes.delete(lane);
+    return this.#clientOf(brokerId, lane);
   }
 }
 

@@ -4,6 +4,7 @@ import { Turn } from "../io/turn.ts";
 import type { TransactionEnd } from "../log/control_record.ts";
 import { ErrorCode, errorName } from "../model/error_code.ts";
 import type { Partition } from "../partition/partition.ts";
+import { commitMarker } from "./marker_append.ts";
 import type { TopicPartition } from "./transaction.ts";
 
 export interface MarkerTools {
@@ -23,8 +24,11 @@ export interface MarkerTools {
   ): Promise<readonly ErrorCode[]>;
 }
 
-/** How long a partition that could not be written is left alone. */
+/** How long a partition that could not be written is left alone, at most and at first. */
 export const MARKER_RETRY_MS = 500;
+const RETRY_MS_FIRST = 20;
+/** A partition of this broker that is slow to commit does not keep the others from being retried. */
+const ATTEMPT_MS_MAX = 1_000;
 /** From the so-manieth attempt on, a line is worth while, and after each so many again. */
 const ATTEMPTS_PER_LINE = 20;
 
@@ -57,7 +61,8 @@ export async function writeMarkers(
         topic, partition: index, partitions: left.length, producerId: end.producerId, reason: first,
       });
     }
-    await new Promise<void>((resolve) => tools.clock.after(MARKER_RETRY_MS, resolve));
+    const pauseMs = Math.min(RETRY_MS_FIRST * 2 ** (attempt - 1), MARKER_RETRY_MS);
+    await new Promise<void>((resolve) => tools.clock.after(pauseMs, resolve));
   }
   return isWanted();
 }
@@ -73,6 +78,7 @@ async function writeInSlices(
   const turn = new Turn(tools.clock);
   const failures: Promise<string | null>[] = [];
   const elsewhere = new Questions(tools, end);
+  const { promise: deadline, resolve: expire } = Promise.withResolvers<void>();
   for (const partition of partitions) {
     if (turn.isOver) {
       await turn.next();
@@ -80,10 +86,11 @@ async function writeInSlices(
       if (!isWanted()) return null;
     }
     const leader = tools.leaderElsewhere(partition.topic, partition.index);
-    failures.push(leader === null ? writeMarker(tools, end, partition) : elsewhere.ask(leader, partition));
+    if (leader === null) failures.push(writeMarker(tools, end, partition, deadline));
+    else failures.push(elsewhere.ask(leader, partition));
   }
   elsewhere.send();
-  return Promise.all(failures);
+  return Promise.all(failures).finally(tools.clock.after(ATTEMPT_MS_MAX, expire));
 }
 
 interface Question {
@@ -133,19 +140,12 @@ async function writeMarker(
   tools: MarkerTools,
   end: TransactionEnd,
   { topic, index }: TopicPartition,
+  deadline: Promise<void>,
 ): Promise<string | null> {
   const partition = tools.findPartition(topic, index);
   if (partition === undefined) return tools.isPartition(topic, index) ? "it cannot be opened" : null; // B
-  const result = partition.appendMarker(end);
-  if (result.ok) {
-    try {
-      await partition.committed(result);
-      return null; // A
-    } catch (error) {
-      return error instanceof Error ? error.message : String(error);
-    }
-  }
-  const { errorCode, message } = result;
+  const { errorCode, message } = await commitMarker(tools.clock, partition, end, deadline);
+  if (errorCode === ErrorCode.NONE) return null; // A
   return hasGoneOn(tools, end, { topic, index }, errorCode, message) ? null : message; // C, D
 }
 

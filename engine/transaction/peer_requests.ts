@@ -16,6 +16,8 @@ const ADD_PARTITIONS = { request: addPartitionsToTxnRequest, response: addPartit
 const WRITE_MARKERS = { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse } as const;
 
 export interface ConfirmRequest extends ProducerIdAndEpoch {
+  /** The id's partition of `__transaction_state`. */
+  readonly statePartition: number;
   readonly transactionalId: string;
   readonly partitions: readonly TopicPartition[];
 }
@@ -24,13 +26,14 @@ export interface ConfirmRequest extends ProducerIdAndEpoch {
 export async function confirmAt(
   peers: Peers,
   brokerId: number,
-  { partitions, producerEpoch, producerId, transactionalId }: ConfirmRequest,
+  { partitions, producerEpoch, producerId, statePartition, transactionalId }: ConfirmRequest,
   isAdding: boolean,
 ): Promise<readonly ErrorCode[]> {
   const topics = byTopic(partitions);
   const asked = { transactionalId, producerId, producerEpoch, verifyOnly: !isAdding, topics };
   try {
-    const answer = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [asked] });
+    const lane = `transactions ${statePartition}`;
+    const answer = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [asked] }, lane);
     const codes = new CodeMap();
     for (const { name, resultsByPartition } of answer.resultsByTransaction[0]?.topicResults ?? []) {
       for (const { partitionErrorCode, partitionIndex } of resultsByPartition) {
@@ -58,7 +61,7 @@ export async function writeMarkersAt(
     producerId, producerEpoch, coordinatorEpoch, transactionVersion, transactionResult: committed, topics,
   };
   try {
-    const answer = await peers.call(brokerId, WRITE_MARKERS, { markers: [marker] });
+    const answer = await peers.call(brokerId, WRITE_MARKERS, { markers: [marker] }, "markers");
     const codes = new CodeMap();
     for (const { name, partitions: written } of answer.markers[0]?.topics ?? []) {
       for (const { errorCode, partitionIndex } of written) codes.set(name, partitionIndex, errorCode);

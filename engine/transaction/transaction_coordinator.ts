@@ -10,6 +10,7 @@ import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE } from "../model/record_batch.ts";
 import type { Store } from "../store/store.ts";
+import { LateRequests } from "./late_requests.ts";
 import { ListMatcher } from "./list_filter.ts";
 import type { ListFilter } from "./list_filter.ts";
 import { isTimedOut } from "./transaction.ts";
@@ -89,10 +90,11 @@ const LISTED_PER_LOOK = 256;
  * Owner: the broker.
  */
 export class TransactionCoordinator {
+  readonly lateRequests = new LateRequests();
   readonly #options: TransactionCoordinatorOptions;
   readonly #coordinator: Coordinator<TransactionShard>;
   readonly #cancels: Cancel[] = [];
-  #isAborting = false;
+  readonly #aborting = new Set<TransactionShard>();
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options;
@@ -122,11 +124,16 @@ export class TransactionCoordinator {
   /** Loads in the background; outcomes decided before a stop are carried out as that comes to them. */
   start(): void {
     this.#coordinator.start();
-    const { clock, store: { config } } = this.#options;
+    const { clock, store, store: { config } } = this.#options;
+    if (store.peers !== null) this.#cancels.push(this.lateRequests.followLeadership(store, clock));
     const abortMs = config.number("transaction.abort.timed.out.transaction.cleanup.interval.ms");
     const forgetMs = config.number("transaction.remove.expired.transaction.cleanup.interval.ms");
-    this.#cancels.push(clock.every(abortMs, () => void this.#abortTimedOut()));
-    this.#cancels.push(clock.every(forgetMs, () => void this.#forgetExpired()));
+    // Each shard by itself: one whose partition cannot commit holds up no other.
+    const forShards = (work: (state: TransactionShard) => Promise<void>) => () => {
+      for (const { state } of this.#coordinator.loadedShards()) void work(state);
+    };
+    this.#cancels.push(clock.every(abortMs, forShards((state) => this.#abortTimedOut(state))));
+    this.#cancels.push(clock.every(forgetMs, forShards((state) => this.#forgetExpired(state))));
   }
 
   stop(): void {
@@ -212,7 +219,8 @@ export class TransactionCoordinator {
     const { partitions, transactionalId } = request;
     const coordinator = peers === null ? nodeId : this.#coordinator.leaderFor(transactionalId);
     if (peers !== null && coordinator !== nodeId) {
-      if (coordinator >= 0) return confirmAt(peers, coordinator, request, isAdding);
+      const statePartition = this.partitionOf(transactionalId);
+      if (coordinator >= 0) return confirmAt(peers, coordinator, { ...request, statePartition }, isAdding);
       return partitions.map(() => ErrorCode.COORDINATOR_NOT_AVAILABLE);
     }
     if (!isAdding) return this.verifyPartitions(request);
@@ -350,23 +358,21 @@ export class TransactionCoordinator {
   }
 
   /** A few at a time: after a long stop all that were open may be due at once. */
-  async #abortTimedOut(): Promise<void> {
-    if (this.#isAborting) return;
-    this.#isAborting = true;
+  async #abortTimedOut(state: TransactionShard): Promise<void> {
+    if (this.#aborting.has(state)) return;
+    this.#aborting.add(state);
     try {
       const { clock } = this.#options;
       const nowMs = clock.wallMs();
-      for (const { state } of this.#coordinator.loadedShards()) {
-        const all = [...state.transactions.values()];
-        const due = all.filter(({ transaction }) => isTimedOut(transaction, nowMs));
-        for (let at = 0; at < due.length; at += ABORTED_AT_ONCE) {
-          const few = due.slice(at, at + ABORTED_AT_ONCE);
-          await Promise.all(few.map(({ transaction }) => this.#abort(transaction)));
-          await endOfTick(clock);
-        }
+      const all = [...state.transactions.values()];
+      const due = all.filter(({ transaction }) => isTimedOut(transaction, nowMs));
+      for (let at = 0; at < due.length; at += ABORTED_AT_ONCE) {
+        const few = due.slice(at, at + ABORTED_AT_ONCE);
+        await Promise.all(few.map(({ transaction }) => this.#abort(transaction)));
+        await endOfTick(clock);
       }
     } finally {
-      this.#isAborting = false;
+      this.#aborting.delete(state);
     }
   }
 
@@ -383,22 +389,20 @@ export class TransactionCoordinator {
     });
   }
 
-  async #forgetExpired(): Promise<void> {
+  async #forgetExpired(state: TransactionShard): Promise<void> {
     const { clock, store: { config } } = this.#options;
     const expirationMs = config.number("transactional.id.expiration.ms");
     const isDue = ({ transaction }: Entry): boolean => isExpired(transaction, clock.wallMs(), expirationMs);
-    for (const { state } of this.#coordinator.loadedShards()) {
-      const expired = [...state.transactions.values()].filter(isDue);
-      for (let at = 0; at < expired.length; at += EXPIRED_AT_ONCE) {
-        // Some may have been used since.
-        const some = expired.slice(at, at + EXPIRED_AT_ONCE);
-        const still = some.flatMap(({ transaction: { transactionalId } }) => {
-          const entry = state.transactions.get(transactionalId);
-          return entry !== undefined && isDue(entry) ? [transactionalId] : [];
-        });
-        await this.#forget(state, still);
-        await endOfTick(clock);
-      }
+    const expired = [...state.transactions.values()].filter(isDue);
+    for (let at = 0; at < expired.length; at += EXPIRED_AT_ONCE) {
+      // Some may have been used since.
+      const some = expired.slice(at, at + EXPIRED_AT_ONCE);
+      const still = some.flatMap(({ transaction: { transactionalId } }) => {
+        const entry = state.transactions.get(transactionalId);
+        return entry !== undefined && isDue(entry) ? [transactionalId] : [];
+      });
+      await this.#forget(state, still);
+      await endOfTick(clock);
     }
   }
 

@@ -3,6 +3,7 @@ import type { Cancel } from "../io/clock.ts";
 import type { Shard } from "../coordinator/shard.ts";
 import { recordRuns } from "../coordinator/state_batch.ts";
 import type { StateMachine, StateRecord } from "../coordinator/state_machine.ts";
+import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import { NO_PRODUCER_EPOCH } from "../model/record_batch.ts";
 import { WireError } from "../wire/wire_error.ts";
@@ -147,7 +148,7 @@ export class TransactionShard implements StateMachine {
 
   /** Resolves when Complete* is appended (T2), or the shard is unloaded. */
   async #complete(transactionalId: string, durable: Promise<void>): Promise<void> {
-    await durable;
+    await this.#outlastTimeouts(durable);
     const { clock, logger } = this.#tools;
     const { transaction } = this.transactions.get(transactionalId)!;
     const end = {
@@ -163,7 +164,7 @@ export class TransactionShard implements StateMachine {
       const stored = this.store(complete(transaction, clock.wallMs()), null);
       const isAppended = !this.#completing.has(transactionalId);
       if (isAppended) {
-        stored.catch(ignore); // it has unloaded the shard, which tells
+        stored.catch(ignore); // it is late, or has unloaded the shard, which tells
         return;
       }
       // Refused: max.message.bytes was lowered, say. Nothing else would end this state (T1).
@@ -171,6 +172,19 @@ export class TransactionShard implements StateMachine {
         logger.warn(`the end of a transaction cannot be stored: ${String(error)}`, { transactionalId });
       });
       await new Promise<void>((resolve) => clock.after(MARKER_RETRY_MS, resolve));
+    }
+  }
+
+  /** A write that has timed out is still on its way, and nobody else would carry out its outcome (T1). */
+  async #outlastTimeouts(durable: Promise<void>): Promise<void> {
+    for (let written = durable; ; written = this.settled()) {
+      try {
+        return await written;
+      } catch (error) {
+        const isLate = error instanceof KafkaError && error.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE;
+        if (!isLate) throw error;
+      }
+      await new Promise<void>((resolve) => this.#tools.clock.after(MARKER_RETRY_MS, resolve));
     }
   }
 

@@ -16,6 +16,8 @@ interface KnownBug extends Place {
   readonly what: string;
   /** Where the same rule stands again, or another one that holds without it. */
   readonly also?: Place;
+  /** Random stories do not come to it: `--bug all` leaves it to its sequence. */
+  readonly isOfSequenceOnly?: boolean;
 }
 
 export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
@@ -153,6 +155,63 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/quorum/following.ts",
     right: "await log.flush();",
     wrong: "",
+  },
+  "forgotten-start": {
+    what: "a replica that begins empty at its leader's start offset stores nothing, and is at 0 after a restart",
+    file: "engine/log/log.ts",
+    right: "if (this.isOnDisk || this.logEndOffset === 0) return;",
+    wrong: "return;",
+  },
+  "start-inside-batch": {
+    what: "a new replica refuses the first batch when DeleteRecords has put the start offset inside it",
+    file: "engine/replication/batch_order.ts",
+    right: "if (baseOffset < logEndOffset && !spansStart) return false;",
+    wrong: "if (baseOffset < logEndOffset) return false;",
+  },
+  "late-marker": {
+    what: "a marker on an abandoned connection ends the producer's next transaction",
+    file: "engine/transaction/late_requests.ts",
+    right: "if (transactionVersion >= EPOCH_BUMP_VERSION) return false;",
+    wrong: "return false;",
+  },
+  "late-marker-after-move": {
+    what: "the same at a leader that has not seen the retry, because another one led meanwhile",
+    file: "engine/transaction/late_requests.ts",
+    right: "if (openedAt >= this.#ledSince) return false;",
+    wrong: "return false;",
+    isOfSequenceOnly: true,
+  },
+  "late-end": {
+    what: "an EndTxn on an abandoned connection ends the producer's next transaction",
+    file: "engine/broker/handlers/end_txn.ts",
+    right: "if (!isBumped && transactions",
+    wrong: "if (false && transactions",
+    isOfSequenceOnly: true,
+  },
+  "stranded-waiter": {
+    what: "a leader that becomes the only replica releases only the writes that are durable already",
+    file: "engine/partition/partition.ts",
+    right: "this.#commits.commitWhenSettled();",
+    wrong: "this.#commits.committed(this.highWatermark);",
+  },
+  "late-fetch": {
+    what: "a late fetch sets a follower's offset back, and its session never reports the idle partition again",
+    file: "engine/partition/leadership.ts",
+    right: "return hasDeleted || isOtherSource;",
+    wrong: "return hasDeleted;",
+    also: { file: "engine/broker/handlers/fetch.ts", right: " || this.#mustReport(planned)", wrong: "" },
+  },
+  "silent-rejoin": {
+    what: "a follower that fetches nothing is taken back into the ISR while the high watermark stands still",
+    file: "engine/partition/leadership.ts",
+    right: "return hasReached && isFetching &&",
+    wrong: "return hasReached &&",
+  },
+  "blocking-marker": {
+    what: "a marker that cannot be committed holds up the markers of all other transactions",
+    file: "engine/transaction/marker_append.ts",
+    right: "await Promise.race([outcome, deadline.then(() => TIMED_OUT)]);",
+    wrong: "await outcome;",
   },
 };
 

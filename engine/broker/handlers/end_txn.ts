@@ -6,8 +6,11 @@
  * - From version 5 on (KIP-890) each transaction ends with another epoch, at times another producer id:
  *   the answer tells them. A repeated request is told from the next one by its epoch. An abort of nothing
  *   is granted.
+ * - Below version 5 a request on an older connection than the producer's last one closes that connection
+ *   (transaction/late_requests.ts).
  * - PRODUCER_FENCED is INVALID_PRODUCER_EPOCH below version 2.
  */
+import { ErrorCode } from "../../model/error_code.ts";
 import { endTxnRequest, endTxnResponse } from "../../wire/api/26_end_txn.ts";
 import { findApi } from "../../wire/apis.ts";
 import type { ValueOf } from "../../wire/schema.ts";
@@ -26,9 +29,14 @@ async function handle(
 ): Promise<AnswerOf<typeof endTxnResponse>> {
   const { committed, producerEpoch, producerId, transactionalId } = request;
   const isBumped = call.version >= EPOCH_BUMP_SINCE_VERSION;
+  const { caller, services: { transactions } } = call;
+  if (!isBumped && transactions.lateRequests.isLateEnd(transactionalId, producerId, caller.openedAt!)) {
+    caller.abort("the producer has ended a transaction on a newer connection");
+    return { errorCode: ErrorCode.NOT_COORDINATOR };
+  }
   const clientVersion = isBumped ? 2 : 0;
   const about = { producerId, producerEpoch, committed, clientVersion };
-  const { errorCode, ...producer } = await call.services.transactions.endTransaction(transactionalId, about);
+  const { errorCode, ...producer } = await transactions.endTransaction(transactionalId, about);
   const told = fencedFor(errorCode, call.version, FENCED_SINCE_VERSION);
   return isBumped ? { errorCode: told, ...producer } : { errorCode: told };
 }
