@@ -1,9 +1,11 @@
 import type { Uuid } from "../base/uuid.ts";
 import type { BrokerImage, PartitionImage } from "../metadata/image.ts";
-import { brokerRegistrationChangeVersion } from "../metadata/record_versions.ts";
+import { brokerRegistrationChangeVersion, recordsDirectories } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../model/error_code.ts";
+import { KafkaError } from "../model/errors.ts";
 import type { ClusterView } from "./cluster_view.ts";
+import { LOST_DIRECTORY } from "./directories.ts";
 import { changes, fenceBroker } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
 
@@ -20,12 +22,18 @@ export interface PlannedPlaces {
   readonly errorCodes: readonly ErrorCode[];
 }
 
-/** AssignReplicasToDirs (73). A replica that came to lie in a directory that has failed is not in sync. */
+/**
+ * AssignReplicasToDirs (73). A replica that came to lie in a directory that has failed is not in sync. Throws
+ * KafkaError where metadata.version cannot record directories.
+ */
 export function planDirectories(
   view: ClusterView,
   brokerId: number,
   replicas: readonly PlacedReplica[],
 ): PlannedPlaces {
+  if (!recordsDirectories(view.image.metadataVersion)) {
+    throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, "directories need metadata.version 3.7-IV2 or later");
+  }
   const drafts = new PartitionDrafts(view.image);
   const online = view.broker(brokerId)!.logDirs;
   const errorCodes = replicas.map(({ directoryId, partitionIndex, topicId }) => {
@@ -35,7 +43,8 @@ export function planDirectories(
     if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
     if (!partition.replicas.includes(brokerId)) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
     drafts.change(view, topic, partitionIndex, { directories: new Map([[brokerId, directoryId]]) });
-    if (!online.includes(directoryId)) {
+    // A broker that registered before metadata.version 3.7-IV2 has named no directories.
+    if (directoryId === LOST_DIRECTORY || online.length > 0 && !online.includes(directoryId)) {
       const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
       drafts.change(view, topic, partitionIndex, { isr });
     }

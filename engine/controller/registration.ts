@@ -2,7 +2,7 @@ import type { Uuid } from "../base/uuid.ts";
 import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { METADATA_VERSION_FEATURE } from "../metadata/image.ts";
 import { Refusal } from "../metadata/plan.ts";
-import { registerBrokerVersion } from "../metadata/record_versions.ts";
+import { recordsDirectories, registerBrokerVersion } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import type { ClusterView } from "./cluster_view.ts";
@@ -38,9 +38,6 @@ export interface PlannedRegistration {
   readonly isNewIncarnation: boolean;
 }
 
-/** 3.7-IV2: from then on brokers name their directories. */
-const METADATA_VERSION_OF_DIRECTORIES = 17;
-
 /**
  * Lets a broker into the cluster, fenced until it has caught up. Its epoch is the offset of the record,
  * which no other registration ever has. The same incarnation may register again with other endpoints, and
@@ -63,10 +60,12 @@ export function registerBroker(
     const text = `another broker ${brokerId} is alive; if it was stopped just now, its session ends soon`;
     throw new Refusal(ErrorCode.DUPLICATE_BROKER_REGISTRATION, text);
   }
-  if (image.metadataVersion >= METADATA_VERSION_OF_DIRECTORIES) checkDirectories(view, registration);
+  const hasDirectories = recordsDirectories(image.metadataVersion);
+  if (hasDirectories) checkDirectories(view, registration);
+  const logDirs = hasDirectories ? [...registration.logDirs] : [];
   checkFeatures(image, registration);
   // A broker asks again when the quorum is slow, and a record for each try would make it slower still.
-  if (!isNewIncarnation && isAsKnown(known, registration)) {
+  if (!isNewIncarnation && isAsKnown(known, { ...registration, logDirs })) {
     return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
   }
   const wasClean = known === undefined || known.epoch === registration.previousEpoch;
@@ -86,7 +85,7 @@ export function registerBroker(
       rack: registration.rack,
       fenced: isNewIncarnation || known!.fenced,
       inControlledShutdown: !isNewIncarnation && known!.inControlledShutdown,
-      logDirs: version >= 3 ? [...registration.logDirs] : [],
+      logDirs,
       cordonedLogDirs: null,
     },
   });

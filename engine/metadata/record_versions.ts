@@ -88,3 +88,8 @@ export function allowsTransactions(metadataVersion: number): boolean {
 export function allowsControllerRegistration(metadataVersion: number): boolean {
   return metadataVersion >= VERSION_3_7_IV0;
 }
+
+/** KIP-858: brokers register their log directories, and partitions name those of their replicas. */
+export function recordsDirectories(metadataVersion: number): boolean {
+  return metadataVersion >= VERSION_3_7_IV2;
+}

@@ -3,6 +3,7 @@ import { LOST_DIRECTORY } from "../controller/directories.ts";
 import type { Clock } from "../io/clock.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { PlaceOf } from "../metadata/place_replicas.ts";
+import { recordsDirectories } from "../metadata/record_versions.ts";
 import { isTiered } from "../metadata/tiered_topics.ts";
 import { KafkaError } from "../model/errors.ts";
 
@@ -49,12 +50,12 @@ export class DirectoryAssignments {
   /** The whole of the metadata. */
   begin(image: MetadataImage): void {
     for (const topic of image.topics()) this.#look(image, topic);
-    this.#tell();
+    this.#tell(image);
   }
 
   follow(image: MetadataImage, changedTopics: Iterable<Uuid>): void {
     for (const id of changedTopics) this.#look(image, image.topicById(id)!);
-    this.#tell();
+    this.#tell(image);
   }
 
   stop(): void {
@@ -74,8 +75,9 @@ export class DirectoryAssignments {
     });
   }
 
-  #tell(): void {
-    if (this.#isTelling || this.#due.size === 0) return;
+  /** What is due waits until metadata.version can record it. */
+  #tell({ metadataVersion }: MetadataImage): void {
+    if (this.#isTelling || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
     this.#isTelling = true;
     void this.#tellAll().finally(() => {
       this.#isTelling = false;

@@ -5,7 +5,7 @@ import { ErrorCode } from "../../engine/model/error_code.ts";
 import { KafkaError } from "../../engine/model/errors.ts";
 import { DirectoryAssignments } from "../../engine/store/directory_assignments.ts";
 import type { ReplicaPlace } from "../../engine/store/directory_assignments.ts";
-import { partitionRecord } from "../../engine/metadata/image_records.ts";
+import { featureLevelRecord, partitionRecord } from "../../engine/metadata/image_records.ts";
 import type { PartitionImage } from "../../engine/metadata/image.ts";
 import { LOST_DIRECTORY } from "../../engine/controller/directories.ts";
 import { ConfigResourceType } from "../../engine/metadata/image.ts";
@@ -87,4 +87,21 @@ test("a replica of a tiered topic is reported as lost, so that no controller ele
   assignments.follow(replayed(assigned(LOST_DIRECTORY), [tiered("false")]), [TOPIC]);
   await microtasks();
   expect(told).toEqual([LOST_DIRECTORY, NEW]);
+});
+
+test("nothing is assigned until metadata.version can record directories", async () => {
+  const { image: base } = bootstrapped({ "metadata.version": 14 });
+  const image = replayed(base, [
+    { kind: "topic", version: 0, value: { name: "t", topicId: TOPIC } },
+    partitionRecord(TOPIC, 0, partition([NODE_ID], []), 14),
+  ]);
+  const told: (readonly ReplicaPlace[])[] = [];
+  const assign = (_: Uuid, replicas: readonly ReplicaPlace[]) => Promise.resolve(void told.push(replicas));
+  const assignments = new DirectoryAssignments({ nodeId: NODE_ID, placeOf: () => NEW, clock: new TickingClock(NOW), assign });
+  assignments.begin(image);
+  await microtasks();
+  expect(told).toEqual([]);
+  assignments.follow(replayed(image, [featureLevelRecord("metadata.version", 17)]), []);
+  await microtasks();
+  expect(told).toEqual([[{ topicId: TOPIC, partitionIndex: 0 }]]);
 });
