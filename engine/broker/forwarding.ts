@@ -16,30 +16,7 @@ import type { RemoteController } from "../store/remote_controller.ts";
 import type { Call, Reply, ServedApi } from "./call.ts";
 import { MessageReply, failCall } from "./call.ts";
 import { configRequest } from "./broker_configs.ts";
-
-/** What the controllers of a cluster decide (KIP-590). Kafka's brokers pass on the same. */
-const FORWARDED: ReadonlySet<string> = new Set([
-  "CreateTopics",
-  "DeleteTopics",
-  "CreateAcls",
-  "DeleteAcls",
-  "AlterConfigs",
-  "CreatePartitions",
-  "CreateDelegationToken",
-  "RenewDelegationToken",
-  "ExpireDelegationToken",
-  "ElectLeaders",
-  "IncrementalAlterConfigs",
-  "AlterPartitionReassignments",
-  "ListPartitionReassignments",
-  "AlterClientQuotas",
-  "AlterUserScramCredentials",
-  "DescribeQuorum",
-  "UpdateFeatures",
-  "UnregisterBroker",
-  "AddRaftVoter",
-  "RemoveRaftVoter",
-]);
+import { FORWARDED } from "./forwarded_apis.ts";
 
 /** The API as a broker serves it whose controller is another process: most as they are. */
 export function besideController(served: ServedApi, controller: RemoteController): ServedApi {

@@ -181,6 +181,11 @@ export class Client {
     this.#held = null;
   }
 
+  /** By API key. */
+  get serverVersions(): ReadonlyMap<number, VersionRange> {
+    return this.#serverVersions;
+  }
+
   /** The highest version that both sides know; -1 when there is none. */
   versionOf(request: Message): number {
     const server = this.#serverVersions.get(request.apiKey);

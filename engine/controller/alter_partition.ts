@@ -1,5 +1,6 @@
 import type { Uuid } from "../base/uuid.ts";
 import type { PartitionImage } from "../metadata/image.ts";
+import { partitionRecord } from "../metadata/image_records.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import type { ClusterView } from "./cluster_view.ts";
@@ -42,6 +43,12 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
   if (topic === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_ID);
   const partition = topic.partitions[proposal.partitionIndex];
   if (partition === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+  if (hasCountedFurther(leaderId, partition, proposal)) {
+    // A PartitionRecord states the epoch outright, for every node. A deposed controller cannot commit it.
+    const agreed = { ...partition, partitionEpoch: proposal.partitionEpoch + 1 };
+    const record = partitionRecord(topic.id, proposal.partitionIndex, agreed, view.image.metadataVersion);
+    return { ...refuse(ErrorCode.INVALID_UPDATE_VERSION), record };
+  }
   const errorCode = objection(view, leaderId, partition, proposal);
   if (errorCode !== ErrorCode.NONE) return refuse(errorCode);
   const { leaderRecoveryState, newIsr } = proposal;
@@ -53,6 +60,16 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
     return { record, answer: { errorCode: ErrorCode.NEW_LEADER_ELECTED, partition: null } };
   }
   return { record, answer: { errorCode: ErrorCode.NONE, partition: after } };
+}
+
+/** More than any snapshot can lack: one for each change of min.insync.replicas. */
+const EPOCH_LAG_MAX = 10_000;
+
+/** The rightful leader has a higher partition epoch than this controller: see metadata/epoch_lag.ts. */
+function hasCountedFurther(leaderId: number, partition: PartitionImage, proposal: IsrProposal): boolean {
+  const lag = proposal.partitionEpoch - partition.partitionEpoch;
+  const isLeader = leaderId === partition.leader && proposal.leaderEpoch === partition.leaderEpoch;
+  return isLeader && lag > 0 && lag <= EPOCH_LAG_MAX;
 }
 
 /**

@@ -55,6 +55,8 @@ export interface BrokerImage {
   readonly inControlledShutdown: boolean;
   readonly logDirs: readonly Uuid[];
   readonly cordonedLogDirs: readonly Uuid[] | null;
+  /** Kept for Kafka's snapshots only. */
+  readonly isMigratingZkBroker?: true;
 }
 
 export interface ControllerImage {

@@ -18,6 +18,7 @@ import type { MetadataRecord, ValueOfRecord } from "./records.ts";
 export const NO_LEADER_CHANGE = -2;
 /** PartitionChangeRecord.leaderRecoveryState when it stays as it is. */
 const NO_RECOVERY_CHANGE = -1;
+const KRAFT_VERSION_FEATURE = "kraft.version";
 const UNFENCE = -1;
 const FENCE = 1;
 
@@ -179,7 +180,12 @@ export class ImageDelta {
       topic.partitions.forEach((partition, index) => {
         if (partition === undefined) return;
         if (partition.eligibleLeaderReplicas.length + partition.lastKnownElr.length === 0) return;
-        this.#edit(id).partitions[index] = { ...partition, eligibleLeaderReplicas: [], lastKnownElr: [] };
+        this.#edit(id).partitions[index] = {
+          ...partition,
+          eligibleLeaderReplicas: [],
+          lastKnownElr: [],
+          partitionEpoch: partition.partitionEpoch + 1,
+        };
       });
     }
   }
@@ -193,6 +199,7 @@ export class ImageDelta {
 
   /** Level 0 is the same as absent, except for metadata.version, which never falls to it. */
   #setFeature({ name, featureLevel }: ValueOfRecord<"featureLevel">): void {
+    if (name === KRAFT_VERSION_FEATURE) return; // only control records set it (KAFKA-18979)
     if (featureLevel === 0 && name !== METADATA_VERSION_FEATURE) this.#features.delete(name);
     else this.#features.set(name, featureLevel);
   }
@@ -217,6 +224,7 @@ export class ImageDelta {
       inControlledShutdown: value.inControlledShutdown,
       logDirs: value.logDirs,
       cordonedLogDirs: value.cordonedLogDirs,
+      ...(value.isMigratingZkBroker && { isMigratingZkBroker: true }),
     });
   }
 

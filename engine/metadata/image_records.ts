@@ -85,7 +85,7 @@ function brokerRecord(broker: BrokerImage, version: number): MetadataRecord {
     version: recordVersion,
     value: {
       brokerId: broker.id,
-      isMigratingZkBroker: false,
+      isMigratingZkBroker: recordVersion >= 2 && broker.isMigratingZkBroker === true,
       incarnationId: broker.incarnationId,
       brokerEpoch: broker.epoch,
       endPoints: broker.endpoints.map((endpoint) => ({ ...endpoint })),

@@ -67,6 +67,11 @@ export class MetadataReplay {
     this.#position = { offset: batch.lastOffset, epoch: batch.epoch, timestamp: batch.timestamp };
   }
 
+  /** Changes the next image by a record that is not in the log. */
+  amend(record: MetadataRecord): void {
+    this.#delta.replay(record);
+  }
+
   /** The image after the batches so far; those that follow build on it. */
   next(): Replayed {
     const delta = this.#delta;

@@ -1,3 +1,4 @@
+import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
@@ -62,6 +63,10 @@ export class OwnSource implements MetadataSource {
     if (isWanted(this.image)) return Promise.resolve();
     const here = new Promise<void>((resolve) => this.#waiting.push({ isWanted, resolve }));
     return Promise.race([here, this.failed]);
+  }
+
+  raiseEpochs(lags: readonly EpochLag[]): void {
+    this.#node.quorum.raiseEpochs(lags);
   }
 
   close(): Promise<boolean> {

@@ -5,6 +5,7 @@ import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../wire/schema.ts";
+import type { VersionRange } from "../wire/version_range.ts";
 import type { QuorumLeader, ServerAddress } from "./quorum_leader.ts";
 
 export interface ChannelOptions {
@@ -47,6 +48,7 @@ const CONNECT_MS_MIN = 2_000;
 export class ControllerChannel {
   readonly #options: ChannelOptions;
   #line: Line | null = null;
+  #lastVersions: ReadonlyMap<number, VersionRange> | null = null;
   #isStopped = false;
 
   constructor(options: ChannelOptions) {
@@ -55,6 +57,11 @@ export class ControllerChannel {
     options.leader.onConfirmed((address) => {
       if (this.#line !== null && !isSame(this.#line.address, address)) this.#hangUp();
     });
+  }
+
+  /** By API key, what the controller that was asked last serves; null before the first request. */
+  get lastVersions(): ReadonlyMap<number, VersionRange> | null {
+    return this.#lastVersions;
   }
 
   async call<Q extends Fields, S extends Fields>(
@@ -79,6 +86,7 @@ export class ControllerChannel {
           const client = await this.#client();
           if (isLate) break;
           sentOn = client;
+          this.#lastVersions = client.serverVersions;
           const answer = await client.call(call, value);
           if (codeOf(answer) !== ErrorCode.NOT_CONTROLLER) return answer;
           last = `${client.host}:${client.port} is not the active one`;

@@ -8,6 +8,8 @@ import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import { isOutOfRange } from "../log/read_plan.ts";
 import { removeSegments, truncateFiles } from "../log/truncate_files.ts";
+import { epochCorrections } from "../metadata/epoch_lag.ts";
+import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { imageDifference } from "../metadata/image_difference.ts";
@@ -233,6 +235,16 @@ export class FollowedLog {
     this.#image = image;
     this.#listener(image, delta);
     if (this.#fault === null) this.#keeper.grow(bytes, image, this.#replay.controls);
+  }
+
+  /** Corrects the image, and writes a snapshot so that the correction survives a restart. */
+  raiseEpochs(lags: readonly EpochLag[]): void {
+    for (const record of epochCorrections(this.#image, lags)) this.#replay.amend(record);
+    const { delta, image } = this.#replay.next();
+    this.#image = image;
+    this.#listener(image, delta);
+    if (this.#fault !== null || !this.#log.isOpen || this.isInTransaction) return;
+    this.#keeper.grow(this.#options.settings.snapshotBytes, image, this.#replay.controls);
   }
 
   /**

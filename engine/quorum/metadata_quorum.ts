@@ -1,3 +1,4 @@
+import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { MonotonicMs, Offset } from "../model/offsets.ts";
@@ -59,6 +60,8 @@ export interface MetadataQuorum {
   readonly kraftVersion: number;
   /** Raises it to 1, for good. Rejects with KafkaError. */
   makeVotersChangeable(): Promise<void>;
+  /** See MetadataSource. No effect on the leader, whose epochs are the reference. */
+  raiseEpochs(lags: readonly EpochLag[]): void;
   onImage(listener: ImageListener): void;
   onLeadership(listener: LeadershipListener): void;
   /** Called after each change of `leaderId` or `epoch`. */

@@ -1,3 +1,4 @@
+import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 
@@ -19,6 +20,8 @@ export interface MetadataSource {
   onCommit(listener: (image: MetadataImage, delta: ImageDelta) => void): void;
   /** Resolves when the image is as wanted. */
   until(isWanted: (image: MetadataImage) => boolean): Promise<void>;
+  /** Corrects partition epochs that are lower here than at the active controller. */
+  raiseEpochs(lags: readonly EpochLag[]): void;
   /** Resolves to false when not all could be written. */
   close(): Promise<boolean>;
 }

@@ -3,6 +3,7 @@ import type { Uuid } from "../base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Clock } from "../io/clock.ts";
+import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import type { SnapshotId } from "../metadata/snapshot.ts";
@@ -123,6 +124,10 @@ export class QuorumObserver implements MetadataSource {
     if (isWanted(this.image)) return Promise.resolve();
     const here = new Promise<void>((resolve) => this.#waiting.push({ isWanted, resolve }));
     return Promise.race([here, this.failed]);
+  }
+
+  raiseEpochs(lags: readonly EpochLag[]): void {
+    if (!this.#isStopped) this.#log.raiseEpochs(lags);
   }
 
   /** Resolves to false when not all could be written. */

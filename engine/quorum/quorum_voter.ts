@@ -3,6 +3,7 @@ import type { Client } from "../client/client.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Random } from "../io/random.ts";
 import { METADATA_LOG_DIRECTORY } from "../log/directory_names.ts";
+import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ControlRecord } from "../metadata/raft_batch.ts";
 import type { LeaderEpoch } from "../model/offsets.ts";
@@ -195,6 +196,10 @@ export class QuorumVoter implements MetadataQuorum {
    */
   makeVotersChangeable(): Promise<void> {
     return this.#changes.makeChangeable();
+  }
+
+  raiseEpochs(lags: readonly EpochLag[]): void {
+    if (this.#state === "running" && this.#election.role !== "leader") this.#log.raiseEpochs(lags);
   }
 
   onImage(listener: ImageListener): void {

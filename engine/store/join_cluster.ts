@@ -15,13 +15,16 @@ import { DataDirectoryError, KafkaError } from "../model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../model/listener.ts";
 import { memberNumber, quorumPlace } from "../model/member_config.ts";
 import type { HostAndPort } from "../model/member_config.ts";
+import type { Crc32c } from "../model/records.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
 import { QuorumLeader } from "../quorum/quorum_leader.ts";
 import { QuorumObserver } from "../quorum/quorum_observer.ts";
+import { rebuildImage } from "../quorum/rebuild_image.ts";
 import { ClusterMember } from "./cluster_member.ts";
 import type { MemberSettings } from "./cluster_member.ts";
 import { DirectoryAssignments } from "./directory_assignments.ts";
 import type { ReplicaPlace } from "./directory_assignments.ts";
+import { EpochRepair } from "./epoch_repair.ts";
 import { FollowedMetadata } from "./followed_metadata.ts";
 import { RemoteController } from "./remote_controller.ts";
 import type { BrokerDirectories } from "./several_directories.ts";
@@ -91,6 +94,7 @@ class ClusterConnection {
   #source: MetadataSource | null = null;
   #controller: RemoteController | null = null;
   #assignments: DirectoryAssignments | null = null;
+  #repair: EpochRepair | null = null;
 
   constructor(options: JoinOptions, clusterId: string) {
     this.#options = options;
@@ -121,6 +125,7 @@ class ClusterConnection {
     this.#warnOfLoopback(endpoints);
     const own = ownSource?.(joining, this.#clusterId, this.#leader);
     const source = this.#source = own ?? this.#observe(joining);
+    this.#repair = new EpochRepair({ clock, logger, source, rebuild: (offset) => this.#rebuild(offset) });
     const controller = this.#controller = this.#reach(joining.directories, source);
     const member = this.member = new ClusterMember({
       nodeId: config.nodeId,
@@ -203,7 +208,22 @@ class ClusterConnection {
       until: (isWanted) => source.until(isWanted),
       kraftVersion: () => source.kraftVersion,
       offlineDirectories: directories.failedIds,
+      onStale: (proposals) => this.#repair!.suspect(proposals),
     });
+  }
+
+  async #rebuild(offset: number): Promise<MetadataImage> {
+    const { config, disk: { native } } = this.#options;
+    const { address, epoch: leaderEpoch, whyUnknown } = this.#leader;
+    if (address === null) throw new ConnectionLost(whyUnknown);
+    const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");
+    const client = await this.#connect(address, String(config.nodeId), answerMsMax);
+    const crc32c: Crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    try {
+      return await rebuildImage({ client, leaderEpoch, crc32c, clusterId: this.#clusterId }, offset);
+    } finally {
+      client.close();
+    }
   }
 
   /** Resolves when the image knows of this broker's registration. */
@@ -218,6 +238,7 @@ class ClusterConnection {
     const directories = this.#assignments = new DirectoryAssignments({ nodeId, placeOf, clock, assign });
     const close = async () => {
       directories.stop();
+      this.#repair!.stop();
       controller.stop();
       return source.close();
     };

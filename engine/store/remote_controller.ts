@@ -28,6 +28,7 @@ import {
   assignReplicasToDirsRequest,
   assignReplicasToDirsResponse,
 } from "../wire/api/73_assign_replicas_to_dirs.ts";
+import type { VersionRange } from "../wire/version_range.ts";
 import type { ReplicaPlace } from "./directory_assignments.ts";
 import type { Validation } from "./store_metadata.ts";
 
@@ -43,6 +44,8 @@ export interface RemoteControllerOptions {
   readonly kraftVersion: () => number;
   /** Log directories that cannot be used any more. */
   readonly offlineDirectories: () => readonly Uuid[];
+  /** Told of proposals that the controller refused for their partition epoch. */
+  readonly onStale: (proposals: readonly IsrProposal[]) => void;
 }
 
 export interface RemoteControllerSettings {
@@ -104,6 +107,16 @@ export class RemoteController {
 
   get brokerEpoch(): number {
     return this.#brokerEpoch;
+  }
+
+  /** The versions of an API that both the controller and `own` have; null: none. */
+  commonVersions(apiKey: number, own: VersionRange): VersionRange | null {
+    const served = this.#life.lastVersions;
+    if (served === null) return own;
+    const theirs = served.get(apiKey);
+    if (theirs === undefined) return null;
+    const [first, last] = [Math.max(own.first, theirs.first), Math.min(own.last, theirs.last)];
+    return first <= last ? { first, last } : null;
   }
 
   stop(): void {
@@ -194,6 +207,8 @@ export class RemoteController {
     refuse(answer.errorCode, "the controller does not take in-sync sets");
     const answers = new Map(answer.topics.flatMap(({ partitions, topicId }) =>
       partitions.map((partition) => [`${topicId} ${partition.partitionIndex}`, partition] as const)));
+    this.#options.onStale(proposals.filter(({ partitionIndex, topicId }) =>
+      answers.get(`${topicId} ${partitionIndex}`)?.errorCode === ErrorCode.INVALID_UPDATE_VERSION));
     return proposals.map(({ partitionIndex, topicId }) => {
       const partition = answers.get(`${topicId} ${partitionIndex}`);
       const errorCode = (partition?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode;

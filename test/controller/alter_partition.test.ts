@@ -20,7 +20,8 @@ const REFUSED: readonly [what: string, proposal: Partial<IsrProposal>, code: Err
   ["another topic", { topicId: numberedId(1) }, ErrorCode.UNKNOWN_TOPIC_ID],
   ["no such partition", { partitionIndex: 9 }, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
   ["a later leader epoch", { leaderEpoch: 4 }, ErrorCode.NOT_CONTROLLER],
-  ["a later partition epoch", { partitionEpoch: 6 }, ErrorCode.NOT_CONTROLLER],
+  ["a later partition epoch from a follower", { partitionEpoch: 6 }, ErrorCode.NOT_CONTROLLER, 2],
+  ["a partition epoch far ahead", { partitionEpoch: 2 ** 31 - 1 }, ErrorCode.NOT_CONTROLLER],
   ["an older leader epoch", { leaderEpoch: 2 }, ErrorCode.FENCED_LEADER_EPOCH],
   ["somebody who follows", {}, ErrorCode.INVALID_REQUEST, 2],
   ["an older partition epoch", { partitionEpoch: 4 }, ErrorCode.INVALID_UPDATE_VERSION],
@@ -54,4 +55,10 @@ test("a reassignment that becomes complete may take the leader away", () => {
   const { answer, record } = planIsr(busy, 1, { ...GOOD, newIsr: [member(1), member(3)] });
   expect(answer.errorCode).toBe(ErrorCode.NEW_LEADER_ELECTED);
   expect(partitionsAfter(busy, [record!])[0]).toMatchObject({ replicas: [3], isr: [3], leader: 3, leaderEpoch: 4 });
+});
+
+test("restates a partition whose leader has counted a higher partition epoch, and changes nothing else", () => {
+  const { answer, record } = planIsr(view, 1, { ...GOOD, partitionEpoch: 6 });
+  expect([answer.errorCode, record?.kind]).toEqual([ErrorCode.INVALID_UPDATE_VERSION, "partition"]);
+  expect(partitionsAfter(view, [record!])[0]).toEqual({ ...view.image.topic("t")!.partitions[0]!, partitionEpoch: 7 });
 });

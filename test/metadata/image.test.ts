@@ -89,6 +89,8 @@ describe("replay", () => {
     expect([eligibleOf("a", one), eligibleOf("b", one)]).toEqual([[], [1]]);
     const all = replayed(image, [clear("")]);
     expect([eligibleOf("a", all), eligibleOf("b", all)]).toEqual([[], []]);
+    const epochsOf = (of: typeof image) => ["a", "b"].map((name) => of.topic(name)!.partitions[0]!.partitionEpoch);
+    expect([image, one, all, replayed(all, [clear("")])].map(epochsOf)).toEqual([[1, 1], [2, 1], [2, 2], [2, 2]]);
   });
 
   test("fences and unfences brokers by either kind of record", () => {

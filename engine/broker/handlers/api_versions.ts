@@ -7,6 +7,7 @@
  *   alone; the request body is not looked at.
  * - From version 3 the client names its software; a name or version that is not a plain word gets
  *   INVALID_REQUEST and no keys.
+ * - A forwarded request reaches the controller as it is, so only versions that it serves are offered.
  * - Supported features whose lowest level is 0 are left out below version 4 (old clients refuse them);
  *   finalized features of level 0 are left out always. So are those that a Kafka finalized in this
  *   directory and that are not served here: a client that sees them uses them.
@@ -19,6 +20,7 @@ import { findApi } from "../../wire/apis.ts";
 import type { ValueOf } from "../../wire/schema.ts";
 import { MessageReply, servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
+import { FORWARDED } from "../forwarded_apis.ts";
 
 const SOFTWARE_WORD = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;
 const SOFTWARE_SINCE_VERSION = 3;
@@ -47,10 +49,13 @@ export function answerVersions(
   if (call.version >= SOFTWARE_SINCE_VERSION && !isNamed) {
     return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] };
   }
+  const { controller } = call.services.store;
   const apiKeys = call.services.apis
     .filter(({ isAdvertised }) => isAdvertised !== false)
-    .map(({ api: { advertisedVersions, key } }) =>
-      ({ apiKey: key, minVersion: advertisedVersions.first, maxVersion: advertisedVersions.last }))
+    .flatMap(({ api: { advertisedVersions: own, key, name: apiName } }) => {
+      const range = controller !== null && FORWARDED.has(apiName) ? controller.commonVersions(key, own) : own;
+      return range === null ? [] : [{ apiKey: key, minVersion: range.first, maxVersion: range.last }];
+    })
     .sort((one, other) => one.apiKey - other.apiKey);
   return { errorCode: ErrorCode.NONE, apiKeys, ...features(call, kraftVersion) };
 }

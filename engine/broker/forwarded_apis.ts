@@ -1,0 +1,23 @@
+/** What the controllers of a cluster decide (KIP-590). Kafka's brokers pass on the same. */
+export const FORWARDED: ReadonlySet<string> = new Set([
+  "CreateTopics",
+  "DeleteTopics",
+  "CreateAcls",
+  "DeleteAcls",
+  "AlterConfigs",
+  "CreatePartitions",
+  "CreateDelegationToken",
+  "RenewDelegationToken",
+  "ExpireDelegationToken",
+  "ElectLeaders",
+  "IncrementalAlterConfigs",
+  "AlterPartitionReassignments",
+  "ListPartitionReassignments",
+  "AlterClientQuotas",
+  "AlterUserScramCredentials",
+  "DescribeQuorum",
+  "UpdateFeatures",
+  "UnregisterBroker",
+  "AddRaftVoter",
+  "RemoveRaftVoter",
+]);
