@@ -220,12 +220,13 @@ export class Broker implements ConnectionHost, Services {
     return this.#heldBytes;
   }
 
-  /** For a health check, with what is wrong: failing once the disk has failed, or the broker stops. */
+  /** For a health check, with what is wrong: failing for a failed or stalled disk, and during a stop. */
   health(): Health {
     const { fault } = this.store.disk;
+    const isStalled = this.store.directoryFigures().some((directory) => directory.isStalled);
     const { count, problems } = this.store.problems.list(PROBLEMS_TOLD_MAX);
     return {
-      ok: fault === null && this.#stopped === null,
+      ok: fault === null && !isStalled && this.#stopped === null,
       details: {
         clusterId: this.store.clusterId,
         nodeId: this.store.nodeId,

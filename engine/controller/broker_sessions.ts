@@ -1,6 +1,7 @@
 import { decide } from "../base/decision_table.ts";
 import type { Row } from "../base/decision_table.ts";
 import type { Uuid } from "../base/uuid.ts";
+import type { ImpairedReplica } from "../model/impairment.ts";
 import type { MonotonicMs, Offset } from "../model/offsets.ts";
 
 export interface Heartbeat {
@@ -13,6 +14,8 @@ export interface Heartbeat {
   readonly failedDirectories?: readonly Uuid[];
   /** Those that are to get no new partitions (KIP-1066). Absent, null: it does not say. */
   readonly cordonedDirectories?: readonly Uuid[] | null;
+  /** Absent: none. */
+  readonly impairedReplicas?: readonly ImpairedReplica[];
 }
 
 /** What a heartbeat brings about. */

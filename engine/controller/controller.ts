@@ -3,6 +3,7 @@ import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
 import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
+import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { attempt } from "../metadata/plan.ts";
 import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
 import { planProducerIds } from "../metadata/plan_producer_ids.ts";
@@ -11,6 +12,7 @@ import type { MetadataRecord } from "../metadata/records.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
+import { impairmentText } from "../model/impairment.ts";
 import { NO_OFFSET } from "../model/offsets.ts";
 import type { MonotonicMs, Offset } from "../model/offsets.ts";
 import { planIsr } from "./alter_partition.ts";
@@ -19,6 +21,7 @@ import { BrokerSessions } from "./broker_sessions.ts";
 import type { Heartbeat } from "./broker_sessions.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";
+import { ImpairedReplicas, planHandOvers } from "./hand_over.ts";
 import {
   beginShutdown,
   changes,
@@ -74,6 +77,8 @@ export interface HeartbeatAnswer {
   readonly isCaughtUp: boolean;
   readonly isFenced: boolean;
   readonly shouldShutDown: boolean;
+  /** It acts on `impairedReplicas`. Apache Kafka's controllers and those of earlier releases do not. */
+  readonly handsOver: boolean;
 }
 
 /** Sessions are looked at so often within their length. */
@@ -98,6 +103,7 @@ const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 export class Controller {
   readonly #options: ControllerOptions;
   readonly #sessions: BrokerSessions;
+  readonly #impaired = new ImpairedReplicas();
   readonly #timers: Cancel[] = [];
   #cancelExpiry: Cancel = () => {};
   /** When sessions are looked at next. */
@@ -199,6 +205,7 @@ export class Controller {
       isLeading: heartbeat.wantsShutdown && leadsSomething(metadata.latest, brokerId),
       nextOffset: metadata.nextOffset,
     });
+    this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? []);
     const failed = heartbeat.failedDirectories ?? [];
     if (failed.length > 0) {
       await this.#append(loseDirectories(this.#view(), metadata.latest.brokers.get(brokerId)!, failed));
@@ -211,7 +218,7 @@ export class Controller {
     const view = this.#view();
     const isFenced = view.broker(brokerId)!.fenced;
     switch (step) {
-      case "stay": break;
+      case "stay": this.#handOver(view, brokerId); break;
       case "unfence": await this.#append(unfenceBroker(view, brokerId)); break;
       case "begin shutdown": await this.#append(beginShutdown(view, brokerId)); break;
       case "fence":
@@ -221,6 +228,7 @@ export class Controller {
       isCaughtUp: metadataOffset >= registeredAt,
       isFenced: step === "unfence" ? false : isFenced || step === "fence" || step === "go",
       shouldShutDown: step === "go",
+      handsOver: true,
     };
   }
 
@@ -346,10 +354,21 @@ export class Controller {
     }
   }
 
+  /** The heartbeat does not wait for the commit: the next one repeats its report. */
+  #handOver(view: ClusterView, brokerId: number): void {
+    const handOvers = planHandOvers(view, this.#impaired, brokerId);
+    if (handOvers.length === 0) return;
+    const reasons = new Set(handOvers.map(({ replica }) => impairmentText(replica.impairment)));
+    const fields = { brokerId, partitions: handOvers.length, reason: [...reasons].join(", ") };
+    this.#options.logger.warn("other replicas take over partitions from a broker", fields);
+    this.#tellFailure(this.#append(handOvers.map(({ record }) => record)));
+  }
+
   #balanceLeaders(): void {
     const view = this.#view();
-    const isElsewhere = ({ leader, replicas }: { leader: number; replicas: readonly number[] }) =>
-      leader !== NO_LEADER && leader !== replicas[0];
+    const isElsewhere = ({ leader, replicas }: PartitionImage, topic: TopicImage, index: number): boolean =>
+      leader !== NO_LEADER && leader !== replicas[0] &&
+      this.#impaired.find(replicas[0]!, topic.id, index) === undefined;
     this.#tellFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
   }
 

@@ -113,7 +113,7 @@ function isInSets({ eligibleLeaderReplicas, isr }: PartitionImage, brokerId: num
 /** The edits of all partitions that are concerned, with what follows from each. */
 export function changes(
   view: ClusterView,
-  isConcerned: (partition: PartitionImage, topic: TopicImage) => boolean,
+  isConcerned: (partition: PartitionImage, topic: TopicImage, index: number) => boolean,
   edit: (partition: PartitionImage) => PartitionEdit,
   election: ElectionKind | null = null,
 ): MetadataRecord[] {
@@ -121,7 +121,7 @@ export function changes(
   const records: MetadataRecord[] = [];
   for (const topic of image.topics()) {
     for (const [index, partition] of topic.partitions.entries()) {
-      if (!isConcerned(partition, topic)) continue;
+      if (!isConcerned(partition, topic, index)) continue;
       const after = nextPartition(partition, edit(partition), view.rulesOf(topic, partition, election));
       const record = partitionChange(topic.id, index, partition, after, image.metadataVersion);
       if (record !== null) records.push(record);

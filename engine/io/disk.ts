@@ -3,6 +3,7 @@ import type { Native } from "../../native/native.ts";
 import type { Durations } from "../base/durations.ts";
 import { DiskFault } from "../model/errors.ts";
 import type { Cancel } from "./clock.ts";
+import type { PendingSyncs } from "./pending_syncs.ts";
 
 /**
  * Disk: every access to files goes through here. One Disk serves one data directory.
@@ -25,6 +26,8 @@ export interface Disk {
   readonly native: Native;
   /** How long the syncs of its files took. Absent: it has no device. */
   readonly syncTimes?: Durations;
+  /** Its asynchronous fsyncs that have not returned. */
+  readonly pendingSyncs: PendingSyncs;
   /** The first latched fault of this data directory (K1). */
   readonly fault: DiskFault | null;
   /** Called once, when a fault latches; at once when that has already happened. */

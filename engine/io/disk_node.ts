@@ -12,6 +12,7 @@ import type { DescriptorPool } from "./disk_descriptors.ts";
 import { FaultLatch, SYNC_STAGE, codeOf } from "./disk_fault.ts";
 import { NodeDiskFile, Scratch, syncLater, unlinkIfThere, writeWhole } from "./disk_node_file.ts";
 import type { FileContext } from "./disk_node_file.ts";
+import { PendingSyncs } from "./pending_syncs.ts";
 
 export interface NodeDiskOptions {
   readonly native: Native;
@@ -28,6 +29,7 @@ export class NodeDisk implements Disk {
   readonly #readOnly: boolean;
   readonly #latch: FaultLatch;
   readonly syncTimes = new Durations();
+  readonly pendingSyncs = new PendingSyncs();
   readonly #fileContext: FileContext;
   #lock: NodeDiskLock | null = null;
   /** Syncs of the file system that run. */
@@ -48,6 +50,7 @@ export class NodeDisk implements Disk {
       scratch: new Scratch(),
       pace: { lastSyncMs: Infinity, times: this.syncTimes },
       writes: new WriteNumbers(),
+      pendingSyncs: this.pendingSyncs,
     };
   }
 
@@ -157,7 +160,7 @@ export class NodeDisk implements Disk {
     this.#latch.guard(SYNC_STAGE, dir);
     const fd = this.#openDirectory(dir);
     try {
-      await syncLater(this.#latch, fd, dir);
+      await this.pendingSyncs.during(syncLater(this.#latch, fd, dir));
     } finally {
       fs.closeSync(fd);
     }
@@ -178,7 +181,7 @@ export class NodeDisk implements Disk {
     if (sync < 0) return false;
     const { writes } = this.#fileContext;
     const covered = writes.last;
-    const ended = this.#fileSystemSynced(sync);
+    const ended = this.pendingSyncs.during(this.#fileSystemSynced(sync));
     this.#fileSystemSyncs.add(ended);
     await ended;
     this.#fileSystemSyncs.delete(ended);
@@ -246,7 +249,7 @@ export class NodeDisk implements Disk {
     const fd = this.#createTemporary(temporary);
     try {
       this.#fill(fd, temporary, bytes);
-      await syncLater(this.#latch, fd, temporary);
+      await this.pendingSyncs.during(syncLater(this.#latch, fd, temporary));
     } catch (error) {
       removeQuietly(temporary);
       throw error;

@@ -17,6 +17,7 @@ import { DescriptorSlot } from "./disk_descriptors.ts";
 import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
 import { SYNC_STAGE, codeOf } from "./disk_fault.ts";
 import type { FaultLatch } from "./disk_fault.ts";
+import type { PendingSyncs } from "./pending_syncs.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -55,6 +56,7 @@ export interface FileContext {
   readonly scratch: Scratch;
   readonly pace: SyncPace;
   readonly writes: WriteNumbers;
+  readonly pendingSyncs: PendingSyncs;
   readonly readOnly: boolean;
 }
 
@@ -182,7 +184,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   sync(): Promise<void> {
-    const { latch, descriptors, native, pace } = this.#context;
+    const { latch, descriptors, native, pace, pendingSyncs } = this.#context;
     const slot = this.#slot;
     let fd: number;
     try {
@@ -199,7 +201,9 @@ export class NodeDiskFile implements DiskFile {
     this.#startEarly(fd, bytes);
     this.#runStart = this.#runEnd;
     return new Promise((resolve, reject) => {
+      const cohort = pendingSyncs.begin();
       const done = (error: unknown): void => {
+        pendingSyncs.end(cohort);
         pace.lastSyncMs = performance.now() - startedMs;
         pace.times.add(pace.lastSyncMs, startedMs + pace.lastSyncMs);
         if (error == null && covered > slot.syncedWrite) slot.syncedWrite = covered;

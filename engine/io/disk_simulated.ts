@@ -22,6 +22,7 @@ import type {
   NameChangeKind,
   SimulatedNode,
 } from "./disk_simulated_tree.ts";
+import { PendingSyncs } from "./pending_syncs.ts";
 
 /**
  * SimulatedDisk: a disk in memory that remembers what was synced, for crash enumeration and faults.
@@ -44,6 +45,7 @@ import type {
  * settle in microtasks, syncs when `holdSyncs` allows.
  */
 export class SimulatedDisk implements Disk, SimulatedHost {
+  readonly pendingSyncs = new PendingSyncs();
   readonly #options: SimulatedDiskOptions;
   readonly #latch: FaultLatch = new FaultLatch(false);
   #root = new SimulatedDirectory();
@@ -478,8 +480,13 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   whenSyncMayEnd(): Promise<void> {
-    if (!this.holdSyncs) return this.#options.whileSyncing?.() ?? Promise.resolve();
-    return new Promise((resolve) => this.#held.push(resolve));
+    const mayEnd = this.holdSyncs
+      ? new Promise<void>((resolve) => this.#held.push(resolve))
+      : this.#options.whileSyncing?.() ?? null;
+    if (mayEnd === null) return Promise.resolve();
+    const cohort = this.pendingSyncs.begin();
+    void mayEnd.then(() => this.pendingSyncs.end(cohort));
+    return mayEnd;
   }
 
   #syncPoint(kind: DiskPointKind, path: string): void {

@@ -36,6 +36,8 @@ export interface DirectorySettings {
   readonly freeBytesFloor: number;
   /** log.segment.delete.delay.ms, where a topic does not say otherwise. */
   readonly fileDeleteDelayMs: number;
+  /** log.flush.stall.timeout.ms */
+  readonly stallTimeoutMs: number;
   /** log.cleaner.*. */
   readonly cleaner: CleanerSettings;
 }
@@ -51,6 +53,7 @@ export const DIRECTORY_SETTINGS_DEFAULTS: DirectorySettings = {
   // Room for checkpoints, indexes of every active segment and a metadata snapshot.
   freeBytesFloor: 128 * 1024 * 1024,
   fileDeleteDelayMs: 60_000,
+  stallTimeoutMs: 5_000,
   cleaner: CLEANER_SETTINGS_DEFAULTS,
 };
 
@@ -62,6 +65,9 @@ const RECOVERY_PAUSE_MS = 5;
 
 /** Between its slices: retention has minutes, and should take a tenth of the processor at most. */
 const RETENTION_PAUSE_MS = 20;
+
+/** While the disk is nearly full, a lowered retention should not wait minutes for the next check. */
+const RETENTION_WHEN_FULL_MS = 5_000;
 
 /** What the metadata knows, asked by upkeep. */
 export interface PartitionSource {
@@ -119,6 +125,9 @@ export class DirectoryUpkeep {
     const { clock } = this.#options.environment;
     space.look();
     this.#every(settings.spaceCheckIntervalMs, () => space.look());
+    this.#every(RETENTION_WHEN_FULL_MS, () => {
+      if (space.isLow) this.#enforceRetention();
+    });
     this.#every(settings.highWatermarkIntervalMs, () =>
       this.#once("high watermarks", async () => {
         await this.#forOpenLogs((log) => this.#noteHighWatermark(log));

@@ -3,6 +3,7 @@ import { writeInt16, writeInt32, writeInt64 } from "../base/int64.ts";
 import type { Uuid } from "../base/uuid.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { DiskFault, KafkaError } from "../model/errors.ts";
+import { Impairment } from "../model/impairment.ts";
 import { isCompacted } from "../model/log_config.ts";
 import type { LogConfig } from "../model/log_config.ts";
 import { NO_TIMESTAMP } from "../model/offsets.ts";
@@ -15,6 +16,7 @@ import {
   MAX_TIMESTAMP_AT,
   stampBatch,
 } from "../model/record_batch.ts";
+import { METADATA_TOPIC_NAME, isInternalTopic } from "../model/topic_name.ts";
 import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
 import type { AppendRefused, AppendResult, AppendSource } from "./append_result.ts";
@@ -117,6 +119,8 @@ export class Log {
   /** The file lacks the last epochs. A recovery finds them, until a snapshot lets it start later. */
   #hasUnstoredEpochs = false;
   #hasListener = false;
+  /** The last batch of the leader was refused for lack of disk space. */
+  #hasRefusedCopy = false;
   readonly #isScannedWhole: boolean;
 
   private constructor(options: LogOptions, recovered: RecoveredLog) {
@@ -238,6 +242,20 @@ export class Log {
 
   get isOpen(): boolean {
     return this.#state === "open";
+  }
+
+  /** Why another replica should lead instead of this one. */
+  get impairment(): Impairment {
+    const { gate, stall } = this.#environment;
+    if (stall.isStalled) return Impairment.DISK_STALLED;
+    return gate.reason === null ? Impairment.NONE : Impairment.DISK_FULL;
+  }
+
+  /** The disk keeps it from storing records that it was given. */
+  get isBlocked(): boolean {
+    const { gate, stall } = this.#environment;
+    if (stall.isStalled && this.stableOffset < this.logEndOffset) return true;
+    return gate.isExhausted && this.#hasRefusedCopy;
   }
 
   configure(config: LogConfig): void {
@@ -374,7 +392,7 @@ export class Log {
    * DeleteRecords can put the leader's start offset inside a batch.
    */
   appendAsFollower(records: readonly Uint8Array[]): AppendResult {
-    const unavailable = this.#refuseNow("raft");
+    const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
     if (unavailable !== null) return this.#refuse(unavailable);
     const { disk, scan } = this.#environment;
     const batchBytes = totalBytes(records);
@@ -407,6 +425,13 @@ export class Log {
     const { reason } = this.#environment.gate;
     if (reason !== null && source === "client") return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
     return null;
+  }
+
+  /** Internal topics are small, and the cluster needs them to get out of a full disk. */
+  #refuseCopy(): AppendRefusal | null {
+    const { isExhausted, reason } = this.#environment.gate;
+    this.#hasRefusedCopy = isExhausted && !isInternalTopic(this.topic) && this.topic !== METADATA_TOPIC_NAME;
+    return this.#hasRefusedCopy ? refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason!) : null;
   }
 
   #refuse(refused: AppendRefusal): AppendRefused {

@@ -3,6 +3,7 @@ import type { Uuid } from "../base/uuid.ts";
 import type { Disk } from "../io/disk.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { DataDirectoryError, KafkaError } from "../model/errors.ts";
+import type { Impairment } from "../model/impairment.ts";
 import type { LogConfig } from "../model/log_config.ts";
 import type { Offset } from "../model/offsets.ts";
 import type { Problem } from "../model/problem.ts";
@@ -15,19 +16,17 @@ import type { DirectoryFigures, LastStop, LogDirectory } from "./log_directory.t
 import { isReservedDirectoryId } from "./meta_properties.ts";
 import { PARTITION_METADATA_FILE } from "./partition_metadata.ts";
 import { LOG_SUFFIX } from "./segment_names.ts";
-import type { SpaceGuard } from "./space_guard.ts";
 
 /** What a store asks of its data, be it in one directory or in several. */
 export interface LogStorage extends Pick<
   LogDirectory,
-  | "dir" | "wasCleanlyClosed" | "lastStop" | "previousBrokerEpoch" | "hasCloseFailed"
+  | "dir" | "wasCleanlyClosed" | "lastStop" | "previousBrokerEpoch" | "hasCloseFailed" | "impairment"
   | "recall" | "noteRun" | "start" | "problems" | "figures" | "close" | "abandon"
   | "partitions" | "hasPartition" | "topicIdOnDisk" | "checkpointedHighWatermark"
   | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
   | "isForgetting" | "persistDeletions" | "persistLogStarts"
 > {
   readonly cleaner: Pick<LogCleaner, "configure">;
-  readonly space: Pick<SpaceGuard, "isLow">;
   /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
   openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log;
 }
@@ -69,7 +68,6 @@ interface Member extends MemberDirectory {
  */
 export class LogDirectories implements LogStorage {
   readonly cleaner = { configure: (settings: CleanerSettings) => this.#configureCleaners(settings) };
-  readonly space: { readonly isLow: boolean };
   readonly #members: readonly Member[];
   readonly #first: LogDirectory;
   readonly #leftOut: readonly LeftOut[];
@@ -83,8 +81,6 @@ export class LogDirectories implements LogStorage {
     this.#leftOut = leftOut;
     this.#members = members.map((member) => ({ ...member, id: null, expected: new Set() }));
     this.#first = members[0]!.directory;
-    const directories = this.#directories();
-    this.space = { get isLow() { return directories.some(({ space }) => space.isLow); } };
     this.#findDoubles();
   }
 
@@ -198,6 +194,10 @@ export class LogDirectories implements LogStorage {
 
   get hasCloseFailed(): boolean {
     return this.#directories().some(({ hasCloseFailed }) => hasCloseFailed);
+  }
+
+  get impairment(): Impairment {
+    return Math.max(...this.#directories().map(({ impairment }) => impairment)) as Impairment;
   }
 
   recall(lastEpoch: number): void {

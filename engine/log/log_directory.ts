@@ -4,6 +4,7 @@ import type { Disk, DiskLock } from "../io/disk.ts";
 import type { Logger } from "../io/logger.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../model/errors.ts";
+import { Impairment } from "../model/impairment.ts";
 import type { LogConfig } from "../model/log_config.ts";
 import type { Offset } from "../model/offsets.ts";
 import type { Problem } from "../model/problem.ts";
@@ -39,6 +40,7 @@ export interface DirectoryFigures {
   readonly dir: string;
   readonly cleaner: Pick<LogCleaner, "backlogBytes" | "cleanings">;
   readonly journal: Syncer["journaled"];
+  readonly isStalled: boolean;
 }
 
 export interface LogDirectoryOptions {
@@ -168,6 +170,7 @@ export class LogDirectory {
         code: fault.systemCode,
       });
     });
+    this.#environment.stall.start(this.dir, options.settings.stallTimeoutMs, this.#logger);
   }
 
   /**
@@ -203,6 +206,8 @@ export class LogDirectory {
   *problems(): Generator<Problem, void, undefined> {
     const { fault } = this.#disk;
     if (fault !== null) yield { kind: "disk_failed", reason: fault.message, path: fault.path };
+    const { stall } = this.#environment;
+    if (stall.reason !== null) yield { kind: "disk_stalled", reason: stall.reason, path: this.dir };
     const { reason } = this.space;
     if (reason !== null) yield { kind: "disk_nearly_full", reason, path: this.dir };
     for (const { failure, partition, topic } of this.#entries()) {
@@ -214,8 +219,15 @@ export class LogDirectory {
     yield* this.#cleaner.problems();
   }
 
+  /** The worst impairment that any of its logs has. */
+  get impairment(): Impairment {
+    if (this.#environment.stall.isStalled) return Impairment.DISK_STALLED;
+    return this.space.isLow ? Impairment.DISK_FULL : Impairment.NONE;
+  }
+
   figures(): DirectoryFigures[] {
-    return [{ dir: this.dir, cleaner: this.#cleaner, journal: this.#environment.syncer.journaled }];
+    const { stall: { isStalled }, syncer } = this.#environment;
+    return [{ dir: this.dir, cleaner: this.#cleaner, journal: syncer.journaled, isStalled }];
   }
 
   /** The compaction of its logs. */
@@ -557,6 +569,7 @@ export class LogDirectory {
     assert(!this.#isClosed, "directory closed twice", this.dir);
     this.#isClosed = true;
     this.#hasCloseFailed = !othersClosed;
+    this.#environment.stall.stop();
     await Promise.all([this.#upkeep.stop(), this.#cleaner.stop()]);
     try {
       return await this.#closeCleanly(brokerEpoch, othersClosed);
@@ -574,6 +587,7 @@ export class LogDirectory {
   abandon(isUnchanged: boolean): void {
     assert(!this.#isClosed, "a directory that is closed is abandoned", this.dir);
     this.#isClosed = true;
+    this.#environment.stall.stop();
     this.#environment.syncer.stop();
     try {
       if (isUnchanged && this.wasCleanlyClosed) {

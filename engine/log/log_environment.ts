@@ -7,6 +7,7 @@ import { HeaderScanner } from "./header_scanner.ts";
 import { IndexCache } from "./index_cache.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "./producer_state.ts";
 import { StagePool } from "./stage_pool.ts";
+import { StallWatch } from "./stall_watch.ts";
 import { FileSyncer } from "./syncer.ts";
 import type { Syncer } from "./syncer.ts";
 import { TailWriter } from "./tail_writer.ts";
@@ -14,6 +15,8 @@ import { TailWriter } from "./tail_writer.ts";
 /** Closed while the disk is nearly full: clients are refused with the reason, the broker itself is not. */
 export interface AppendGate {
   reason: string | null;
+  /** So little is left that followers stop copying, too. */
+  isExhausted: boolean;
 }
 
 /** What all logs of one data directory share. Made once, by whoever opens the directory. */
@@ -31,6 +34,7 @@ export interface LogEnvironment {
   readonly scanner: HeaderScanner;
   readonly scan: BatchScan;
   readonly gate: AppendGate;
+  readonly stall: StallWatch;
   /** producer.id.expiration.ms, which may change while running. */
   readonly producerExpirationMs: () => number;
   /** What of a log a start after a kill may have to scan. */
@@ -72,7 +76,8 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     stagePool: new StagePool(),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
-    gate: { reason: null },
+    gate: { reason: null, isExhausted: false },
+    stall: new StallWatch(options.disk, options.clock),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),
     unrememberedBytesMax: options.unrememberedBytesMax ?? UNREMEMBERED_BYTES_MAX,
     hasPeers: options.hasPeers ?? false,

@@ -7,6 +7,12 @@ import type { AppendGate, LogEnvironment } from "./log_environment.ts";
 const RESUME_SHARE = 1.25;
 
 /**
+ * Followers go on copying into this share of the floor, so that what a leader has accepted can still be
+ * committed. The rest is for the metadata log and for the new segment that retention needs.
+ */
+const COPYING_SHARE = 0.5;
+
+/**
  * Closes the gate of appends while the file system has too little room left, so that indexes, checkpoints and
  * metadata still can be written and the broker lives on: fetching, deleting and retention go on, and
  * appends resume by themselves when room comes back.
@@ -44,6 +50,7 @@ export class SpaceGuard {
       if (!(error instanceof DiskFault)) throw error;
       return; // a device that cannot say how full it is says more through its next write
     }
+    this.#gate.isExhausted = free < this.#floorBytes * (1 - COPYING_SHARE);
     if (!this.isLow && free < this.#floorBytes) {
       this.#gate.reason = `the disk is nearly full: ${free} bytes are left in ${this.#dir}`;
       this.#logger.error("disk is nearly full: records are refused until there is room", {

@@ -18,7 +18,8 @@ export function changedTiering(image: MetadataImage, { base, changedConfigs }: I
   const prefix = configKey(ConfigResourceType.TOPIC, "");
   return [...changedConfigs].flatMap((key) => {
     const topic = key.startsWith(prefix) ? image.topic(key.slice(prefix.length)) : undefined;
-    return topic !== undefined && isTiered(image, topic.name) !== isTiered(base, topic.name) ? [topic.id] : [];
+    if (topic === undefined) return [];
+    return isTiered(image, topic.name) === isTiered(base, topic.name) ? [] : [topic.id];
   });
 }
 

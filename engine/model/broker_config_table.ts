@@ -1,5 +1,6 @@
 import { AUTHORIZER_CONFIGS } from "./broker_config_authorizer.ts";
 import { CLEANER_CONFIGS } from "./broker_config_cleaner.ts";
+import { DISK_CONFIGS } from "./broker_config_disks.ts";
 import { COORDINATOR_CONFIGS } from "./broker_config_coordinators.ts";
 import { define } from "./broker_config_definition.ts";
 import type { BrokerConfigDefinition, BrokerConfigRest } from "./broker_config_definition.ts";
@@ -33,6 +34,7 @@ const DEFINITIONS = [
   ...AUTHORIZER_CONFIGS,
   ...CLEANER_CONFIGS,
   ...COORDINATOR_CONFIGS,
+  ...DISK_CONFIGS,
   ...QUOTA_CONFIGS,
   define("advertised.listeners", "list", null, "The addresses told to clients; by default the one that a client reached."),
   define("auto.create.topics.enable", "boolean", "true", "Create a topic when a client first asks for it."),

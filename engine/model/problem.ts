@@ -4,6 +4,7 @@
  */
 export const PROBLEM_LEVELS = {
   disk_failed: "error",
+  disk_stalled: "error",
   disk_nearly_full: "error",
   partition_unreadable: "error",
   topic_not_supported: "error",

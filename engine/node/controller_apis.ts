@@ -163,6 +163,7 @@ function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeat
     wantsShutdown: wantShutDown,
     failedDirectories: offlineLogDirs,
     cordonedDirectories: request.cordonedLogDirs,
+    impairedReplicas: request.impairedReplicas,
   });
 }
 

@@ -1,6 +1,7 @@
 import { METADATA_TOPIC_ID } from "../base/uuid.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
+import type { StallWatch } from "../log/stall_watch.ts";
 import { RaftBatchError, readRaftBatches } from "../metadata/raft_batch.ts";
 import { batchesIn } from "../model/batch_run.ts";
 import { ErrorCode, errorName } from "../model/error_code.ts";
@@ -27,6 +28,9 @@ export interface FollowingOptions {
   readonly epoch: LeaderEpoch;
   readonly log: FollowedLog;
   readonly peers: Peers;
+  readonly stall: StallWatch;
+  /** Resolves when this voter's knowledge of `epoch` is durable. */
+  readonly epochStored: Promise<void>;
   readonly fetchBytesMax: number;
   readonly snapshotBytesMax: number;
   readonly retryMs: number;
@@ -50,6 +54,7 @@ const WAIT_MS_MAX = 500;
 const REFUSALS_MIN = 2;
 /** Before that a replica only says its id. */
 const REPLICA_STATE_SINCE = 15;
+const ANONYMOUS = -1;
 
 /**
  * Following: a voter that copies the log of its leader.
@@ -60,6 +65,9 @@ const REPLICA_STATE_SINCE = 15;
  *  F1  a fetch offset acknowledges everything below it: it is on this device
  *  F2  nothing is taken from a leader after its epoch
  *
+ * While the disk is stalled the voter fetches without its id, which acknowledges nothing. Its broker then
+ * still learns who leads its partitions, and does not send clients back to itself.
+ *
  * Owner: one QuorumVoter, for one leader, until `end`. Errors: whatever may pass is tried again until the
  * owner has waited long enough.
  */
@@ -67,9 +75,12 @@ export class Following {
   readonly #options: FollowingOptions;
   #isOver = false;
   #hasWarned = false;
+  /** Resolves when the epoch and the whole log are durable. Null: they are. */
+  #storing: Promise<void> | null = null;
 
   constructor(options: FollowingOptions) {
     this.#options = options;
+    this.#store(options.epochStored);
   }
 
   async run(): Promise<void> {
@@ -105,12 +116,15 @@ export class Following {
 
   async #fetch(): Promise<void> {
     const { clusterId, epoch, fetchBytesMax, heard, leaderId, log, peers, self, served } = this.#options;
+    await this.#storedOrStalled();
+    if (this.#isOver) return;
     const client = await peers.connected(leaderId, "log");
     if (this.#isOver) return;
+    const replicaId = this.#storing === null ? self.id : ANONYMOUS; // F1
     const isStateful = client.versionOf(fetchRequest) >= REPLICA_STATE_SINCE;
     const answer = await client.call(FETCH, {
       clusterId,
-      ...(isStateful ? { replicaState: { replicaId: self.id, replicaEpoch: -1 } } : { replicaId: self.id }),
+      ...(isStateful ? { replicaState: { replicaId, replicaEpoch: -1 } } : { replicaId }),
       maxWaitMs: WAIT_MS_MAX,
       minBytes: 0,
       maxBytes: fetchBytesMax,
@@ -160,10 +174,22 @@ export class Following {
     return exclusively(async () => {
       if (batches.length > 0) {
         log.append(batches);
-        await log.flush();
+        this.#store(this.#storing);
+        await this.#storedOrStalled();
       }
       log.commitTo(highWatermark as Offset);
     });
+  }
+
+  #store(earlier: Promise<void> | null): void {
+    const storing = this.#storing = Promise.all([earlier, this.#options.log.flush()]).then(() => {
+      if (this.#storing === storing) this.#storing = null;
+    });
+    storing.catch(() => {}); // the next fetch meets the fault
+  }
+
+  async #storedOrStalled(): Promise<void> {
+    if (this.#storing !== null) await this.#options.stall.unlessStalled(this.#storing);
   }
 
   /** What may be appended. Throws RaftBatchError. */

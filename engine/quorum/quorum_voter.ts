@@ -123,6 +123,7 @@ export class QuorumVoter implements MetadataQuorum {
   #hastyUntilMs = -Infinity;
   #predecessor: Predecessor | undefined;
   #timer: Cancel = () => {};
+  #cancelStallWatch: Cancel = () => {};
   #state: "new" | "running" | "stopped" = "new";
 
   /** Reads the directory. Throws DataDirectoryError, DiskFault. */
@@ -216,6 +217,10 @@ export class QuorumVoter implements MetadataQuorum {
 
   start(): void {
     this.#state = "running";
+    // A leader answers nothing before its own disk has it (E2), and its followers see no fault in that.
+    this.#cancelStallWatch = this.#options.environment.stall.onStall(() => {
+      if (this.#election.role === "leader" && !this.#isAlone) this.#take({ kind: "resign" });
+    });
     if (this.#election.epoch === 0) this.#hasten();
     this.#enter(null);
     // Nobody else could lead.
@@ -392,12 +397,15 @@ export class QuorumVoter implements MetadataQuorum {
   }
 
   async #begin(election: Election): Promise<void> {
-    await this.#ballots.settled(); // V1
+    const epochStored = this.#ballots.settled(); // V1
+    // Until then a follower fetches without its id, so nobody hears of it.
+    if (election.role === "follower") await this.#options.environment.stall.unlessStalled(epochStored);
+    else await epochStored;
     await this.#logWork; // V2
     const { epoch, role } = this.#election;
     const isOver = epoch !== election.epoch || role !== election.role || this.#part !== null;
     if (isOver || this.#leading !== null || this.#state !== "running") return;
-    if (role === "follower") this.#follow(election);
+    if (role === "follower") this.#follow(election, epochStored);
     else if (role === "leader") this.#lead(election);
     else if (role === "prospective" || role === "candidate") this.#campaign(election);
     else if (role === "unattached" && !this.#electorate.mayStand) this.#search(election);
@@ -429,10 +437,11 @@ export class QuorumVoter implements MetadataQuorum {
     searching.run().catch((error: Error) => this.#fail(error));
   }
 
-  #follow({ epoch, leaderId }: Election): void {
+  #follow({ epoch, leaderId }: Election, epochStored: Promise<void>): void {
     const { clock, clusterId, logger, quorum } = this.#options;
     const following = new Following({
-      clock, logger, clusterId, leaderId, ...quorum,
+      clock, logger, clusterId, leaderId, epochStored, ...quorum,
+      stall: this.#options.environment.stall,
       crc32c: this.#crc32c,
       self: this.#self,
       epoch: epoch as LeaderEpoch,
@@ -515,6 +524,7 @@ export class QuorumVoter implements MetadataQuorum {
 
   #stop(): void {
     this.#state = "stopped";
+    this.#cancelStallWatch();
     this.#timer();
     this.#part?.end();
     this.#part = null;

@@ -105,7 +105,11 @@ export class Follower implements FollowedPartition {
         if (!isInOrder(piece, span, this)) break;
         const appended = this.#partition.replicate([piece.subarray(start, end)]);
         if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
-        if (!appended.ok) throw new KafkaError(appended.errorCode, appended.message);
+        if (!appended.ok) {
+          // Retention deletes only below the high watermark, and is what ends a full disk.
+          this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
+          throw new KafkaError(appended.errorCode, appended.message);
+        }
         ({ settled } = appended);
       }
       if (settled === null && piece.length > 0) {

@@ -9,13 +9,17 @@ import type { Random } from "../io/random.ts";
 import type { EndpointImage, FeatureRange } from "../metadata/image.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
+import { Impairment } from "../model/impairment.ts";
+import type { ImpairedReplica } from "../model/impairment.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
 import type { FetcherSettings } from "../replication/replica_fetcher.ts";
 import { Replication } from "../replication/replication.ts";
 import type { FollowedMetadata } from "./followed_metadata.ts";
+import { impairedReplicas } from "./impaired_replicas.ts";
 import { Peers } from "./peers.ts";
 import { ReplicaRoles } from "./replica_roles.ts";
-import { canDoWithout } from "./standing_back.ts";
+import type { ServedNode } from "./served_topics.ts";
+import { SelfFencing } from "./standing_back.ts";
 import type { Joined, Joining } from "./store.ts";
 
 /** The controller, as a broker reaches it. Everything rejects with KafkaError. */
@@ -60,6 +64,9 @@ export interface MemberOptions {
 /** A registration that is refused because the last process still counts as alive is tried again. */
 const REGISTER_AGAIN_MS = 500;
 
+/** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
+const IMPAIRMENT_CHECK_MS = 250;
+
 /**
  * ClusterMember: a broker among others, from its registration to its leave.
  *
@@ -78,6 +85,10 @@ export class ClusterMember {
   #wantsFence = true;
   /** Its disk takes nothing any more, and others can go on without it. */
   #mustStandBack = () => false;
+  #impairedReplicas = (): readonly ImpairedReplica[] => [];
+  /** As the controller's last response said. */
+  #controllerHandsOver = true;
+  #cancelChecks: Cancel = () => {};
   #wantsShutdown = false;
   #isFenced = true;
   #cancelBeat: Cancel = () => {};
@@ -120,9 +131,10 @@ export class ClusterMember {
     this.#epoch = await this.#register(this.#registration);
     const metadata = await this.#options.followMetadata();
     this.#metadata = metadata;
+    const selfFencing = new SelfFencing(nodeId);
     // Of another disk than that with the metadata log the controller hears, and takes its partitions alone.
     this.#mustStandBack = () => directories.failedIds().includes(directories.ids[0]!) ||
-      directory.space.isLow && canDoWithout(metadata.image, nodeId);
+      !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
     for (const disk of directories.disks) disk.onFault(() => void this.#beat());
     void this.#beat();
     const { controller, connect } = this.#options;
@@ -130,6 +142,7 @@ export class ClusterMember {
     const checkpointedHighWatermark = (topic: string, index: number) =>
       directory.checkpointedHighWatermark(topic, index);
     const roles: Joined["roles"] = (node) => {
+      this.#reportImpairments(node, directory);
       const replication = new Replication({
         node, clock, logger, settings, connect,
         cutter: directory,
@@ -140,6 +153,16 @@ export class ClusterMember {
       return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, image, checkpointedHighWatermark });
     };
     return { metadata, roles, peers: this.#peers };
+  }
+
+  #reportImpairments(node: ServedNode, directory: Joining["directory"]): void {
+    this.#impairedReplicas = () => (directory.impairment === Impairment.NONE ? [] : impairedReplicas(node));
+    if (this.#isStopped) return;
+    let known: Impairment = Impairment.NONE;
+    this.#cancelChecks = this.#options.clock.every(IMPAIRMENT_CHECK_MS, () => {
+      if (directory.impairment > known) void this.#beat();
+      known = directory.impairment;
+    });
   }
 
   /** The logs are open: the broker may serve. Resolves when the controller has taken it into service. */
@@ -160,6 +183,7 @@ export class ClusterMember {
   stop(): void {
     this.#isStopped = true;
     this.#cancelBeat();
+    this.#cancelChecks();
   }
 
   async #register(registration: BrokerRegistration): Promise<number> {
@@ -208,7 +232,9 @@ export class ClusterMember {
         metadataOffset: this.#metadata!.image.position.offset,
         wantsFence: this.#wantsFence || this.#mustStandBack(),
         wantsShutdown: this.#wantsShutdown,
+        impairedReplicas: this.#impairedReplicas(),
       });
+      this.#controllerHandsOver = answer.handsOver;
       this.#heardMs = clock.monotonicMs();
       this.#isFenced = answer.isFenced;
       if (!answer.isFenced) this.#served.resolve();

@@ -9,6 +9,7 @@ import type { Dialer } from "../io/tcp.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../log/meta_properties.ts";
 import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
+import { changedTiering } from "../metadata/tiered_topics.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { DataDirectoryError, KafkaError } from "../model/errors.ts";
@@ -246,7 +247,7 @@ class ClusterConnection {
     const metadata = new FollowedMetadata(source.image, refusePlans, files);
     source.onCommit((image, delta) => {
       metadata.take(image, delta);
-      directories.follow(image, delta.changedTopics);
+      directories.follow(image, [...delta.changedTopics, ...changedTiering(image, delta)]);
     });
     directories.begin(source.image);
     return metadata;

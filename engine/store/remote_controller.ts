@@ -185,6 +185,7 @@ export class RemoteController {
       currentMetadataOffset: heartbeat.metadataOffset,
       wantFence: heartbeat.wantsFence,
       wantShutDown: heartbeat.wantsShutdown,
+      impairedReplicas: heartbeat.impairedReplicas ?? [],
       offlineLogDirs: this.#options.offlineDirectories(),
     });
     refuse(answer.errorCode, "the controller does not take the heartbeat");

@@ -23,6 +23,7 @@ export interface ServedNode {
   readonly nodeId: number;
   readonly image: MetadataImage;
   readonly config: BrokerConfig;
+  readonly partitions: Pick<LazyPartitions, "opened">;
 }
 
 export interface ServedTopicsOptions {

@@ -17,6 +17,7 @@ export function directorySettings(config: BrokerConfig): DirectorySettings {
     highWatermarkIntervalMs: config.number("replica.high.watermark.checkpoint.interval.ms"),
     producerExpirationIntervalMs: config.number("producer.id.expiration.check.interval.ms"),
     fileDeleteDelayMs: config.number("log.segment.delete.delay.ms"),
+    stallTimeoutMs: config.number("log.flush.stall.timeout.ms"),
     cleaner: cleanerSettings(config),
   };
 }

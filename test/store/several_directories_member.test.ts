@@ -50,7 +50,7 @@ function broker(disks: readonly SimulatedDisk[]) {
       },
       heartbeat(heartbeat) {
         heartbeats.push(heartbeat);
-        return Promise.resolve({ isCaughtUp: true, isFenced: heartbeat.wantsFence, shouldShutDown: false });
+        return Promise.resolve({ isCaughtUp: true, isFenced: heartbeat.wantsFence, shouldShutDown: false, handsOver: true });
       },
       alterPartitions: () => Promise.resolve([]),
     },

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ZERO_UUID } from "../../engine/base/uuid.ts";
+import { OWN_TAGS_FROM } from "../../engine/wire/own_tags.ts";
 import type { Field, Fields, Message } from "../../engine/wire/schema.ts";
 import { defaultOf, isNullableIn, isPresent } from "../../engine/wire/layout.ts";
 import type { VersionRange } from "../../engine/wire/version_range.ts";
@@ -115,7 +116,8 @@ function compareFields(
   path: string,
 ): void {
   const inUse = theirs.filter((field) => versionsOf(versionRange(field), within).length > 0);
-  compared.expect(`${path} field names`, Object.keys(ours), inUse.map((field) => camelCase(field.name)));
+  const ofKafka = Object.keys(ours).filter((name) => (ours[name]!.options.tag ?? 0) < OWN_TAGS_FROM);
+  compared.expect(`${path} field names`, ofKafka, inUse.map((field) => camelCase(field.name)));
   for (const field of inUse) {
     const declared = ours[camelCase(field.name)];
     if (declared !== undefined) compareField(compared, declared, field, within, `${path}.${field.name}`);

@@ -3,8 +3,12 @@
  *
  * Versions 0-2, flexible always; failed log directories from 1 (KIP-858), cordoned ones from 2.
  * Controller listeners only.
+ *
+ * `impairedReplicas` and `handsOver` are Millrace's (controller/hand_over.ts). Apache Kafka skips tags that it
+ * does not know.
  */
-import { array, bool, int16, int32, int64, message, nullableArray, uuid } from "../schema.ts";
+import { OWN_TAGS_FROM } from "../own_tags.ts";
+import { array, bool, int16, int32, int64, int8, message, nullableArray, uuid } from "../schema.ts";
 
 export const brokerHeartbeatRequest = message({
   name: "BrokerHeartbeatRequest",
@@ -21,6 +25,10 @@ export const brokerHeartbeatRequest = message({
     wantShutDown: bool(),
     offlineLogDirs: array(uuid(), { versions: "1+", tag: 0 }),
     cordonedLogDirs: nullableArray(uuid(), { versions: "2+", default: null, tag: 1 }),
+    impairedReplicas: array(
+      { topicId: uuid(), partitionIndex: int32(), impairment: int8(), isBlocked: bool() },
+      { tag: OWN_TAGS_FROM },
+    ),
   }),
 });
 
@@ -36,5 +44,6 @@ export const brokerHeartbeatResponse = message({
     isCaughtUp: bool({ default: false }),
     isFenced: bool({ default: true }),
     shouldShutDown: bool(),
+    handsOver: bool({ default: false, tag: OWN_TAGS_FROM }),
   }),
 });

@@ -1,0 +1,45 @@
+/** The fsyncs that began between two checks and have not returned. */
+export interface SyncCohort {
+  pending: number;
+}
+
+/**
+ * Counts the fsyncs of one disk that are under way, so that a periodic check can tell how old the oldest is.
+ * Age is counted in checks, not in time: an fsync costs no clock read, and a process that was stopped does
+ * not blame the disk for the pause.
+ */
+export class PendingSyncs {
+  #current: SyncCohort = { pending: 0 };
+  #older: { readonly cohort: SyncCohort; readonly check: number }[] = [];
+  #checks = 0;
+
+  /** The caller passes the result to `end` when the fsync returns. */
+  begin(): SyncCohort {
+    this.#current.pending++;
+    return this.#current;
+  }
+
+  end(cohort: SyncCohort): void {
+    cohort.pending--;
+  }
+
+  async during<Result>(sync: Promise<Result>): Promise<Result> {
+    const cohort = this.begin();
+    try {
+      return await sync;
+    } finally {
+      this.end(cohort);
+    }
+  }
+
+  /** How many whole intervals between checks the oldest pending fsync has lasted. */
+  check(): number {
+    const check = ++this.#checks;
+    if (this.#current.pending > 0) {
+      this.#older.push({ cohort: this.#current, check });
+      this.#current = { pending: 0 };
+    }
+    if (this.#older.length > 0) this.#older = this.#older.filter(({ cohort }) => cohort.pending > 0);
+    return check - (this.#older[0]?.check ?? check);
+  }
+}
