@@ -6,6 +6,7 @@ import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { LOST_DIRECTORY } from "./directories.ts";
+import { NO_LEADER } from "./election.ts";
 import { changes, fenceBroker } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
 
@@ -47,6 +48,9 @@ export function planDirectories(
     if (directoryId === LOST_DIRECTORY || online.length > 0 && !online.includes(directoryId)) {
       const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
       drafts.change(view, topic, partitionIndex, { isr });
+    } else if (partition.leader === NO_LEADER) {
+      // The change above judged the replica by its old directory, which may be that of a replaced disk.
+      drafts.change(view, topic, partitionIndex, {});
     }
     return ErrorCode.NONE;
   });

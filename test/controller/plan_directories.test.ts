@@ -48,3 +48,10 @@ describe("a broker", () => {
     expect(partitionsAfter(view, records)[1]).toMatchObject({ leader: 2, isr: [2, 3] });
   });
 });
+
+test("a leaderless partition gets its leader as soon as the replica is assigned to the disk that replaced its own", () => {
+  const waiting = partition([1], { directories: [failed], leader: -1, isr: [], lastKnownElr: [1] });
+  const replaced = clusterView({ brokers: [one], partitions: [waiting] });
+  const { records } = planDirectories(replaced, 1, [{ topicId: TOPIC_ID, partitionIndex: 0, directoryId: first }]);
+  expect(partitionsAfter(replaced, records)[0]).toMatchObject({ leader: 1, isr: [1], directories: [first], leaderEpoch: 4 });
+});
