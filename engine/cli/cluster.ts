@@ -1,4 +1,6 @@
 import type { Cluster } from "../client/cluster.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import { SystemClock } from "../io/clock.ts";
 import { UsageError } from "../model/errors.ts";
 import { formatHostAndPort } from "../model/listener.ts";
 import { metadataRequest, metadataResponse } from "../wire/api/03_metadata.ts";
@@ -12,6 +14,8 @@ import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
 import { tableText } from "./table.ts";
 import { configsOf } from "./topic_description.ts";
+
+const REACH_MS_MAX = 3_000;
 
 /** `millrace cluster`: one screen: who leads, who is in sync, what is at risk, and what to do about it. */
 export const clusterCommand: Command = {
@@ -70,13 +74,31 @@ async function stateOf(cluster: Cluster): Promise<State> {
   return {
     clusterId: metadata.clusterId,
     brokers: [
-      ...inService.map(({ host, id, port }) =>
-        ({ id, isInService: true, address: formatHostAndPort(host, port) })),
+      ...await Promise.all(inService.map(async ({ host, id, port }) => {
+        const address = formatHostAndPort(host, port);
+        cluster.learn(id, host, port);
+        const isReached = await isReachable(cluster, id);
+        return { id, isInService: true, address, ...(!isReached && { unreachableAt: address }) };
+      })),
       ...Array.from(missing, (id) => ({ id, isInService: false, address: null })),
     ].sort((one, other) => one.id - other.id),
     partitions,
     quorum: await quorumOf(cluster),
   };
+}
+
+/** Only whether something answers: it may well refuse this user. */
+function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  new SystemClock().after(REACH_MS_MAX, () => resolve(false));
+  cluster.broker(brokerId).then(
+    (client) => {
+      client.close();
+      resolve(true);
+    },
+    (error: unknown) => resolve(!(error instanceof ConnectionLost)),
+  );
+  return promise;
 }
 
 function stateText(state: State): string {

@@ -11,6 +11,7 @@ import {
   checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
 } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
+import { returningAddress } from "./own_host.ts";
 import { OPENED, seatProperties } from "./seat.ts";
 import type { Properties } from "./seat.ts";
 
@@ -27,7 +28,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
   if (target === undefined) {
     if (flags.has("replace")) throw new UsageError("--replace needs --join HOST:PORT: a node that runs");
     if (isMember(config)) return null;
-    return seatedPlace(start) ?? (isOneOfSeveral(config) ? OPENED : null);
+    return await seatedPlace(start) ?? (isOneOfSeveral(config) ? OPENED : null);
   }
   if (flags.switch("adopt")) throw new UsageError("--adopt is for a node that is alone: leave it out");
   const address = parseAddress(target);
@@ -38,7 +39,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
 }
 
 /** Of a node that has joined or was joined before, or is told by `--controller-port` to be ready for it. */
-function seatedPlace(start: NodeStart): Properties | null {
+async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   const { config, flags, net } = start;
   const dirs = directoriesOf(config);
   const [before, wanted] = [readSeat(dirs[0]), controllerPortFlag(flags)];
@@ -50,7 +51,10 @@ function seatedPlace(start: NodeStart): Properties | null {
   if (isFirst && wanted === null) throw new UsageError("--controller-port none goes with --join only");
   if (isFirst && wanted === undefined && !hasOthers) return null; // nobody came, or all have left
   const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
-  const seat = { address: ownAddress(start, before?.address ?? {}), controllerPort, servers };
+  const address = before === null
+    ? ownAddress(start, {})
+    : await returningAddress(start, before.address, [...controllers, ...servers]);
+  const seat = { address, controllerPort, servers };
   const properties = seatProperties(config, nodeId, isFirst
     ? seat
     : { ...seat, servers: [...controllers, ...servers] });

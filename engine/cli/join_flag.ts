@@ -1,5 +1,4 @@
 /** `serve --join HOST:PORT`: a broker of the cluster tells all that a new node has to know. */
-import { createSocket } from "node:dgram";
 import { hostname } from "node:os";
 import type { Uuid } from "../base/uuid.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
@@ -25,6 +24,7 @@ import {
   checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
 } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
+import { hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, inheritVote } from "./replace_node.ts";
 import { OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties } from "./seat.ts";
 import type { Properties, Seat } from "./seat.ts";
@@ -38,7 +38,9 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const dirs = directoriesOf(config);
   const meta = metaOf(dirs[0]);
   const remembered = meta === null ? null : readSeat(dirs[0]);
-  const address = ownAddress(start, remembered?.address ?? { host: await hostTowards(start, at) });
+  const address = remembered === null
+    ? ownAddress(start, { host: await hostTowards(start, at) })
+    : await returningAddress(start, remembered.address, [at]);
   if (isLoopback(address.host) && !isLoopback(at.host) && !isLoopback(await hostTowards(start, at))) {
     throw new UsageError(`--host ${address.host}: give the address by which other nodes reach this machine`);
   }
@@ -195,23 +197,4 @@ async function askAgain(target: JoinTarget, dir: string): Promise<FoundCluster |
   if (found === null || found.clusterId === clusterId) return found;
   const text = `${dir} is of the cluster ${clusterId}, and that of ${target.name} is ${found.clusterId}`;
   throw new UsageError(`${text}: name a new directory with --dir`);
-}
-
-/** The address of this machine on the way there. To connect a datagram socket sends nothing. */
-async function hostTowards({ net }: NodeStart, { host, port }: HostAndPort): Promise<string> {
-  const addresses = await net.resolve(host);
-  const address = addresses.find((each) => !each.includes(":")) ?? addresses[0];
-  if (address === undefined) throw new UsageError(`--join: nobody knows the host ${host}`);
-  const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
-  try {
-    await new Promise<void>((resolve, reject) => {
-      socket.once("error", reject);
-      socket.connect(port, address, (error?: Error) => (error == null ? resolve() : reject(error)));
-    });
-    return socket.address().address;
-  } catch (error) {
-    throw new UsageError(`--join: this machine has no route to ${host}`, { cause: error });
-  } finally {
-    socket.close();
-  }
 }

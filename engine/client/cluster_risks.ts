@@ -9,6 +9,8 @@ export interface ClusterState {
 export interface BrokerState {
   readonly id: number;
   readonly isInService: boolean;
+  /** The address that it advertises, if nothing answered there. */
+  readonly unreachableAt?: string;
 }
 
 export interface PartitionState {
@@ -44,7 +46,7 @@ const WITHOUT_CONTROLLER = "nothing can be changed, and no broker takes over fro
 
 /** What is wrong with a cluster, and what to do about it; what is down first. */
 export function risksOf(state: ClusterState): Risk[] {
-  return [...quorumRisks(state), ...partitionRisks(state)]
+  return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state)]
     .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
 }
 
@@ -70,6 +72,14 @@ function* quorumRisks({ brokers, quorum }: ClusterState): Generator<Risk> {
       : `there are two controllers, ${ids.join(" and ")}: when one stops, ${WITHOUT_CONTROLLER}`;
     const advice = "let nodes join until three are controllers: `millrace serve --join HOST:PORT`";
     yield { kind: "at risk", what, advice };
+  }
+}
+
+function* addressRisks({ brokers }: ClusterState): Generator<Risk> {
+  for (const { id, unreachableAt } of brokers) {
+    if (unreachableAt === undefined) continue;
+    const what = `node ${id} is in service, but cannot be reached from here at ${unreachableAt}`;
+    yield { kind: "at risk", what, advice: "check its --host or advertised.listeners, and the network" };
   }
 }
 

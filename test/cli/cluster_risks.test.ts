@@ -78,3 +78,9 @@ describe("another number of replicas", () => {
     expect(plan([placed(0, [2, 1])], 2)).toEqual([]);
   });
 });
+
+test("a broker that is in service at an address where nothing answers is a risk", () => {
+  expect(risks({ brokers: [BROKERS[0]!, { id: 2, isInService: true, unreachableAt: "old:9092" }] })).toEqual([
+    "at risk: node 2 is in service, but cannot be reached from here at old:9092 -> check its --host or advertised.listeners, and the network",
+  ]);
+});

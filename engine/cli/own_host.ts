@@ -1,0 +1,50 @@
+/** The address by which other nodes reach this machine, where no flag or property names it. */
+import { createSocket } from "node:dgram";
+import { isIP } from "node:net";
+import { UsageError } from "../model/errors.ts";
+import type { HostAndPort } from "../model/member_config.ts";
+import { ownAddress } from "./node_start.ts";
+import type { NodeStart } from "./node_start.ts";
+import { isFree } from "./seat.ts";
+
+/**
+ * The address of a node that comes back: what it is told now, or else what it remembers. A remembered IP
+ * address that this machine no longer has gives way to the one on the route to `peers`. Throws UsageError.
+ */
+export async function returningAddress(
+  start: NodeStart,
+  remembered: HostAndPort,
+  peers: readonly HostAndPort[],
+): Promise<HostAndPort> {
+  const { host: before } = remembered;
+  const isTold = ownAddress(start, { ...remembered, host: "" }).host !== "";
+  const hasMoved = !isTold && isIP(before) !== 0 && !isFree(start.net, { host: before, port: 0 });
+  if (!hasMoved) return ownAddress(start, remembered);
+  const peer = peers.find(({ host }) => host !== before);
+  if (peer === undefined) {
+    const advice = "name the new one with --host, here and in --join on the other nodes";
+    throw new UsageError(`this machine no longer has this node's address ${before}: ${advice}`);
+  }
+  const host = await hostTowards(start, peer);
+  start.logger.warn("this machine has a new address, which the node registers", { before, host });
+  return ownAddress(start, { ...remembered, host });
+}
+
+/** The address of this machine on the way there. To connect a datagram socket sends nothing. */
+export async function hostTowards({ net }: NodeStart, { host, port }: HostAndPort): Promise<string> {
+  const addresses = await net.resolve(host);
+  const address = addresses.find((each) => !each.includes(":")) ?? addresses[0];
+  if (address === undefined) throw new UsageError(`--join: nobody knows the host ${host}`);
+  const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
+  try {
+    await new Promise<void>((resolve, reject) => {
+      socket.once("error", reject);
+      socket.connect(port, address, (error?: Error) => (error == null ? resolve() : reject(error)));
+    });
+    return socket.address().address;
+  } catch (error) {
+    throw new UsageError(`--join: this machine has no route to ${host}`, { cause: error });
+  } finally {
+    socket.close();
+  }
+}
