@@ -11,7 +11,6 @@ import { UsageError } from "../model/errors.ts";
 import type { Flags, Terminal } from "./command.ts";
 import { namedDirectories } from "./data_directories.ts";
 import { Progress } from "./progress.ts";
-import { readPropertiesFile } from "./properties_file.ts";
 
 /** Records and metadata hold secrets: what these commands make is for its owner alone. */
 const PRIVATE_UMASK = 0o077;
@@ -60,10 +59,7 @@ export function nodeDirectories(
   folder: string,
 ): string[] {
   const named = namedDirectories(command, flags, positionals);
-  const config = flags.text("config");
-  const properties = config === undefined ? null : readPropertiesFile("config", config).properties;
-  const ofMetadata = properties?.get("metadata.log.dir")?.trim() ?? "";
-  const dirs = [...new Set([ofMetadata, ...named].filter((dir) => dir !== "").map(realPath))];
+  const dirs = [...new Set(named.map(realPath))];
   const all = [...dirs, realPath(folder)];
   for (const [at, outer] of all.entries()) {
     const inner = all.find((path, other) => other !== at && `${path}/`.startsWith(`${outer}/`));

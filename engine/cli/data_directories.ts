@@ -1,11 +1,12 @@
 import { UsageError } from "../model/errors.ts";
+import { withMetadataDirectory } from "../model/metadata_directory.ts";
 import type { Flag, Flags } from "./command.ts";
 import { readPropertiesFile } from "./properties_file.ts";
 
 export const DIRECTORIES = "DIR...";
 
 export const DIRECTORIES_FLAG: Readonly<Record<string, Flag>> = {
-  config: { kind: "text", value: "FILE", help: "a server.properties: all directories in its log.dirs" },
+  config: { kind: "text", value: "FILE", help: "a server.properties: its log.dirs and metadata.log.dir" },
 };
 
 /** The data directories that a command is about, as they were written. Throws UsageError without any. */
@@ -23,7 +24,8 @@ export function namedDirectories(
   // Only this much: the file may be of a Kafka with properties that would be refused here.
   const { properties } = readPropertiesFile("config", path);
   const directories = directoriesIn(properties.get("log.dirs")) ?? directoriesIn(properties.get("log.dir"));
-  if (directories !== null) return directories;
+  const all = withMetadataDirectory(directories ?? [], properties.get("metadata.log.dir")?.trim() ?? null);
+  if (all.length > 0) return all;
   throw new UsageError(`--config ${path}: it has no log.dirs: name the data directory itself`);
 }
 

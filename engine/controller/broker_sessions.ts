@@ -105,6 +105,11 @@ export class BrokerSessions {
     return (this.#sessions.get(brokerId)?.heardMs ?? -Infinity) > ms;
   }
 
+  /** It has sent this controller a heartbeat, and not merely been given a session at an election. */
+  hasReported(brokerId: number): boolean {
+    return (this.#sessions.get(brokerId)?.metadataOffset ?? -1) >= 0;
+  }
+
   /** Its process has ended: another one need not wait. */
   died(brokerId: number): void {
     this.fenced(brokerId);

@@ -182,7 +182,8 @@ export class Controller {
     const known = metadata.latest.brokers.get(brokerId);
     const isAlive = known !== undefined && this.#sessions.isAlive(brokerId, known.epoch, clock.monotonicMs());
     const { nextOffset } = metadata;
-    const context = { clusterId, isAlive, nextOffset };
+    const hasReported = (id: number): boolean => this.#sessions.hasReported(id);
+    const context = { clusterId, isAlive, nextOffset, hasReported };
     const attempted = attempt(() => registerBroker(this.#view(), registration, context));
     if ("refusal" in attempted) {
       throw new KafkaError(attempted.refusal.errorCode, attempted.refusal.errorMessage ?? "refused");

@@ -74,10 +74,24 @@ export function beginShutdown(view: ClusterView, brokerId: number): MetadataReco
 /**
  * A new process has taken the place of the one that was registered. `wasClean`: the last one had stored all
  * that it had acknowledged; without that it is no eligible leader any more.
+ *
+ * After an outage of the whole cluster the other members of an ISR may be dead, though not fenced yet. A
+ * clean broker stays in such an ISR, or the partition would be left to brokers that may never return.
  */
-export function replaceIncarnation(view: ClusterView, brokerId: number, wasClean: boolean): MetadataRecord[] {
+export function replaceIncarnation(
+  view: ClusterView,
+  brokerId: number,
+  wasClean: boolean,
+  hasReported: (brokerId: number) => boolean = () => true,
+): MetadataRecord[] {
   const after = view.without(brokerId);
-  if (wasClean) return leaveSets(after, brokerId);
+  if (wasClean) {
+    return changes(after, ({ isr }) => isr.includes(brokerId), ({ isr }) => {
+      const others = isr.filter((id) => id !== brokerId);
+      const isRelieved = others.length === 0 || others.some((id) => after.isInService(id) && hasReported(id));
+      return isRelieved ? { isr: others } : {};
+    });
+  }
   return changes(after, (partition) => isInSets(partition, brokerId), (partition) => ({
     isr: partition.isr.filter((id) => id !== brokerId),
     lostReplicas: [brokerId],

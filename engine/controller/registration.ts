@@ -29,6 +29,8 @@ export interface RegistrationContext {
   readonly isAlive: boolean;
   /** Where the next record goes. */
   readonly nextOffset: number;
+  /** Whether this controller has had a heartbeat from a broker. Absent: from all. */
+  readonly hasReported?: (brokerId: number) => boolean;
 }
 
 export interface PlannedRegistration {
@@ -69,7 +71,9 @@ export function registerBroker(
     return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
   }
   const wasClean = known === undefined || known.epoch === registration.previousEpoch;
-  const records = isNewIncarnation && known !== undefined ? replaceIncarnation(view, brokerId, wasClean) : [];
+  const records = isNewIncarnation && known !== undefined
+    ? replaceIncarnation(view, brokerId, wasClean, context.hasReported)
+    : [];
   const brokerEpoch = isNewIncarnation ? context.nextOffset + records.length : known!.epoch;
   const version = registerBrokerVersion(image.metadataVersion);
   records.push({

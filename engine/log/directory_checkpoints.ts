@@ -86,9 +86,10 @@ export class DirectoryCheckpoints {
 
   /**
    * Drops lines of partitions that are not there: deleted just before a crash, say. A topic of the same
-   * name must not inherit them.
+   * name must not inherit them. Returns whether there were any.
    */
-  keepOnly(isThere: (topic: string, partition: number) => boolean): void {
+  keepOnly(isThere: (topic: string, partition: number) => boolean): boolean {
+    const before = this.#forgotten;
     for (const file of this.#files()) {
       const isGone = ({ topic, partition }: CheckpointEntry) => !isThere(topic, partition);
       for (const { topic, partition } of file.content.filter(isGone)) {
@@ -96,6 +97,7 @@ export class DirectoryCheckpoints {
         this.#forgottenAt.set(topic, ++this.#forgotten);
       }
     }
+    return this.#forgotten > before;
   }
 
   forget(topic: string, partition: number): void {

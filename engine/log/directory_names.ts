@@ -95,3 +95,6 @@ function hexOf(id: Uuid): string {
   uuidToBytes(id, bytes);
   return Buffer.from(bytes).toString("hex");
 }
+
+/** See store/crash_notes.ts. Kafka ignores a file of this name. */
+export const CRASH_NOTE_FILE = "millrace.epoch";

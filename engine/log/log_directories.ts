@@ -69,19 +69,35 @@ interface Member extends MemberDirectory {
 export class LogDirectories implements LogStorage {
   readonly cleaner = { configure: (settings: CleanerSettings) => this.#configureCleaners(settings) };
   readonly #members: readonly Member[];
+  /** Those that may hold partitions. */
+  readonly #holders: readonly Member[];
   readonly #first: LogDirectory;
   readonly #leftOut: readonly LeftOut[];
   #missing: readonly Uuid[] = [];
   /** A crash came between the last steps of a move: they have an equal folder elsewhere. */
   readonly #twins: (PartitionName & { readonly directory: LogDirectory })[] = [];
 
-  /** Throws DataDirectoryError when a partition lies in two of them. */
-  constructor(members: readonly MemberDirectory[], leftOut: readonly LeftOut[] = []) {
+  /**
+   * `isFirstApart`: the first holds only the metadata log. Throws DataDirectoryError when a partition lies
+   * there, or in two of them.
+   */
+  constructor(members: readonly MemberDirectory[], leftOut: readonly LeftOut[] = [], isFirstApart = false) {
     assert(members.length > 0, "no directories");
     this.#leftOut = leftOut;
     this.#members = members.map((member) => ({ ...member, id: null, expected: new Set() }));
     this.#first = members[0]!.directory;
+    this.#holders = this.#members.slice(isFirstApart ? 1 : 0);
+    if (isFirstApart) this.#checkApart();
     this.#findDoubles();
+  }
+
+  #checkApart(): void {
+    const { dir, partitionCount } = this.#first;
+    if (partitionCount > 0) {
+      throw new DataDirectoryError("FOREIGN", `metadata.log.dir ${dir} has partitions: add it to log.dirs`);
+    }
+    if (this.#holders.length > 0) return;
+    throw new DataDirectoryError("READ_ONLY", `none of log.dirs can be opened: ${this.#leftOut[0]!.reason}`);
   }
 
   #findDoubles(): void {
@@ -144,7 +160,7 @@ export class LogDirectories implements LogStorage {
     if (home !== null) return home.id!;
     if (named !== undefined && this.#isMissing(named)) return named;
     const name = partitionDirectoryName(topic, partition);
-    const member = this.#members.find(({ id }) => id === named) ??
+    const member = this.#holders.find(({ id }) => id === named) ??
       this.#members.find(({ expected }) => expected.has(name)) ??
       this.#emptiest();
     for (const { expected } of this.#members) expected.delete(name);
@@ -161,9 +177,9 @@ export class LogDirectories implements LogStorage {
 
   /** Of those whose disk works. */
   #emptiest(): Member {
-    const working = this.#members.filter(({ disk }) => disk.fault === null);
+    const working = this.#holders.filter(({ disk }) => disk.fault === null);
     const size = ({ directory, expected }: Member) => directory.partitionCount + expected.size;
-    return (working.length > 0 ? working : this.#members).reduce((best, one) =>
+    return (working.length > 0 ? working : this.#holders).reduce((best, one) =>
       (size(one) < size(best) ? one : best));
   }
 
@@ -177,18 +193,18 @@ export class LogDirectories implements LogStorage {
   }
 
   get wasCleanlyClosed(): boolean {
-    return this.lastStop === "clean";
+    return this.lastStop === "clean" && this.#first.lastStop !== "unclean";
   }
 
-  /** One that is new among others says nothing. */
+  /** One that is new among others says nothing; nor does metadata.log.dir, where Kafka leaves no marker. */
   get lastStop(): LastStop {
-    const stops = this.#directories().map(({ lastStop }) => lastStop);
+    const stops = this.#holders.map(({ directory }) => directory.lastStop);
     if (stops.includes("unclean")) return "unclean";
     return stops.includes("clean") ? "clean" : "none";
   }
 
   get previousBrokerEpoch(): number {
-    const [epoch, ...others] = this.#directories().map(({ previousBrokerEpoch }) => previousBrokerEpoch);
+    const [epoch, ...others] = this.#holders.map(({ directory }) => directory.previousBrokerEpoch);
     return others.every((other) => other === epoch) ? epoch! : NO_BROKER_EPOCH;
   }
 
@@ -323,8 +339,8 @@ export class LogDirectories implements LogStorage {
     return closed.every((isClean) => isClean);
   }
 
-  abandon(isUnchanged: boolean): void {
-    abandonAll(this.#directories(), isUnchanged);
+  abandon(isUnchanged: boolean, keepsPageCache = false): void {
+    abandonAll(this.#directories(), isUnchanged, keepsPageCache);
   }
 
   #directories(): LogDirectory[] {
@@ -350,12 +366,12 @@ export class LogDirectories implements LogStorage {
 
   /** What is in none of them is asked of the first, which says so. */
   #homeOf(topic: string, partition: number): LogDirectory {
-    return this.#find(topic, partition)?.directory ?? this.#first;
+    return (this.#find(topic, partition) ?? this.#holders[0]!).directory;
   }
 
   /** Together they read and write no more than one alone may. */
   #configureCleaners(settings: CleanerSettings): void {
-    const ioBytesPerSecond = settings.ioBytesPerSecond / this.#members.length;
+    const ioBytesPerSecond = settings.ioBytesPerSecond / this.#holders.length;
     const share = { ...settings, ioBytesPerSecond };
     for (const directory of this.#directories()) directory.cleaner.configure(share);
   }
@@ -375,11 +391,15 @@ function areTwins(one: MemberDirectory, other: MemberDirectory, name: string): b
 }
 
 /** Lets go of all of them, whatever one says; throws the first error. */
-export function abandonAll(directories: readonly LogDirectory[], isUnchanged: boolean): void {
+export function abandonAll(
+  directories: readonly LogDirectory[],
+  isUnchanged: boolean,
+  keepsPageCache = false,
+): void {
   let first: unknown = null;
   for (const directory of directories) {
     try {
-      directory.abandon(isUnchanged);
+      directory.abandon(isUnchanged, keepsPageCache);
     } catch (error) {
       first ??= error;
     }

@@ -85,6 +85,8 @@ export class LogDirectory {
   readonly lastStop: LastStop;
   /** The broker epoch of the run before, if that one closed cleanly and had one; else -1. */
   readonly previousBrokerEpoch: number;
+  /** When it was opened, its checkpoint files named partitions that have no folder. */
+  readonly lacksFolders: boolean;
   readonly space: SpaceGuard;
   readonly #environment: LogEnvironment;
   readonly #disk: Disk;
@@ -142,7 +144,7 @@ export class LogDirectory {
     this.lastStop = state.meta === null ? "none" : marker === null ? "unclean" : "clean";
     this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
     this.#register(state);
-    this.#checkpoints.keepOnly((topic, partition) => this.#find(topic, partition) !== null);
+    this.lacksFolders = this.#checkpoints.keepOnly((topic, index) => this.#find(topic, index) !== null);
     const { freeBytesFloor } = options.settings;
     this.space = new SpaceGuard(this.#environment, this.dir, freeBytesFloor, this.#logger);
     this.#upkeep = new DirectoryUpkeep({
@@ -193,6 +195,11 @@ export class LogDirectory {
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error; // the next start takes longer
     }
+  }
+
+  /** See DiskLock. */
+  get pageCache(): string | null {
+    return this.#lock.pageCache;
   }
 
   /** Begins the background work. `source` says what the metadata knows of each partition. */
@@ -584,7 +591,7 @@ export class LogDirectory {
    * Lets go of a directory that turned out not to be for this program, before `start`. `isUnchanged`:
    * nothing was written to it since `open`; the marker that was there comes back then.
    */
-  abandon(isUnchanged: boolean): void {
+  abandon(isUnchanged: boolean, keepsPageCache = false): void {
     assert(!this.#isClosed, "a directory that is closed is abandoned", this.dir);
     this.#isClosed = true;
     this.#environment.stall.stop();
@@ -597,7 +604,9 @@ export class LogDirectory {
     } finally {
       this.#environment.syncer.stop();
       this.#disk.closeIdle();
-      this.#lock.unlinkAndRelease();
+      // `pageCache` names the lock file, so a new one would be another page cache.
+      if (keepsPageCache) this.#lock.release();
+      else this.#lock.unlinkAndRelease();
     }
   }
 

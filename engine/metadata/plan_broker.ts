@@ -70,12 +70,12 @@ export function planStop(image: MetadataImage, nodeId: number): MetadataRecord[]
 
 /**
  * Throws DataDirectoryError FOREIGN when this directory is not all there is of its cluster's data.
- * `hasOthers`: more directories of this node were named.
+ * `hasOthers`: more directories of this node were named. `directoryId` null: it holds only metadata.
  */
 export function checkWhole(
   image: MetadataImage,
   nodeId: number,
-  directoryId: Uuid,
+  directoryId: Uuid | null,
   hasOthers = false,
 ): void {
   const others = [...image.brokers.keys()].filter((id) => id !== nodeId);
@@ -89,7 +89,7 @@ export function checkWhole(
     const advice = "name all of them in log.dirs";
     throw foreign(`its broker keeps data in ${directories.length} directories: ${advice}`);
   }
-  if (directories.length > 0 && !directories.includes(directoryId)) {
+  if (directoryId !== null && directories.length > 0 && !directories.includes(directoryId)) {
     throw foreign(`its metadata speaks of the directory ${directories[0]}, but this is ${directoryId}`);
   }
 }

@@ -19,6 +19,7 @@ import { clusterRole, isMemberConfig } from "./member_config.ts";
 import type { TopicConfigDefinition } from "./topic_config.ts";
 import { toLogConfig } from "./topic_config.ts";
 import { isWithoutEffect } from "./without_effect.ts";
+import { withMetadataDirectory } from "./metadata_directory.ts";
 
 type Texts = ReadonlyMap<string, string>;
 const NOTHING: Texts = new Map();
@@ -155,10 +156,16 @@ export class BrokerConfig {
 
   /** All data directories as written, that with the metadata log first. */
   get dataDirectories(): readonly string[] {
-    const directories = (this.#value("log.dirs") ?? this.#value("log.dir") ?? []) as readonly string[];
-    const first = this.#value("metadata.log.dir");
-    if (!directories.includes(first as string)) return directories;
-    return [first as string, ...directories.filter((directory) => directory !== first)];
+    return withMetadataDirectory(this.#logDirectories, this.text("metadata.log.dir"));
+  }
+
+  /** metadata.log.dir is none of log.dirs: the first of `dataDirectories` holds no partitions. */
+  get isMetadataApart(): boolean {
+    return this.dataDirectories.length > this.#logDirectories.length;
+  }
+
+  get #logDirectories(): readonly string[] {
+    return (this.#value("log.dirs") ?? this.#value("log.dir") ?? []) as readonly string[];
   }
 
   number(name: NumberConfigName): number {

@@ -14,6 +14,7 @@ export interface JudgedConfig {
   readonly nodeId: number;
   readonly dataDirectory: string | null;
   readonly dataDirectories: readonly string[];
+  readonly isMetadataApart: boolean;
   readonly listeners: ListenerSettings;
   /** The names of all values that somebody set. */
   readonly setNames: ReadonlySet<string>;
@@ -73,10 +74,10 @@ function* directoryOf(config: JudgedConfig): Iterable<Contradiction> {
   if (config.dataDirectory === null && names.some((name) => config.setNames.has(name))) {
     yield harmful(names, "log.dirs is empty: name the data directory, as with --dir");
   }
-  const metadataDir = config.text("metadata.log.dir");
-  if (metadataDir !== null && metadataDir !== "" && !config.dataDirectories.includes(metadataDir)) {
-    const text = "metadata lives in a data directory; leave it unset, or name one of log.dirs";
-    yield harmful(["metadata.log.dir"], `metadata.log.dir=${metadataDir}: ${text}`);
+  const isControllerOnly = config.effectiveText("process.roles")?.trim() === "controller";
+  if (config.isMetadataApart && config.dataDirectories.length === 1 && !isControllerOnly) {
+    const text = "metadata.log.dir holds only the metadata log: name a directory for partitions in log.dirs";
+    yield harmful(["metadata.log.dir"], text);
   }
 }
 

@@ -96,7 +96,7 @@ const DEFINITIONS = [
   define("max.incremental.fetch.session.cache.slots", "int", "1000", "Fetch sessions that are remembered.", { check: atLeast(0) }),
   define("max.request.partition.size.limit", "int", "2000", "Partitions in one answer of DescribeTopicPartitions.", { check: atLeast(1) }),
   topicDefault("message.max.bytes", "int", "max.message.bytes"),
-  define("metadata.log.dir", "string", null, "The data directory with the metadata log; the first in log.dirs when not set."),
+  define("metadata.log.dir", "string", null, "The directory with the metadata log, in log.dirs or apart from them; the first in log.dirs when not set."),
   define("metadata.log.max.record.bytes.between.snapshots", "long", "20971520", "Bytes of metadata records after which a snapshot is written.", { check: atLeast(1) }),
   define("metadata.log.max.snapshot.interval.ms", "long", "3600000", "The age of changes after which a metadata snapshot is written; 0 never.", { check: atLeast(0) }),
   define("metadata.log.segment.bytes", "int", "1073741824", "The size of one segment of the metadata log.", { check: atLeast(8_388_608) }),

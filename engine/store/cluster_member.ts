@@ -1,3 +1,4 @@
+import type { Uuid } from "../base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
 import type { HeartbeatAnswer } from "../controller/controller.ts";
@@ -7,6 +8,7 @@ import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
 import type { EndpointImage, FeatureRange } from "../metadata/image.ts";
+import { recordsDirectories } from "../metadata/record_versions.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import { Impairment } from "../model/impairment.ts";
@@ -83,6 +85,8 @@ export class ClusterMember {
   #registration: BrokerRegistration | null = null;
   #metadata: FollowedMetadata | null = null;
   #wantsFence = true;
+  /** The controller has not taken `#registration` yet. */
+  #mustRegister = false;
   /** Its disk takes nothing any more, and others can go on without it. */
   #mustStandBack = () => false;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
@@ -115,7 +119,7 @@ export class ClusterMember {
   }
 
   /** For Store.openMember. */
-  async join({ directories, directory, previousEpoch }: Joining): Promise<Joined> {
+  async join({ directories, directory, directoryId, previousEpoch }: Joining): Promise<Joined> {
     const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
     const incarnationId = random.uuid();
     this.#registration = {
@@ -132,8 +136,11 @@ export class ClusterMember {
     const metadata = await this.#options.followMetadata();
     this.#metadata = metadata;
     const selfFencing = new SelfFencing(nodeId);
-    // Of another disk than that with the metadata log the controller hears, and takes its partitions alone.
-    this.#mustStandBack = () => directories.failedIds().includes(directories.ids[0]!) ||
+    // Otherwise the controller knows which partitions lay on a failed disk, and takes only those.
+    const isCrippled = (failed: readonly Uuid[]): boolean => failed.includes(directoryId) ||
+      failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion) ||
+      directories.ids.every((id) => failed.includes(id));
+    this.#mustStandBack = () => isCrippled(directories.failedIds()) ||
       !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
     for (const disk of directories.disks) disk.onFault(() => void this.#beat());
     void this.#beat();
@@ -152,7 +159,16 @@ export class ClusterMember {
       const image = () => node.image;
       return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, image, checkpointedHighWatermark });
     };
-    return { metadata, roles, peers: this.#peers };
+    return { metadata, roles, peers: this.#peers, retractCleanShutdown: () => this.#retractCleanShutdown() };
+  }
+
+  /** Only a new incarnation can tell the controller; no heartbeat goes out, or unfences it, before that. */
+  #retractCleanShutdown(): number {
+    const { logger, random } = this.#options;
+    logger.warn("recovery found damage: this broker registers again, as one that may have lost records");
+    this.#registration = { ...this.#registration!, incarnationId: random.uuid(), previousEpoch: -1 };
+    this.#mustRegister = true;
+    return this.#epoch;
   }
 
   #reportImpairments(node: ServedNode, directory: Joining["directory"]): void {
@@ -208,7 +224,16 @@ export class ClusterMember {
     if (other === undefined || other.epoch <= this.#epoch || !other.fenced) return false;
     const isOwn = ({ host, port }: EndpointImage) =>
       endpoints.some((own) => own.host === host && own.port === port);
-    return other.logDirs.includes(logDirs[0]!) && other.endpoints.every(isOwn);
+    // Below metadata.version 3.7-IV2 a registration names no directories.
+    const hasSameDisk = other.logDirs.length === 0 || other.logDirs.includes(logDirs[0]!);
+    return hasSameDisk && other.endpoints.every(isOwn);
+  }
+
+  /** metadata.version has been raised to one that records directories since this broker registered. */
+  #lacksDirectories(): boolean {
+    const { brokers, metadataVersion } = this.#metadata!.image;
+    const own = brokers.get(this.#options.nodeId);
+    return own?.epoch === this.#epoch && own.logDirs.length === 0 && recordsDirectories(metadataVersion);
   }
 
   async #beat(): Promise<void> {
@@ -222,7 +247,10 @@ export class ClusterMember {
     const sentMs = clock.monotonicMs();
     this.#heardMs ??= sentMs;
     try {
-      if (this.#isDisplaced()) {
+      if (this.#mustRegister) {
+        this.#epoch = await controller.registerBroker(this.#registration!);
+        this.#mustRegister = false;
+      } else if (this.#isDisplaced()) {
         this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
         this.#options.logger.warn("registered again: a late request of an earlier process took this place");
       }
@@ -241,6 +269,8 @@ export class ClusterMember {
       if (answer.shouldShutDown) {
         this.#left.resolve();
         this.stop();
+      } else if (this.#lacksDirectories()) {
+        this.#epoch = await controller.registerBroker(this.#registration!);
       }
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error; // the next one may get through

@@ -40,7 +40,8 @@ const RETRY_MS = 1_000;
 export class DirectoryAssignments {
   readonly #options: DirectoryAssignmentsOptions;
   readonly #due = new Map<string, Due>();
-  #isTelling = false;
+  /** Null: nothing is being told. */
+  #telling: Promise<void> | null = null;
   #isStopped = false;
 
   constructor(options: DirectoryAssignmentsOptions) {
@@ -56,6 +57,15 @@ export class DirectoryAssignments {
   follow(image: MetadataImage, changedTopics: Iterable<Uuid>): void {
     for (const id of changedTopics) this.#look(image, image.topicById(id)!);
     this.#tell(image);
+  }
+
+  /** Resolves when the controller has taken what is due, or after `msMax`. */
+  async told(msMax: number): Promise<void> {
+    if (this.#telling === null) return;
+    const late = Promise.withResolvers<void>();
+    const cancel = this.#options.clock.after(msMax, late.resolve);
+    await Promise.race([this.#telling, late.promise]);
+    cancel();
   }
 
   stop(): void {
@@ -77,10 +87,9 @@ export class DirectoryAssignments {
 
   /** What is due waits until metadata.version can record it. */
   #tell({ metadataVersion }: MetadataImage): void {
-    if (this.#isTelling || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
-    this.#isTelling = true;
-    void this.#tellAll().finally(() => {
-      this.#isTelling = false;
+    if (this.#telling !== null || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
+    this.#telling = this.#tellAll().finally(() => {
+      this.#telling = null;
     });
   }
 

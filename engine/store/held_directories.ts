@@ -64,7 +64,8 @@ export function holdAll(holding: Holding): Held {
     }
     refuseMisplaced(first.dir, places.slice(1));
     refuseNewFirst(first, others);
-    const several = new LogDirectories([{ directory: first, disk: holding.disk }, ...others], leftOut);
+    const members = [{ directory: first, disk: holding.disk }, ...others];
+    const several = new LogDirectories(members, leftOut, holding.config.isMetadataApart);
     return { directory: several, first, environment, others, places, several };
   } catch (error) {
     abandonAll([first, ...others.map(({ directory }) => directory)], true);

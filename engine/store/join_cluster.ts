@@ -52,6 +52,9 @@ export interface MemberStore {
   readonly failed: Promise<never>;
 }
 
+/** How long a start waits for the controller to learn of a replaced disk. */
+const ASSIGN_MS_MAX = 2_000;
+
 /**
  * Opens the data directory of a broker whose configuration names the controllers of a cluster, and registers
  * it there. Resolves when its metadata has caught up with that; it is in service after `member.ready()`.
@@ -250,6 +253,8 @@ class ClusterConnection {
       directories.follow(image, [...delta.changedTopics, ...changedTiering(image, delta)]);
     });
     directories.begin(source.image);
+    // Kafka's controller elects at the unfencing, but not at an assignment that follows it.
+    await directories.told(ASSIGN_MS_MAX);
     return metadata;
   }
 

@@ -11,6 +11,7 @@ import { directoryIdOf, formatFurther } from "../metadata/format.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { PlaceOf } from "../metadata/place_replicas.ts";
 import type { SeveralDirectories } from "../metadata/plan_broker.ts";
+import type { BrokerConfig } from "../model/broker_config.ts";
 import { DataDirectoryError, DiskFault } from "../model/errors.ts";
 import { hasMetadataFiles } from "./lost_metadata.ts";
 
@@ -23,7 +24,7 @@ export interface DirectoryPlace {
 
 /** The data directories of a broker, as its cluster has to know them. */
 export interface BrokerDirectories {
-  /** The first has the metadata log. */
+  /** Of those that may hold partitions: what the broker registers. */
   readonly ids: readonly Uuid[];
   readonly placeOf: PlaceOf;
   /** Of those that take nothing any more. */
@@ -118,8 +119,9 @@ export function identifyDirectories(
   others: readonly MemberDirectory[],
   identity: NodeIdentity,
   missing: readonly Uuid[],
-  { clock, random }: { readonly clock: Clock; readonly random: Random },
+  options: { readonly clock: Clock; readonly random: Random; readonly config: BrokerConfig },
 ): SeveralDirectories {
+  const { clock, config, random } = options;
   const ids = [identity.directoryId, ...others.map(({ directory, disk }) => {
     const parts = { clock, random, disk, dir: directory.dir, ...identity };
     directory.meta ??= formatFurther(parts);
@@ -133,5 +135,5 @@ export function identifyDirectories(
   }
   directories.identify(ids, missing);
   const placeOf: PlaceOf = (topic, partition, named) => directories.settle(topic, partition, named);
-  return { ids: [...ids, ...missing], placeOf };
+  return { ids: [...ids.slice(config.isMetadataApart ? 1 : 0), ...missing], placeOf };
 }

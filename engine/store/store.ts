@@ -7,6 +7,7 @@ import { keepProcessAlive } from "../io/keep_alive.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
 import type { LogDirectories, LogStorage } from "../log/log_directories.ts";
+import { NO_BROKER_EPOCH } from "../log/clean_shutdown.ts";
 import type { DirectoryFigures, LastStop } from "../log/log_directory.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
@@ -37,6 +38,8 @@ import { ReplicaMoves } from "./replica_moves.ts";
 import { ServedTopics, withDynamicConfigs } from "./served_topics.ts";
 import type { ServedTopicsOptions } from "./served_topics.ts";
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
+import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
+import { CrashNotes } from "./crash_notes.ts";
 import {
   identifyDirectories,
   missingDirectories,
@@ -87,7 +90,7 @@ interface StoreParts {
 /** A broker on its way into a cluster, as its data directory tells of it. */
 export interface Joining {
   readonly directoryId: Uuid;
-  /** Of the clean stop before; -1: there was none. */
+  /** Of the run before, if that has lost nothing that it acknowledged; else -1. */
   readonly previousEpoch: number;
   readonly directory: LogStorage;
   /** Of the first directory, which has the metadata log. */
@@ -100,6 +103,8 @@ export interface Joined {
   readonly metadata: StoreMetadata;
   readonly roles: NonNullable<ServedTopicsOptions["roles"]>;
   readonly peers: Peers;
+  /** Recovery has disproved `previousEpoch`. Returns the broker epoch that was registered with it. */
+  readonly retractCleanShutdown: () => number;
   /** Absent: the controller plans what it is sent. */
   readonly controller?: RemoteController;
   /** Called when a replica of the topic has changed directories. */
@@ -130,6 +135,8 @@ export class Store extends Administration {
   readonly directoryId: Uuid;
   /** All data directories. The first is `dir`, on `disk`. */
   readonly directories: readonly DirectoryPlace[];
+  /** Those that may hold partitions: log.dirs. */
+  readonly logDirectories: readonly DirectoryPlace[];
   readonly partitions: LazyPartitions;
   /** Null: this node is the whole cluster. */
   readonly peers: Peers | null;
@@ -147,6 +154,10 @@ export class Store extends Administration {
   readonly #creating = new Map<string, Promise<Outcome>>();
   #users = 1;
   #closing: Promise<void> | null = null;
+  /** Null: this node is the whole cluster. */
+  #notes: CrashNotes | null = null;
+  /** A clean stop must not vouch for this broker epoch. */
+  #retractedEpoch = NO_BROKER_EPOCH;
 
   /**
    * Opens a data directory, which is made and formatted when there is none. Throws DataDirectoryError
@@ -188,10 +199,11 @@ export class Store extends Administration {
         dir,
         nodeId: identity.nodeId,
         // Whoever adopts goes on behind damage: recovery cuts it off.
-        cleanStop: first.wasCleanlyClosed && adopt === undefined,
+        cleanStop: (config.isMetadataApart ? directory : first).wasCleanlyClosed && adopt === undefined,
         settings: metadataLogSettings(config),
         check: (image) => {
-          checkServable(dir, image, identity, several !== null);
+          const directoryId = config.isMetadataApart ? null : identity.directoryId; // not registered then
+          checkServable(dir, image, { ...identity, directoryId }, several !== null);
           if (several !== null) missing = missingDirectories(image, identity, others);
           if (adopt === undefined) refuseDamage(disk, directory, image);
         },
@@ -249,6 +261,8 @@ export class Store extends Administration {
     const expected = { clusterId, nodeId: config.nodeId };
     const held = { ...options, hasPeers: true, expected, configNow: () => store?.config ?? config };
     const { directory, environment, first, others, places, several } = holdAll(held);
+    const notes = new CrashNotes([{ directory: first, disk }, ...others]);
+    const killedEpoch = directory.lastStop === "unclean" ? notes.read() : NO_BROKER_EPOCH;
     try {
       const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
       const { directoryId } = identity;
@@ -260,12 +274,18 @@ export class Store extends Administration {
         const failedIds = () => several.failedIds();
         directories = { ids, placeOf, failedIds, disks: places.map((place) => place.disk) };
       }
-      const previousEpoch = directory.previousBrokerEpoch;
+      const previousEpoch = Math.max(directory.previousBrokerEpoch, killedEpoch);
       const joined = await join({ directoryId, previousEpoch, directory, environment, directories });
       store = new Store({ options, environment, directory, places, several, ...identity, ...joined });
+      store.#notes = notes;
+      if (killedEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory)) {
+        store.#retractedEpoch = joined.retractCleanShutdown();
+      }
+      keepCrashNotes(store, notes);
       return store;
     } catch (error) {
-      directory.abandon(false);
+      // The first node back after an outage may give up waiting for a quorum: its notes stay valid.
+      directory.abandon(false, killedEpoch !== NO_BROKER_EPOCH);
       throw error;
     }
   }
@@ -281,6 +301,7 @@ export class Store extends Administration {
     this.nodeId = parts.config.nodeId;
     this.directoryId = parts.directoryId;
     this.directories = parts.places;
+    this.logDirectories = parts.places.slice(parts.several !== null && parts.config.isMetadataApart ? 1 : 0);
     this.peers = parts.peers;
     this.controller = parts.controller ?? null;
     const { config, roles } = parts;
@@ -447,7 +468,8 @@ export class Store extends Administration {
     this.peers?.stop();
     const epoch = this.image.brokers.get(this.nodeId)?.epoch;
     const isMetadataClosed = await metadata.close();
-    await directory.close(epoch, isMetadataClosed);
+    this.#notes?.write(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides
+    await directory.close(epoch === this.#retractedEpoch ? NO_BROKER_EPOCH : epoch, isMetadataClosed);
   }
 }
 

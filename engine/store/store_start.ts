@@ -106,7 +106,7 @@ export function afterwards(image: MetadataImage, records: readonly MetadataRecor
 export function checkServable(
   dir: string,
   image: MetadataImage,
-  identity: { readonly nodeId: number; readonly directoryId: Uuid },
+  identity: { readonly nodeId: number; readonly directoryId: Uuid | null },
   hasOthers = false,
 ): void {
   checkWhole(image, identity.nodeId, identity.directoryId, hasOthers);

@@ -140,3 +140,32 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
   serving.process.kill("SIGTERM");
   expect(await serving.end()).toBe(0);
 }, 60_000);
+
+test("metadata.log.dir apart from log.dirs holds the metadata log and no partition", async () => {
+  const [data, meta] = [newFolder(), newFolder()];
+  const file = join(root, "apart.properties");
+  writeFileSync(file, `log.dirs=${data}\nmetadata.log.dir=${meta}\n`);
+  const { client, serving } = await start(file);
+  const created = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
+    topics: [{ name: "t", numPartitions: PARTITIONS.length, replicationFactor: 1, assignments: [], configs: [] }],
+    timeoutMs: 10_000,
+  });
+  const { topicId } = created.topics[0]!;
+  await client.call({ request: produceRequest, response: produceResponse }, {
+    acks: -1,
+    timeoutMs: 10_000,
+    topicData: [{ topicId, partitionData: PARTITIONS.map((index) => ({ index, records: batchOf(["a"]) })) }],
+  });
+  const { results } = await client.call({ request: describeLogDirsRequest, response: describeLogDirsResponse }, { topics: null });
+  expect(results.map(({ logDir }) => logDir)).toEqual([data]);
+  const foldersOf = (dir: string): string[] => readdirSync(dir).filter((name) => /-\d$/.test(name)).sort();
+  expect([foldersOf(meta), foldersOf(data)]).toEqual([["__cluster_metadata-0"], PARTITIONS.map((index) => `t-${index}`)]);
+  client.close();
+  serving.process.kill("SIGKILL");
+  await serving.end();
+  const next = await start(file);
+  expect(await endsOf(next.client, topicId)).toEqual([1, 1, 1, 1, 1, 1]);
+  next.client.close();
+  next.serving.process.kill("SIGTERM");
+  await next.serving.end();
+});

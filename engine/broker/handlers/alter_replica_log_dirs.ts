@@ -55,7 +55,7 @@ function errorOf(call: Call, topic: string, partition: number, path: string): Er
   if (`${topic}-${partition}`.length + MOVING_SUFFIX_LENGTH > NAME_LENGTH_MAX) {
     return ErrorCode.INVALID_TOPIC_EXCEPTION;
   }
-  const place = store.directories.find(({ dir }) => dir === path);
+  const place = store.logDirectories.find(({ dir }) => dir === path);
   if (place === undefined) return ErrorCode.LOG_DIR_NOT_FOUND;
   if (place.disk.fault !== null) return ErrorCode.KAFKA_STORAGE_ERROR;
   const state = store.image.topic(topic)?.partitions[partition];

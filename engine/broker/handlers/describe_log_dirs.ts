@@ -29,7 +29,7 @@ async function handle(
   call: Call,
 ): Promise<AnswerOf<typeof describeLogDirsResponse>> {
   const { clock, store } = call.services;
-  const working = store.directories.filter(({ disk }) => disk.fault === null);
+  const working = store.logDirectories.filter(({ disk }) => disk.fault === null);
   const topicsOf = new Map(working.map(({ dir }): [string, Described] => [dir, new Map()]));
   if (working.length > 0) {
     await mapInTurns(clock, wanted(request, call), (partition) => {
@@ -49,7 +49,7 @@ async function handle(
     const partitionIndex = partition.index;
     add(topics, partition, { partitionIndex, partitionSize: bytesCopied, offsetLag, isFutureKey: true });
   }
-  const results = store.directories.map((place) => resultOf(place, topicsOf.get(place.dir)));
+  const results = store.logDirectories.map((place) => resultOf(place, topicsOf.get(place.dir)));
   return { errorCode: ErrorCode.NONE, results };
 }
 

@@ -26,6 +26,7 @@ import {
 } from "../checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE, formatCleanShutdown, parseCleanShutdown } from "../clean_shutdown.ts";
 import {
+  CRASH_NOTE_FILE,
   JOURNAL_DIRECTORY,
   LOCK_FILE,
   METADATA_LOG_DIRECTORY,
@@ -327,6 +328,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   LOCK_FILE,
   CLEAN_SHUTDOWN_FILE,
   RUN_NOTE_FILE,
+  CRASH_NOTE_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);
 

@@ -183,10 +183,12 @@ describe("every config that is honoured has a proof:", () => {
   test("of subscriptions to metrics", () => expect(unproven(CLIENT_METRICS_CONFIGS.values())).toEqual([]));
 });
 
-test("metadata.log.dir is one of the data directories or nothing", () => {
+test("metadata.log.dir is the first directory, in log.dirs or apart from them", () => {
   const parse = (dir: string) => parseBrokerConfig(new Map([["log.dirs", "/a,/b"], ["metadata.log.dir", dir]]));
   expect(parse("/a").config!.dataDirectories).toEqual(["/a", "/b"]);
   expect(parse("/b").config!.dataDirectories).toEqual(["/b", "/a"]);
   expect(parse("").config!.dataDirectory).toBe("/a");
-  expect(parse("/c").problems[0]).toContain("metadata lives in a data directory");
+  expect(parse("/b/").config).toMatchObject({ dataDirectories: ["/b", "/a"], isMetadataApart: false });
+  expect(parse("/c").config).toMatchObject({ dataDirectories: ["/c", "/a", "/b"], isMetadataApart: true });
+  expect(parseBrokerConfig(new Map([["metadata.log.dir", "/c"]])).problems[0]).toContain("name a directory for partitions");
 });

@@ -20,7 +20,7 @@ const STOP_TIMEOUT_MS = 180_000;
 /** Nothing here lives long enough for the second compiler to pay off. */
 const SHORT_LIVED = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 const TOOL_JAVA = ["-Xmx512M", ...SHORT_LIVED, "-Dmillrace.level=warn"];
-const BROKER_JAVA = ["-Xms512M", "-Xmx1G", ...SHORT_LIVED, "-Dmillrace.level=info"];
+export const BROKER_JAVA = ["-Xms512M", "-Xmx1G", ...SHORT_LIVED, "-Dmillrace.level=info"];
 const LOG_SETTINGS = join(import.meta.dir, "log4j2.properties");
 const READY = /Kafka Server started/;
 
@@ -68,10 +68,16 @@ export function kafkaLibraries(): string | null {
 /** Jars of Kafka and its tools, fetched once. Interrupted fetches leave no half-filled folder. */
 async function kafkaClassPath(): Promise<string[]> {
   const lib = classesDir();
+  await fetchJars("pom.xml", lib);
+  return [`-Dlog4j2.configurationFile=${LOG_SETTINGS}`, "-cp", `${lib}/*`];
+}
+
+/** The dependencies of a pom in this folder, unless `lib` is there. */
+export async function fetchJars(pom: string, lib: string): Promise<void> {
   if (!existsSync(lib)) {
     const work = join(cacheDir(), `fetch-${process.pid}`);
     mkdirSync(work, { recursive: true });
-    copyFileSync(join(import.meta.dir, "pom.xml"), join(work, "pom.xml"));
+    copyFileSync(join(import.meta.dir, pom), join(work, "pom.xml"));
     await mustFetch(
       ["mvn", "-q", "-B", "dependency:copy-dependencies", `-DoutputDirectory=${join(work, "lib")}`],
       { cwd: work, timeoutMs: 600_000 },
@@ -80,7 +86,6 @@ async function kafkaClassPath(): Promise<string[]> {
     await mustRun(["mv", "-T", join(work, "lib"), lib]);
     rmSync(work, { recursive: true, force: true });
   }
-  return [`-Dlog4j2.configurationFile=${LOG_SETTINGS}`, "-cp", `${lib}/*`];
 }
 
 let preparedClasses: Promise<string[]> | null = null;
