@@ -36,6 +36,7 @@ interface HostState {
   isOff: boolean;
   frozenUntilMs: number;
   refusesUntilMs: number;
+  dropsSynsUntilMs: number;
   /** Whom it does not reach. */
   readonly cuts: Set<HostState>;
 }
@@ -57,6 +58,8 @@ function isCut(from: HostState, to: HostState): boolean {
  *  - `powerOff(host)`: nobody says anything; when it is back, it knows nothing of old connections
  *  - `freeze(host)`: its system takes connections, and its process reads nothing
  *  - `refuse(host)`: a firewall turns new connections away, as if nobody listened
+ *  - `dropSyns(host)`: new connections get no answer, while old ones go on
+ *  - `holdConnections`: old connections go silent, as when a NAT has lost them, while new ones work
  */
 export class SimulatedNetwork {
   readonly time: SimulatedTime;
@@ -94,7 +97,7 @@ export class SimulatedNetwork {
   stateOf(host: string): HostState {
     let state = this.#hosts.get(host);
     if (state !== undefined) return state;
-    state = { isOff: false, frozenUntilMs: 0, refusesUntilMs: 0, cuts: new Set() };
+    state = { isOff: false, frozenUntilMs: 0, refusesUntilMs: 0, dropsSynsUntilMs: 0, cuts: new Set() };
     this.#hosts.set(host, state);
     return state;
   }
@@ -124,6 +127,15 @@ export class SimulatedNetwork {
 
   refuse(host: string, ms: number): void {
     this.stateOf(host).refusesUntilMs = this.time.nowMs + ms;
+  }
+
+  dropSyns(host: string, ms: number): void {
+    this.stateOf(host).dropsSynsUntilMs = this.time.nowMs + ms;
+  }
+
+  /** What these two hosts send on their present connections arrives after `ms`. */
+  holdConnections(one: string, other: string, ms: number): void {
+    for (const connection of this.#connections) if (connection.isBetween(one, other)) connection.hold(ms);
   }
 
   /** Of these two hosts. */
@@ -190,7 +202,8 @@ export class SimulatedNetwork {
         return reject(new NetError("ETIMEDOUT", `${to}:${port} does not answer`));
       }
       // A first packet that was lost is sent again after a second.
-      if (this.isCut(from, to) || this.isCut(to, from)) return void timers.after(1000, arrive);
+      const isDropped = this.time.nowMs < this.stateOf(to).dropsSynsUntilMs;
+      if (isDropped || this.isCut(from, to) || this.isCut(to, from)) return void timers.after(1000, arrive);
       const connection = this.#accept(from, to, port, events);
       if (connection === null) reject(new NetError("ECONNREFUSED", `nobody listens on ${to}:${port}`));
       else resolve(connection);
@@ -333,6 +346,11 @@ class Connection {
   request(bytes: Uint8Array): void {
     this.#up.delay(this.#network.delayOf?.(this.#ends.client, bytes) ?? 0);
     this.#up.send(bytes);
+  }
+
+  hold(ms: number): void {
+    this.#up.delay(ms);
+    this.#down.delay(ms);
   }
 
   isBetween(one: string, other: string): boolean {

@@ -9,17 +9,16 @@ import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../../engine/wire/api/08_offset_commit.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../engine/wire/api/09_offset_fetch.ts";
 import { initProducerIdRequest, initProducerIdResponse } from "../../engine/wire/api/22_init_producer_id.ts";
-import { endTxnRequest, endTxnResponse } from "../../engine/wire/api/26_end_txn.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { NoAnswer } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
 import type { History, Seen } from "./history.ts";
+import { ADD_PARTITIONS, END_TXN, OLD_VERSIONS } from "./transaction_steps.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const FETCH = { request: fetchRequest, response: fetchResponse } as const;
 const INIT = { request: initProducerIdRequest, response: initProducerIdResponse } as const;
-const END = { request: endTxnRequest, response: endTxnResponse } as const;
 const COMMIT_OFFSETS = { request: offsetCommitRequest, response: offsetCommitResponse } as const;
 const FETCH_OFFSETS = { request: offsetFetchRequest, response: offsetFetchResponse } as const;
 /** The last ones that name topics. */
@@ -62,7 +61,7 @@ abstract class Sender {
   }
 
   /** Until it is acknowledged. Resolves to its offset, -1 when it was there already. */
-  protected async send(partition: number, value: string, transactionalId: string | null): Promise<number> {
+  protected async send(partition: number, value: string, transactionalId: string | null, version = PRODUCE_BY_NAME): Promise<number> {
     const baseSequence = this.#sequences.get(partition) ?? 0;
     const attributes = transactionalId === null ? 0 : batch.TRANSACTIONAL_BIT;
     const records = [makeBatch([value], { ...this.identity!, baseSequence, attributes })];
@@ -70,7 +69,7 @@ abstract class Sender {
     for (;;) {
       const host = await this.caller.leaderOf(TOPIC, partition);
       try {
-        const answer = await this.caller.ask(host, PRODUCE, body, PRODUCE_BY_NAME);
+        const answer = await this.caller.ask(host, PRODUCE, body, version);
         const { baseOffset, errorCode } = answer.responses[0]!.partitionResponses[0]!;
         if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) {
           this.#sequences.set(partition, baseSequence + 1);
@@ -106,10 +105,13 @@ export class IdempotentProducer extends Sender {
 
 export class TransactionalProducer extends Sender {
   readonly #id: string;
+  readonly #keepsEpoch: boolean;
 
-  constructor(caller: Caller, history: History, id: string) {
+  /** `keepsEpoch`: it adds partitions itself and has one epoch for all its transactions, as librdkafka. */
+  constructor(caller: Caller, history: History, id: string, keepsEpoch = false) {
     super(caller, history);
     this.#id = id;
+    this.#keepsEpoch = keepsEpoch;
   }
 
   async run(
@@ -123,7 +125,8 @@ export class TransactionalProducer extends Sender {
       if (this.identity === null) await this.#init();
       for (const { partition, value } of sends) {
         values.push(value);
-        await this.send(partition, value, this.#id);
+        if (this.#keepsEpoch) await this.#add(partition);
+        await this.send(partition, value, this.#id, this.#keepsEpoch ? OLD_VERSIONS.produce : PRODUCE_BY_NAME);
         await this.caller.pause(pauseMs);
       }
       outcome = "unknown";
@@ -143,7 +146,20 @@ export class TransactionalProducer extends Sender {
 
   async #end(committed: boolean): Promise<void> {
     const body = { transactionalId: this.#id, ...this.identity!, committed };
-    this.become(await this.#ask((host) => this.caller.ask(host, END, body)));
+    if (this.#keepsEpoch) await this.#ask((host) => this.caller.ask(host, END_TXN, body, OLD_VERSIONS.endTxn));
+    else this.become(await this.#ask((host) => this.caller.ask(host, END_TXN, body)));
+  }
+
+  async #add(partition: number): Promise<void> {
+    const { producerEpoch, producerId } = this.identity!;
+    const body = {
+      v3AndBelowTransactionalId: this.#id, v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch,
+      v3AndBelowTopics: [{ name: TOPIC, partitions: [partition] }],
+    };
+    await this.#ask(async (host) => {
+      const answer = await this.caller.ask(host, ADD_PARTITIONS, body, OLD_VERSIONS.addPartitions);
+      return { errorCode: answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode };
+    });
   }
 
   async #ask<Answer extends { errorCode: number }>(ask: (host: string) => Promise<Answer>): Promise<Answer> {

@@ -57,6 +57,8 @@ export interface ClusterOptions extends MachineOptions {
   readonly brokers: number;
   /** Of every broker. */
   readonly properties?: Readonly<Record<string, string>>;
+  /** Of an older cluster, which has no other feature; absent: today's levels. */
+  readonly metadataVersion?: number | undefined;
   /** Every broker has a second data directory, on a disk of its own. */
   readonly hasSecondDirectory?: boolean;
 }
@@ -87,7 +89,8 @@ export class SimulatedCluster implements Cluster {
     });
     this.#metadata.lead();
     const config = configFrom(options.properties ?? {});
-    const features = Object.entries(FEATURES).map(([name, level]) => featureLevelRecord(name, level));
+    const levels = options.metadataVersion === undefined ? FEATURES : { "metadata.version": options.metadataVersion };
+    const features = Object.entries(levels).map(([name, level]) => featureLevelRecord(name, level));
     world.wait(this.#metadata.append(features));
     world.wait(this.#metadata.append(minIsrRecords(this.#metadata.latest, config)));
     this.controller = new Controller({
@@ -216,6 +219,7 @@ export class ClusterNode extends Machine {
     const store = await Store.openMember(options, (joining) => member.join(joining));
     if (!isAlive()) return; // killed meanwhile
     this.store = store;
+    this.watch.opened(store);
     this.broker = Broker.start(store, { ...parts, net });
     await member.ready();
   }
@@ -223,6 +227,7 @@ export class ClusterNode extends Machine {
   async stop(): Promise<void> {
     await this.member!.leave();
     await this.broker!.stop();
+    this.watch.closing(this.store!);
     await this.store!.close();
     this.gone();
   }

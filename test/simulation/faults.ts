@@ -63,6 +63,9 @@ const LATE_REQUESTS = [0, 1, 24, 26, 27, 27, 27, 27];
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
 const LATE_REQUESTS_MAX = 4;
 const LATE_MS_MIN = 2_000;
+/** Brokers give up on each other after five seconds. */
+const LATE_MS_MAX = 8_000;
+const HUNG_MS_MAX = 15_000;
 /** Its lower byte, in a frame. */
 export const API_KEY_AT = 5;
 
@@ -80,6 +83,7 @@ export class Faults {
   count = 0;
   /** When the last request that was held up arrives. */
   lateUntilMs = 0;
+  hungUntilMs = 0;
 
   constructor(options: FaultsOptions) {
     this.#options = options;
@@ -134,6 +138,13 @@ export class Faults {
       this.#tell(`${topic}-${index}: ${node.name} has cut its log, ${kind}`);
       kinds[kind]!();
     });
+  }
+
+  /** As an operator does between other work. */
+  restart(node: Machine): void {
+    if (this.#isCalm) return;
+    this.#tell(`restart ${node.name}`);
+    this.#stop(node);
   }
 
   /** Mends everything, and does no more harm. */
@@ -192,6 +203,12 @@ export class Faults {
       },
       "clock jump": () => node.jumpClock((chance.below(3_600) - 1_800) * 1000),
       reset: () => cluster.ways(node.name, other).forEach((way) => network.resetConnections(...way)),
+      "drop SYNs": () => network.dropSyns(chance.one(node.hosts), chance.below(CUT_MS_MAX)),
+      "silence connections": () => {
+        const ms = this.#lateMs();
+        for (const way of cluster.ways(node.name, other)) network.holdConnections(...way, ms);
+      },
+      "hung fsyncs": () => this.#hang(node),
       mend: () => network.mendAll(),
     };
     const kind = chance.one(Object.keys(kinds));
@@ -263,13 +280,19 @@ export class Faults {
       if (this.#isCalm || bytes[API_KEY_AT] !== key) return 0;
       if (--left === 0) network.delayOf = null;
       const sender = machines.find(({ hosts }) => hosts.includes(from));
-      const isKilled = sender !== undefined && chance.is(0.7);
-      const ms = LATE_MS_MIN + chance.below(CUT_MS_MAX);
+      const isKilled = sender !== undefined && chance.is(0.5);
+      const ms = this.#lateMs();
       this.#tell(`${findApi(key)!.name} of ${from} is ${ms} ms late${isKilled ? ", who starts anew" : ""}`);
-      this.lateUntilMs = Math.max(this.lateUntilMs, network.time.nowMs + ms);
       if (isKilled) this.#after(0, () => this.#kill(sender, 0));
       return ms;
     };
+  }
+
+  #lateMs(): number {
+    const { chance, cluster: { world: { time } } } = this.#options;
+    const ms = LATE_MS_MIN + chance.below(LATE_MS_MAX - LATE_MS_MIN);
+    this.lateUntilMs = Math.max(this.lateUntilMs, time.nowMs + ms);
+    return ms;
   }
 
   /** Nothing else happens meanwhile. */
@@ -310,7 +333,7 @@ export class Faults {
   #aim({ leader, replicas }: PartitionImage, where: string): void {
     const { chance, cluster } = this.#options;
     const leading = cluster.nodes[leader - 1];
-    if (leading === undefined) return;
+    if (leading === undefined || replicas.length === 1) return;
     const following = cluster.nodes[chance.one(replicas.filter((id) => id !== leader)) - 1]!;
     const kinds: Record<string, () => void> = {
       "leader dies": () => this.#kill(leading),
@@ -323,6 +346,7 @@ export class Faults {
       "leader and follower parted": () => this.#part(leading.name, following.name),
       "leader alone": () => this.#isolate(leading),
       "follower gets a batch of a later epoch": () => sendLaterEpoch(cluster.world.network, following.name),
+      "leader's fsyncs hang": () => this.#hang(leading),
       "follower's disk stands still": () => following.stallDisk(chance.below(STALL_MS_MAX)),
     };
     const kind = chance.one(Object.keys(kinds));
@@ -356,6 +380,13 @@ export class Faults {
   }
 
   // What there is
+
+  #hang(node: Machine): void {
+    const { chance, cluster: { world: { time } } } = this.#options;
+    const ms = chance.below(HUNG_MS_MAX);
+    this.hungUntilMs = Math.max(this.hungUntilMs, time.nowMs + ms);
+    node.stallDisk(ms);
+  }
 
   #cut(from: string, to: string): void {
     this.#cutFor(from, to, this.#options.chance.below(CUT_MS_MAX));

@@ -29,6 +29,8 @@ export class Invariants {
     const { nodes } = cluster;
     const image = newestImage(cluster);
     for (const node of nodes) {
+      const ofNode = node.watch.whatIsWrong(cluster.world.time.nowMs);
+      if (ofNode !== null) throw new Violation(`broker ${node.id}: ${ofNode}`);
       for (const partition of node.store?.partitions.opened() ?? []) {
         const wrong = this.#whatIsWrong(node, partition, image);
         if (wrong === null) continue;
@@ -38,7 +40,7 @@ export class Invariants {
   }
 
   #whatIsWrong(node: Machine, partition: Partition, image: MetadataImage): string | null {
-    const { highWatermark, leaderEpoch, leadership, log } = partition;
+    const { highWatermark, leaderEpoch, log } = partition;
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
     if (highWatermark < replica.committed) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
@@ -47,7 +49,7 @@ export class Invariants {
     if (log.stableOffset < past.committed && mayBeElected(node, partition, image)) {
       return `it may be elected with a log that is safe up to ${log.stableOffset}, and ${past.committed} is committed`;
     }
-    if (leadership === null) return null;
+    if (!partition.isLed) return null;
     past.committed = Math.max(past.committed, highWatermark);
     const leader = past.leaders[leaderEpoch] ??= node.id;
     return leader === node.id ? null : `broker ${leader} leads it, too`;

@@ -5,7 +5,7 @@ import type { CrashChoice } from "../../engine/io/disk_simulated_tree.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { NetError } from "../../engine/io/net.ts";
-import type { Net } from "../../engine/io/net.ts";
+import type { Net, SocketHandler } from "../../engine/io/net.ts";
 import type { Dialer } from "../../engine/io/tcp.ts";
 import { SimulatedClock } from "../../engine/io/time_simulated.ts";
 import type { MetadataImage } from "../../engine/metadata/image.ts";
@@ -14,6 +14,7 @@ import type { ClusterMember } from "../../engine/store/cluster_member.ts";
 import type { Store } from "../../engine/store/store.ts";
 import type { Chance } from "../support/chance.ts";
 import { NOW, native } from "../support/log_harness.ts";
+import { NodeWatch } from "./node_watch.ts";
 import { SimulatedCodecs } from "./world.ts";
 import type { SeededRandom, World } from "./world.ts";
 
@@ -66,6 +67,7 @@ export abstract class Machine {
   store: Store | null = null;
   broker: Broker | null = null;
   member: ClusterMember | null = null;
+  readonly watch = new NodeWatch();
   protected readonly world: World;
   readonly #options: MachineOptions;
   readonly #device: SeededRandom;
@@ -124,6 +126,7 @@ export abstract class Machine {
   /** The process stands still, as after SIGSTOP; its system takes connections. */
   freeze(ms: number): void {
     this.#clock?.freeze(ms);
+    this.watch.frozen(this.world.time.nowMs + ms);
     for (const host of this.hosts) this.world.network.freeze(host, ms);
   }
 
@@ -166,6 +169,7 @@ export abstract class Machine {
   protected gone(): void {
     this.#clock?.stop();
     this.#clock = null;
+    this.watch.ended();
     this.member?.stop();
     this.store = this.broker = this.member = null;
   }
@@ -178,9 +182,21 @@ export abstract class Machine {
       connect: (...to) => (isExhausted() ? Promise.reject(new NetError("EMFILE", "too many open files")) : net.connect(...to)),
       listen: (options) => {
         if (this.#clock !== clock) return { host, port: options.port, stop() {} };
-        return net.listen({ ...options, accept: (socket) => (isExhausted() ? null : options.accept(socket)) });
+        return net.listen({ ...options, accept: (socket) => (isExhausted() ? null : this.#watched(host, options.accept(socket))) });
       },
     };
+  }
+
+  /** The broker's connections, not the controller's. */
+  #watched(host: string, handler: SocketHandler | null): SocketHandler | null {
+    if (handler === null || !host.startsWith("n")) return handler;
+    const onClose = handler.onClose.bind(handler);
+    this.watch.accepted(handler);
+    handler.onClose = () => {
+      this.watch.closed(handler);
+      onClose();
+    };
+    return handler;
   }
 
   #syncing(): Promise<void> | null {

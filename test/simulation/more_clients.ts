@@ -3,6 +3,7 @@ import type { Chance } from "../support/chance.ts";
 import type { Caller } from "./caller.ts";
 import type { Machine } from "./machine.ts";
 import { DiskFiller } from "./disk_filler.ts";
+import { Housekeeper } from "./housekeeper.ts";
 import { Mover } from "./mover.ts";
 import { Renewer } from "./renewer.ts";
 import { ShareReader } from "./share_reader.ts";
@@ -12,23 +13,40 @@ export interface StoryClient {
   readonly act: (chance: Chance) => Promise<void>;
   /** Though enough is done. */
   readonly goesOn?: () => boolean;
+  /** A last look, when all is calm. */
+  readonly check?: () => Promise<void>;
 }
 
-/** `caller`: a client of this name. `isOver`: nobody begins anything any more. `filled`: whose disks fill up. */
-export function moreClients(
-  nodes: readonly Machine[],
-  caller: (name: string) => Caller,
-  isOver: () => boolean,
-  filled: readonly Machine[],
-): StoryClient[] {
+export interface MoreClientsOptions {
+  readonly nodes: readonly Machine[];
+  /** A client of this name. */
+  readonly caller: (name: string) => Caller;
+  /** Nobody begins anything any more. */
+  readonly isOver: () => boolean;
+  /** Whose disks fill up. */
+  readonly filled: readonly Machine[];
+  /** Partitions are moved to no fewer. */
+  readonly replicasMin: number;
+  readonly hasShareGroups: boolean;
+  readonly restart: (brokerId: number) => void;
+}
+
+export function moreClients(options: MoreClientsOptions): StoryClient[] {
+  const { caller, filled, hasShareGroups, isOver, nodes, replicasMin, restart } = options;
+  const housekeepers = (["delete", "compact"] as const).map((policy) => {
+    const name = `${policy} keeper`;
+    const keeper = new Housekeeper({ caller: caller(name), policy, brokers: nodes.length, replicasMin, restart });
+    return { name, act: (chance: Chance) => keeper.act(chance), check: () => keeper.check() };
+  });
   const filler = new DiskFiller(caller("filler"), filled, isOver);
-  const mover = new Mover(caller("mover"), nodes.length);
+  const mover = new Mover(caller("mover"), nodes.length, replicasMin);
   const renewer = new Renewer(caller("renewer"));
   const shares = new ShareReader(caller("shares"));
   return [
     ...(filled.length === 0 ? [] : [{ name: "filler", act: (chance: Chance) => filler.act(chance) }]),
     { name: "mover", act: (chance) => mover.move(chance) },
     { name: "renewer", act: (chance) => renewer.act(chance) },
-    { name: "shares", act: (chance) => shares.act(chance, chance.below(3)) },
+    ...(hasShareGroups ? [{ name: "shares", act: (chance: Chance) => shares.act(chance, chance.below(3)) }] : []),
+    ...housekeepers,
   ];
 }

@@ -113,7 +113,7 @@ function usedSeconds(): number {
 
 /** A process for each: a bug is planted while the source is loaded. */
 function findsAllBugs(): boolean {
-  const found = Object.keys(KNOWN_BUGS).map((bug) => {
+  const found = Object.keys(KNOWN_BUGS).filter((bug) => KNOWN_BUGS[bug]!.isOfSequenceOnly !== true).map((bug) => {
     const command = [process.execPath, import.meta.path, "--seeds", "1000", ...process.argv.slice(2), "--bug", bug, "--json"];
     const output = Bun.spawnSync(command, { stderr: "inherit" }).stdout.toString();
     const { failure } = JSON.parse(output) as { failure: Failure | null };

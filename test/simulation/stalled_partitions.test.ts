@@ -69,7 +69,7 @@ test("markers of a slow partition are written once, however often their requests
   }
   expect(transactions).toBeGreaterThan(5);
   slow!.write("slow", "next");
-  expect(harness.logAt(2, "slow").logEndOffset).toBe(3);
+  expect(harness.logAt(2, "slow").logEndOffset).toBe(3 as never);
 });
 
 test("a follower gets a fetch session although consumers hold them all", () => {

@@ -6,16 +6,18 @@ import { CALM_NETWORK } from "../../engine/io/network_simulated.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { KafkaError } from "../../engine/model/errors.ts";
 import { CUT_MESSAGE } from "../../engine/replication/replica_fetcher.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
 import { Chance } from "../support/chance.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { readBytes } from "../support/log_harness.ts";
 import { Committer, IdempotentProducer, Reader, TOPIC, TransactionalProducer } from "./actors.ts";
+import { createTopic } from "./admin.ts";
+import { hitOneMachine } from "./bystanders.ts";
 import { Caller } from "./caller.ts";
 import { SimulatedCluster } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
+import { CHANGEABLE_VOTERS_SINCE, OLD_METADATA_VERSIONS } from "./feature_levels.ts";
 import { HastyProducer } from "./hasty_producer.ts";
 import { History, Violation } from "./history.ts";
 import { Invariants, checkFencing } from "./invariants.ts";
@@ -62,12 +64,13 @@ const LIVENESS_MS_MAX = 90_000;
 const LOOK_MS = 50;
 /** Where clients take longer than this for each operation, faults end before they are done. */
 const OPERATION_MS_MAX = 600;
-const CREATE = { request: createTopicsRequest, response: createTopicsResponse } as const;
 const PROPERTIES = {
   "auto.create.topics.enable": "false", "share.coordinator.state.topic.num.partitions": "2",
   "min.insync.replicas": "2",
   "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
   "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+  "log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": "1000", "log.cleaner.backoff.ms": "1000",
+  "log.cleaner.dedupe.buffer.size": "2097152",
 };
 
 /** Who was away for some seconds needs a snapshot, and gets it in pieces. */
@@ -76,7 +79,8 @@ const SHORT_METADATA_LOG = {
   "metadata.log.segment.ms": "500", "controller.quorum.fetch.snapshot.max.bytes": "2000",
 };
 /** Some batches each: cuts and losses of power meet rolls. */
-const SHORT_SEGMENTS = { name: "internal.segment.bytes", value: "500" };
+const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
+const SETTLE_MS = 3_000;
 /** After a disk was damaged. */
 const LATER_OPERATIONS = 40;
 /** Why a node may end by itself: its disk, no descriptors, or no controllers for a minute. */
@@ -116,6 +120,10 @@ class Story {
   /** Clients go on until they have done so much. */
   #goal: number;
   #wrong: unknown = null;
+  /** A disk is replaced or damaged when the first faults are over. */
+  readonly #endsInDamage: boolean;
+  readonly #replicasMin: number;
+  readonly #metadataVersion: number | undefined;
 
   constructor(options: StoryOptions) {
     const { nodes, seed } = options;
@@ -129,8 +137,15 @@ class Story {
     const chance = this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`));
     // Where nothing waits for the disk, a record is safe because several machines have it.
     const losesMemory = chance.is(0.3);
+    this.#endsInDamage = options.controllers !== "stand-in" && chance.is(0.25);
+    // One replica, and a cluster without eligible leader replicas, lose what one machine loses.
+    const isDurable = !losesMemory && !this.#endsInDamage;
+    this.#replicasMin = isDurable && chance.is(0.6) ? 1 : 2;
+    this.#metadataVersion = isDurable && chance.is(0.3) ? chance.one(OLD_METADATA_VERSIONS) : undefined;
+    this.#world.network.deliversAbandoned = chance.is(0.7);
     const common: ClusterOptions = {
       brokers: nodes,
+      metadataVersion: this.#metadataVersion,
       properties: {
         ...PROPERTIES,
         ...(losesMemory && { "flush.mode": "os" }),
@@ -163,7 +178,7 @@ class Story {
     const shape = {
       isApart,
       controllers: isApart || chance.is(0.25) ? 3 : common.brokers,
-      hasChangeableVoters: chance.is(0.5),
+      hasChangeableVoters: chance.is(0.5) && (this.#metadataVersion ?? Infinity) >= CHANGEABLE_VOTERS_SINCE,
       properties: {
         ...common.properties,
         ...(chance.is(0.5) && SHORT_METADATA_LOG),
@@ -210,11 +225,15 @@ class Story {
     while (!this.#isDone && time.nowMs < this.#goal * OPERATION_MS_MAX) this.#step();
     this.#faults.end();
     this.#comeToRest();
-    if (this.#whole !== null && this.#chance.is(0.25)) {
-      this.#damage(this.#whole);
+    if (this.#endsInDamage) {
+      this.#damage(this.#whole!);
       this.#play(actors);
       this.#comeToRest();
+    } else if (this.#chance.is(0.4) && this.#metadataVersion === undefined) {
+      this.#hitOneMachine();
     }
+    for (const { check, name } of actors) if (check !== undefined) this.#waitFor(name, check());
+    this.#comeToRest();
     return {
       operations: this.#history.operations, events: time.events, messages: network.messages, faults: this.#faults.count,
       elections: this.#whole?.invariants.elections ?? 0, simulatedMs: time.nowMs,
@@ -223,6 +242,25 @@ class Story {
 
   #play(actors: readonly StoryClient[]): void {
     for (const actor of actors) this.#act(actor).catch((error: unknown) => this.#fail(error));
+  }
+
+  /** The next `#comeToRest` does. */
+  #waitFor(name: string, work: Promise<void>): void {
+    this.#busy.add(name);
+    work.then(() => this.#busy.delete(name), (error: unknown) => this.#fail(error));
+  }
+
+  #hitOneMachine(): void {
+    const { time } = this.#world;
+    // Hung fsyncs and held packets outlast the calm.
+    for (const endMs = Math.max(this.#faults.lateUntilMs, this.#faults.hungUntilMs) + SETTLE_MS; time.nowMs < endMs;) this.#step();
+    this.#comeToRest();
+    this.#waitFor("a bystander", hitOneMachine({
+      cluster: this.#cluster, chance: this.#chance, history: this.#history,
+      tell: (line) => this.#tell(line),
+      failed: (error) => this.#fail(error),
+    }));
+    this.#comeToRest();
   }
 
   #comeToRest(): void {
@@ -234,6 +272,7 @@ class Story {
         throw new Violation(`no end within ${LIVENESS_MS_MAX} ms of calm: ${missing}`);
       }
       for (const lookMs = time.nowMs + LOOK_MS; time.nowMs < lookMs;) this.#step();
+      this.#invariants.check(this.#cluster);
     }
     this.#judge();
   }
@@ -257,18 +296,13 @@ class Story {
 
   async #createTopic(): Promise<void> {
     const { nodes } = this.#options;
-    const assignments = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
-      partitionIndex, brokerIds: Array.from({ length: REPLICAS }, (__, at) => 1 + (partitionIndex + at) % nodes),
-    }));
-    const configs = [{ name: "min.insync.replicas", value: "2" }];
-    if (this.#world.random("segments").below(3) === 0) configs.push(SHORT_SEGMENTS);
-    const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs, assignments };
+    const assignments = Array.from({ length: PARTITIONS }, (_, index) =>
+      Array.from({ length: REPLICAS }, (__, at) => 1 + (index + at) % nodes));
+    const isShort = this.#world.random("segments").below(3) === 0;
     const caller = this.#caller("founder");
-    for (;;) {
-      await caller.anybody(CREATE, { topics: [topic], timeoutMs: 3_000 });
-      if (this.#cluster.image.topic(TOPIC) !== undefined) return caller.close();
-      await caller.pause();
-    }
+    await createTopic(caller, TOPIC, assignments, { "min.insync.replicas": "2", ...(isShort && SHORT_SEGMENTS) });
+    while (this.#cluster.image.topic(TOPIC) === undefined) await caller.pause();
+    caller.close();
   }
 
   // Clients
@@ -279,6 +313,7 @@ class Story {
 
   #actors(): StoryClient[] {
     const history = this.#history;
+    const { nodes } = this.#cluster;
     const caller = (name: string) => this.#caller(name);
     const client = (name: string, act: StoryClient["act"]) => ({ name, act });
     let count = 0;
@@ -287,7 +322,7 @@ class Story {
       return client(`p${id}`, (chance) => producer.produce(chance.below(PARTITIONS), `p${id}-${count++}`));
     });
     const transactions = [1, 2].map((id) => {
-      const producer = new TransactionalProducer(caller(`x${id}`), history, `x${id}`);
+      const producer = new TransactionalProducer(caller(`x${id}`), history, `x${id}`, id === 2 || this.#metadataVersion !== undefined);
       return client(`x${id}`, (chance) => {
         const sends = Array.from({ length: 1 + chance.below(4) }, () => ({ partition: chance.below(PARTITIONS), value: `x${id}-${count++}` }));
         return producer.run(sends, chance.is(0.7), chance.below(SEND_PAUSE_MS_MAX));
@@ -303,7 +338,11 @@ class Story {
       client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
       client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
-      ...moreClients(this.#cluster.nodes, caller, () => this.#isDone, this.#filled),
+      ...moreClients({
+        nodes, caller, isOver: () => this.#isDone, filled: this.#filled, replicasMin: this.#replicasMin,
+        hasShareGroups: this.#metadataVersion === undefined,
+        restart: (id) => this.#faults.restart(nodes[id - 1]!),
+      }),
     ];
   }
 

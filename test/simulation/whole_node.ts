@@ -13,6 +13,7 @@ import { joinCluster } from "../../engine/store/join_cluster.ts";
 import type { JoinOptions } from "../../engine/store/join_cluster.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { CLUSTER_ID } from "./cluster.ts";
+import { bootstrapWith } from "./feature_levels.ts";
 import { Machine } from "./machine.ts";
 import type { Life, MachineOptions } from "./machine.ts";
 import type { World } from "./world.ts";
@@ -27,6 +28,7 @@ export interface Seat {
 export interface WholeNodeOptions extends MachineOptions {
   readonly seat: Seat;
   readonly config: BrokerConfig;
+  readonly metadataVersion?: number | undefined;
   /** Its controller has read its directory, and has talked to nobody yet. */
   readonly opened: (node: WholeNode, quorum: MetadataQuorum) => void;
   /** The process ends by itself. */
@@ -64,6 +66,8 @@ export class WholeNode extends Machine {
     disk.makeDirectory(DATA_DIR);
     const parts = { disk, clock: new SimulatedClock(this.world.time, NOW), random: this.world.random("format") };
     formatDirectory({ ...parts, controls, directoryId, dir: DATA_DIR, nodeId: this.id, clusterId: CLUSTER_ID });
+    if (this.#options.metadataVersion !== undefined) bootstrapWith(disk, this.#options.metadataVersion);
+    this.watch.forgetEnds();
     disk.settle();
   }
 
@@ -122,6 +126,7 @@ export class WholeNode extends Machine {
     });
     if (!life.isAlive()) return;
     this.store = store;
+    this.watch.opened(store);
     this.member = member;
     const broker = Broker.start(store, parts);
     if (life.isAlive()) this.broker = broker;
@@ -131,6 +136,7 @@ export class WholeNode extends Machine {
     } finally {
       member.stop();
       await broker.stop();
+      if (life.isAlive()) this.watch.closing(store);
       await store.close();
     }
   }

@@ -1,0 +1,114 @@
+/**
+ * One machine of a healthy cluster is hit, and the others must not notice while it lasts:
+ *
+ *  BystandersStayUnfenced   a broker that can reach the active controller is not fenced
+ *  HealthyWorkGoesOn        transactions on partitions without the victim take no longer than usual, although another
+ *                           one is open on a partition that falls below min.insync.replicas
+ */
+import { CALM_NETWORK } from "../../engine/io/network_simulated.ts";
+import type { Chance } from "../support/chance.ts";
+import { TOPIC, TransactionalProducer } from "./actors.ts";
+import { reassign } from "./admin.ts";
+import { Caller } from "./caller.ts";
+import { Violation } from "./history.ts";
+import type { History } from "./history.ts";
+import type { Cluster, Machine } from "./machine.ts";
+import { STATE_TOPIC } from "./transaction_steps.ts";
+import { WholeCluster } from "./whole_cluster.ts";
+
+const HEALTHY = 0;
+const EXPOSED = 1;
+const HARM_MS = 7_000;
+/** Some eight syncs of up to 100 ms, and the pauses of a client that is told to retry. */
+const TRANSACTION_MS_MAX = 2_500;
+
+interface Scene {
+  readonly cluster: Cluster;
+  readonly victim: Machine;
+  readonly chance: Chance;
+}
+
+/** Each ends by itself, or with `mendAll` and a start. */
+const HARMS: Readonly<Record<string, (scene: Scene) => void>> = {
+  "is killed": ({ victim }) => victim.kill(),
+  "loses power": ({ chance, victim }) => victim.powerOff(chance),
+  "is frozen": ({ victim }) => victim.freeze(HARM_MS),
+  "has fsyncs that hang": ({ victim }) => victim.stallDisk(HARM_MS),
+  "is deaf": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(other, own)),
+  "is mute": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(own, other)),
+  "drops connections and SYNs in silence": (scene) => forLinks(scene, (own, other) => {
+    scene.cluster.world.network.holdConnections(own, other, HARM_MS);
+    scene.cluster.world.network.dropSyns(own, HARM_MS);
+  }),
+};
+
+function forLinks({ cluster, victim }: Scene, harm: (own: string, other: string) => void): void {
+  const others = cluster.machines.filter((node) => node !== victim).flatMap(({ hosts }) => hosts);
+  for (const own of victim.hosts) for (const other of others) harm(own, other);
+}
+
+export interface BystandersOptions {
+  readonly cluster: Cluster;
+  readonly chance: Chance;
+  readonly history: History;
+  readonly tell: (line: string) => void;
+  readonly failed: (error: unknown) => void;
+}
+
+/** Resolves when the victim is on its way back and both transactions have ended. Rejects with a Violation. */
+export async function hitOneMachine({ chance, cluster, failed, history, tell }: BystandersOptions): Promise<void> {
+  const { network, time } = cluster.world;
+  network.settings = CALM_NETWORK;
+  const active = cluster instanceof WholeCluster && chance.is(0.5) ? cluster.active : undefined;
+  const victim = active ?? chance.one(cluster.nodes);
+  const bystanders = cluster.nodes.filter((node) => node !== victim);
+  const [leader, coordinator] = bystanders.map(({ id }) => id) as [number, number];
+  const callers = ["stuck", "healthy"].map((name) => new Caller(cluster.world, name, bystanders.map((node) => node.name)));
+  const admin = callers[0]!;
+  await place(cluster, admin, [
+    [TOPIC, HEALTHY, [leader, coordinator]],
+    [TOPIC, EXPOSED, [leader, cluster.nodes.includes(victim) ? victim.id : coordinator]],
+    [STATE_TOPIC, 0, [coordinator, leader]],
+    [STATE_TOPIC, 1, [coordinator, leader]],
+  ]);
+  const [stuck, healthy] = callers.map((caller) => new TransactionalProducer(caller, history, caller.name, chance.is(0.5)));
+  let count = 0;
+  const transact = (producer: TransactionalProducer, partition: number, pauseMs = 0) =>
+    producer.run([{ partition, value: `bystander-${count++}` }], true, pauseMs);
+  await transact(stuck!, EXPOSED);
+  await transact(healthy!, HEALTHY);
+  const open = transact(stuck!, EXPOSED, 1_500);
+  await admin.pause(1_400);
+
+  const name = chance.one(Object.keys(HARMS));
+  tell(`${victim.name} alone ${name}`);
+  cluster.onCommit = ({ brokers }) => {
+    const fenced = bystanders.find(({ id }) => brokers.get(id)!.fenced);
+    if (fenced !== undefined) failed(new Violation(`${fenced.name} is fenced because ${victim.name} ${name}`));
+  };
+  HARMS[name]!({ chance, cluster, victim });
+  const late = () => failed(new Violation(`a transaction on a healthy partition stalls because ${victim.name} ${name}`));
+  for (const endMs = time.nowMs + HARM_MS; time.nowMs < endMs; await admin.pause(400)) {
+    await transact(healthy!, HEALTHY).finally(time.after(TRANSACTION_MS_MAX, late));
+  }
+  cluster.onCommit = () => {};
+  network.mendAll();
+  victim.powerOn();
+  if (!victim.isUp) victim.start().catch(failed);
+  await open;
+  for (const caller of callers) caller.close();
+}
+
+/** Until the first of these replicas leads, and every broker knows. */
+async function place(
+  { nodes }: Cluster,
+  admin: Caller,
+  wanted: readonly (readonly [topic: string, index: number, replicas: readonly number[]])[],
+): Promise<void> {
+  const isPlaced = ([topic, index, replicas]: (typeof wanted)[number]) => nodes.every(({ store }) => {
+    const state = store?.image.topic(topic)?.partitions[index];
+    return state?.replicas.join() === replicas.join() && state.isr.length === replicas.length && state.leader === replicas[0];
+  });
+  for (const [topic, index, replicas] of wanted) await reassign(admin, topic, index, replicas);
+  while (!wanted.every(isPlaced)) await admin.pause();
+}

@@ -1,0 +1,20 @@
+/** What a cluster has finalized: today's levels, or those that an older Apache Kafka formatted it with. */
+import type { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import { BOOTSTRAP_FILE } from "../../engine/metadata/format.ts";
+import { featureLevelRecord } from "../../engine/metadata/image_records.ts";
+import { encodeSnapshot } from "../../engine/metadata/snapshot.ts";
+import type { LeaderEpoch, TimestampMs } from "../../engine/model/offsets.ts";
+import { DATA_DIR, NOW } from "../support/log_harness.ts";
+
+/** Of Apache Kafka 3.3, 3.5, 3.6, 3.7 before and with directory ids, 3.8 and 3.9: none has another feature. */
+export const OLD_METADATA_VERSIONS = [7, 11, 14, 15, 17, 20, 21] as const;
+/** From this one on the voters can change. */
+export const CHANGEABLE_VOTERS_SINCE = 21;
+
+export function bootstrapWith(disk: SimulatedDisk, metadataVersion: number): void {
+  const content = {
+    records: [featureLevelRecord("metadata.version", metadataVersion)],
+    controls: [], epoch: 0 as LeaderEpoch, lastContainedLogTimestamp: 0 as TimestampMs,
+  };
+  disk.replaceFile(`${DATA_DIR}/${BOOTSTRAP_FILE}`, encodeSnapshot(content, NOW, (...range) => disk.native.crc32c(...range)));
+}

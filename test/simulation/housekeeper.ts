@@ -1,0 +1,181 @@
+/**
+ * The owner of a topic whose records go away: by retention and DeleteRecords, or by compaction. It moves the topic,
+ * changes its configs, and checks that offsets only grow and that nothing goes which should stay.
+ */
+import { batchesIn } from "../../engine/model/batch_run.ts";
+import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
+import * as batch from "../../engine/model/record_batch.ts";
+import { readRecords } from "../../engine/model/records.ts";
+import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../engine/wire/api/02_list_offsets.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
+import type { Chance } from "../support/chance.ts";
+import { makeBatch } from "../support/log_harness.ts";
+import { COME_AGAIN } from "./actors.ts";
+import { configure, createTopic, reassign, someBrokers } from "./admin.ts";
+import { NoAnswer } from "./caller.ts";
+import type { Caller } from "./caller.ts";
+import { Violation } from "./history.ts";
+
+const PRODUCE = { request: produceRequest, response: produceResponse } as const;
+const FETCH = { request: fetchRequest, response: fetchResponse } as const;
+const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsResponse } as const;
+const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;
+const BY_NAME = 12;
+const EARLIEST = -2;
+const KEYS = ["a", "b", "c", "d", "e"];
+const IDLE_MS_MAX = 3_000;
+const utf8 = new TextDecoder();
+
+export type Policy = "compact" | "delete";
+
+export interface HousekeeperOptions {
+  readonly caller: Caller;
+  readonly policy: Policy;
+  readonly brokers: number;
+  readonly replicasMin: number;
+  /** A clean stop and a start, unless the story is over. */
+  readonly restart: (brokerId: number) => void;
+}
+
+interface Stored {
+  readonly offset: number;
+  readonly key: string;
+  readonly value: string;
+}
+
+export class Housekeeper {
+  readonly #options: HousekeeperOptions;
+  readonly #caller: Caller;
+  readonly #topic: string;
+  readonly #acknowledged: Stored[] = [];
+  #isCreated = false;
+  #count = 0;
+  /** What is below may be gone; Infinity once retention was short. */
+  #deletableBelow = 0;
+
+  constructor(options: HousekeeperOptions) {
+    this.#options = options;
+    this.#caller = options.caller;
+    this.#topic = options.policy === "compact" ? "compacted" : "expiring";
+  }
+
+  async act(chance: Chance): Promise<void> {
+    const { brokers, policy, replicasMin } = this.#options;
+    if (!this.#isCreated) {
+      await createTopic(this.#caller, this.#topic, [someBrokers(chance, brokers, replicasMin)], {
+        "cleanup.policy": policy, "min.insync.replicas": "2", "internal.segment.bytes": "400", "segment.ms": "1000",
+        "min.cleanable.dirty.ratio": "0.01", "file.delete.delay.ms": "1000",
+      });
+      this.#isCreated = true;
+    }
+    await this.#produce(chance);
+    if (chance.is(0.15)) await this.#reconfigure(chance);
+    if (policy === "delete" && chance.is(0.4)) await this.#deleteRecords(chance);
+    if (chance.is(0.35)) await this.#move(chance);
+    if (chance.is(0.3)) await this.check();
+  }
+
+  async #produce(chance: Chance): Promise<void> {
+    const sent = Array.from({ length: 1 + chance.below(4) }, () => ({ key: chance.one(KEYS), value: `v${this.#count++}` }));
+    const records = [makeBatch(sent.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) })))];
+    const body = { acks: -1, timeoutMs: 1_500, topicData: [{ name: this.#topic, partitionData: [{ index: 0, records }] }] };
+    const answer = await this.#ask(async (host) =>
+      (await this.#caller.ask(host, PRODUCE, body, BY_NAME)).responses[0]!.partitionResponses[0]!);
+    if (answer === null) return;
+    const last = this.#acknowledged.at(-1)?.offset ?? -1;
+    if (answer.baseOffset <= last) throw new Violation(`${this.#topic} gives out offset ${answer.baseOffset} after ${last}`);
+    this.#acknowledged.push(...sent.map((record, index) => ({ ...record, offset: answer.baseOffset + index })));
+  }
+
+  async #reconfigure(chance: Chance): Promise<void> {
+    const { policy, replicasMin } = this.#options;
+    const [name, value] = chance.one([
+      ["min.insync.replicas", String(replicasMin + chance.below(2))],
+      ["internal.segment.bytes", chance.one(["200", "400", "100000"])],
+      ...(policy === "delete" ? [["retention.ms", chance.one(["1", "-1"])], ["retention.bytes", chance.one(["300", "-1"])]] : []),
+    ]);
+    if (name!.startsWith("retention") && value !== "-1") this.#deletableBelow = Infinity;
+    await configure(this.#caller, this.#topic, name!, value!);
+  }
+
+  /** All of them, or up to an offset that may lie inside a batch. */
+  async #deleteRecords(chance: Chance): Promise<void> {
+    const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
+    const offset = Math.max(0, end - chance.one([0, 0, 1, 2, 5]));
+    this.#deletableBelow = Math.max(this.#deletableBelow, offset);
+    const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, offset }] }];
+    await this.#ask(async (host) =>
+      (await this.#caller.ask(host, DELETE_RECORDS, { topics, timeoutMs: 1_500 })).topics[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
+  }
+
+  /** Nothing is written for a while then: a write would cover up what new replicas have not stored. */
+  async #move(chance: Chance): Promise<void> {
+    const { brokers, replicasMin, restart } = this.#options;
+    const replicas = someBrokers(chance, brokers, replicasMin);
+    await reassign(this.#caller, this.#topic, 0, replicas);
+    await this.#caller.pause(chance.below(IDLE_MS_MAX));
+    if (chance.is(0.2)) restart(chance.one(replicas));
+  }
+
+  /** Reads the topic as a new consumer does. */
+  async check(): Promise<void> {
+    const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
+    if (end === 0) return;
+    const start = await this.#earliest();
+    if (start === null) return;
+    if (start > this.#deletableBelow) throw new Violation(`${this.#topic} starts at ${start}, and may start at ${this.#deletableBelow}`);
+    const found = await this.#readFrom(start, end);
+    if (found === null) return;
+    const values = new Map(found.map(({ offset, value }) => [offset, value]));
+    const newest = new Map(found.map(({ key, offset }) => [key, offset]));
+    for (const { key, offset, value } of this.#acknowledged) {
+      if (offset < start || values.get(offset) === value) continue;
+      const isCompacted = this.#options.policy === "compact" && !values.has(offset) && (newest.get(key) ?? -1) > offset;
+      if (!isCompacted) throw new Violation(`${this.#topic} has ${values.get(offset) ?? "nothing"} at ${offset}, and should have ${value}`);
+    }
+  }
+
+  async #earliest(): Promise<number | null> {
+    const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, timestamp: EARLIEST }] }];
+    const answer = await this.#ask(async (host) =>
+      (await this.#caller.ask(host, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics })).topics[0]!.partitions[0]!);
+    return answer?.offset ?? null;
+  }
+
+  /** Up to the high watermark, from one leader. Null: it has gone, lags behind `end`, or has deleted some meanwhile. */
+  async #readFrom(start: number, end: number): Promise<Stored[] | null> {
+    const found: Stored[] = [];
+    for (let fetchOffset = start; ; ) {
+      const topics = [{ topic: this.#topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
+      const answer = await this.#ask(async (host) =>
+        (await this.#caller.ask(host, FETCH, { maxWaitMs: 0, minBytes: 0, topics }, BY_NAME)).responses[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
+      if (answer === null || answer.highWatermark < end) return null;
+      const bytes = (answer.records ?? new Uint8Array());
+      const before = fetchOffset;
+      for (const span of batchesIn(bytes, 0, bytes.length)) {
+        for (const { key, offset, value } of readRecords(bytes, span.start, bytes.subarray(span.start + batch.RECORDS_AT, span.end))) {
+          found.push({ offset, key: utf8.decode(key!), value: utf8.decode(value!) });
+        }
+        fetchOffset = batch.nextOffsetOf(bytes, span.start);
+      }
+      if (fetchOffset >= answer.highWatermark) return found;
+      if (fetchOffset === before) throw new Violation(`${this.#topic} gives nothing at ${before}, below ${answer.highWatermark}`);
+    }
+  }
+
+  /** Once. Null: no answer, or an error that passes. */
+  async #ask<Answer extends { errorCode: number }>(ask: (host: string) => Promise<Answer>, possible?: ErrorCode): Promise<Answer | null> {
+    try {
+      const answer = await ask(await this.#caller.leaderOf(this.#topic, 0));
+      const { errorCode } = answer;
+      if (errorCode === ErrorCode.NONE) return answer;
+      if (!COME_AGAIN.has(errorCode) && errorCode !== possible) throw new Violation(`${this.#topic} answers ${errorName(errorCode as ErrorCode)}`);
+    } catch (error) {
+      if (!(error instanceof NoAnswer)) throw error;
+    }
+    this.#caller.forgetLeader(this.#topic, 0);
+    return null;
+  }
+}

@@ -1,0 +1,91 @@
+/** Invariants of one machine, which hold whatever happens to the others. */
+import type { Call } from "../../engine/broker/call.ts";
+import { Connection } from "../../engine/broker/connection.ts";
+import type { SocketHandler } from "../../engine/io/net.ts";
+import type { Store } from "../../engine/store/store.ts";
+
+/** The timeout that the stories' clients give, and the steps in which a broker looks at deadlines. */
+const OWN_TIMEOUT_MS = 1_500 + 1_100;
+/** Requests without a timeout of their own: the longest chain of the broker's. */
+const BROKER_TIMEOUT_MS = 16_000;
+/** Not fetches, which a broker drops with their connection, nor forwarded requests, which close it when they time out. */
+const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
+  Produce: OWN_TIMEOUT_MS, DeleteRecords: OWN_TIMEOUT_MS,
+  ...Object.fromEntries([
+    "InitProducerId", "AddPartitionsToTxn", "EndTxn", "WriteTxnMarkers", "OffsetCommit", "OffsetFetch", "ListOffsets",
+    "FindCoordinator", "Metadata", "ShareGroupHeartbeat", "ReadShareGroupState", "WriteShareGroupState",
+  ].map((name) => [name, BROKER_TIMEOUT_MS])),
+};
+
+/**
+ * Invariants:
+ *  EveryRequestIsAnswered   within its timeout, counted while the process runs
+ *  EndsSurviveCleanStops    no log ends earlier after a clean restart than before it
+ */
+export class NodeWatch {
+  readonly #connections = new Set<Connection>();
+  readonly #calls = new Set<Call>();
+  #endsAtStop = new Map<string, number>();
+  #wrong: string | null = null;
+  #frozenUntilMs = 0;
+
+  accepted(handler: SocketHandler | null): void {
+    if (handler instanceof Connection) this.#connections.add(handler);
+  }
+
+  closed(handler: SocketHandler): void {
+    if (!(handler instanceof Connection)) return;
+    this.#note(handler);
+    this.#connections.delete(handler);
+  }
+
+  frozen(untilMs: number): void {
+    this.#frozenUntilMs = Math.max(this.#frozenUntilMs, untilMs);
+  }
+
+  /** The process answers nobody any more. */
+  ended(): void {
+    this.#connections.clear();
+    this.#calls.clear();
+  }
+
+  /** Just before the store closes. */
+  closing(store: Store): void {
+    this.ended();
+    const open = [...store.partitions.opened()].filter(({ isGone }) => !isGone);
+    this.#endsAtStop = new Map(open.map(({ index, log, topicId }) => [`${topicId} ${index}`, log.writtenOffset]));
+  }
+
+  /** Before its followers have fetched anything. */
+  opened(store: Store): void {
+    for (const { index, log, topic, topicId } of store.partitions.opened()) {
+      const before = this.#endsAtStop.get(`${topicId} ${index}`) ?? 0;
+      if (log.recovery.wasUnclean || log.logEndOffset >= before) continue;
+      this.#wrong ??= `${topic}-${index} ended at ${before} before a clean stop, and ends at ${log.logEndOffset} now`;
+    }
+    this.forgetEnds();
+  }
+
+  /** The disk is another one, or the stop was not clean. */
+  forgetEnds(): void {
+    this.#endsAtStop.clear();
+  }
+
+  whatIsWrong(nowMs: number): string | null {
+    for (const connection of this.#connections) this.#note(connection);
+    for (const call of this.#calls) {
+      const { api: { name }, reply, services: { clock }, takenUpAt } = call;
+      if (reply !== null) {
+        this.#calls.delete(call);
+        continue;
+      }
+      const waitedMs = Math.min(clock.monotonicMs() - takenUpAt, nowMs - this.#frozenUntilMs);
+      if (waitedMs > RESPONSE_MS_MAX[name]!) return `${name} of ${call.clientId} has no response after ${Math.round(waitedMs)} ms`;
+    }
+    return this.#wrong;
+  }
+
+  #note({ calls }: Connection): void {
+    for (const call of calls) if (call.reply === null && call.api.name in RESPONSE_MS_MAX) this.#calls.add(call);
+  }
+}
