@@ -1,3 +1,4 @@
+import { TRANSACTION_STATE_TOPIC } from "../coordinator/internal_topic.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { TransactionEnd } from "../log/control_record.ts";
 import { changedPartitions } from "../metadata/changed_partitions.ts";
@@ -24,13 +25,17 @@ const ID_CHARACTERS_MAX = 128;
 export class LateRequests {
   readonly #newest = new Map<string, MonotonicMs>();
   #ledSince = -Infinity;
+  /** By partition of `__transaction_state`. */
+  readonly #coordinatedSince = new Map<number, MonotonicMs>();
 
-  /** The retry of a marker may have gone to another leader, which this broker does not see. */
+  /** The retry may have gone to another leader or coordinator, which this broker does not see. */
   followLeadership(store: Store, clock: Clock): Cancel {
     return store.onImage((image, delta) => {
-      const isGained = changedPartitions(image, delta)
-        .some(({ before, now }) => now.leader === store.nodeId && before.leader !== now.leader);
-      if (isGained) this.#ledSince = clock.monotonicMs();
+      for (const { before, index, now, topic } of changedPartitions(image, delta)) {
+        if (now.leader !== store.nodeId || before.leader === now.leader) continue;
+        const nowMs = this.#ledSince = clock.monotonicMs();
+        if (topic === TRANSACTION_STATE_TOPIC.name) this.#coordinatedSince.set(index, nowMs);
+      }
     });
   }
 
@@ -44,7 +49,8 @@ export class LateRequests {
   }
 
   /** For an EndTxn of a version that does not bump the epoch. */
-  isLateEnd(transactionalId: string, producerId: number, openedAt: MonotonicMs): boolean {
+  isLateEnd(transactionalId: string, producerId: number, partition: number, openedAt: MonotonicMs): boolean {
+    if (openedAt < (this.#coordinatedSince.get(partition) ?? -Infinity)) return true;
     // ACLs protect the id, not the producer id: nobody may speak for another's connections.
     return this.#isSuperseded(`${producerId}:${transactionalId.slice(0, ID_CHARACTERS_MAX)}`, openedAt);
   }

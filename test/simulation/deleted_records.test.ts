@@ -42,6 +42,15 @@ test("a replica that is slow makes it late, one that is dead does not", () => {
   expect(deleteBefore(harness, 4)).toMatchObject({ errorCode: ErrorCode.NONE, lowWatermark: 4 });
 });
 
+test("a leader whose fsyncs hang responds in time", () => {
+  const harness = filled(44);
+  const { time } = harness.world;
+  harness.node(1).stallDisk(60_000);
+  const beganMs = time.nowMs;
+  expect(deleteBefore(harness, 2).errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT);
+  expect(time.nowMs - beganMs).toBeLessThan(2_500);
+});
+
 test("a leader that is followed meanwhile says so", () => {
   const harness = filled(43);
   const { network } = harness.world;

@@ -184,8 +184,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "late-end": {
     what: "an EndTxn on an abandoned connection ends the producer's next transaction",
     file: "engine/broker/handlers/end_txn.ts",
-    right: "if (!isBumped && transactions",
-    wrong: "if (false && transactions",
+    right: "if (isLate) {",
+    wrong: "if (false) {",
     isOfSequenceOnly: true,
   },
   "stranded-waiter": {

@@ -3,12 +3,16 @@ import { expect, test } from "bun:test";
 import { partitionOfKey } from "../../engine/coordinator/key_partition.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
+import { TRANSACTIONAL_BIT } from "../../engine/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
 import { committedValues } from "../support/committed_view.ts";
+import { makeBatch } from "../support/log_harness.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { END_TXN, OLD_VERSIONS, STATE_TOPIC, TransactionSteps } from "./transaction_steps.ts";
 
+const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const FETCH = { request: fetchRequest, response: fetchResponse } as const;
 
 function idIn(partition: number): string {
@@ -37,6 +41,26 @@ test("an EndTxn that cannot be stored gets a response, and is carried out when t
   harness.world.wait(harness.node(3).start());
   harness.until(() => stableAt(harness, 2, "t") === 2);
   expect(committedValues(harness.node(2).store!.partitions.find("t", 0)!)).toEqual(["v"]);
+});
+
+test("a produce request times out for the partition that cannot commit, and only for that one", () => {
+  const harness = new ClusterHarness(1, 3);
+  harness.createTopic("t", [[1, 2], [1, 3]], { "min.insync.replicas": "2" });
+  harness.produce("t", "before");
+  harness.node(3).kill();
+  const partitionData = [0, 1].map((index) => ({ index, records: [makeBatch(["v"])] }));
+  const { responses } = harness.call(1, PRODUCE, { acks: -1, timeoutMs: 1_000, topicData: [{ name: "t", partitionData }] }, 12);
+  expect(responses[0]!.partitionResponses.map(({ errorCode }) => errorCode)).toEqual([0, ErrorCode.REQUEST_TIMED_OUT]);
+});
+
+test("a produce request keeps its timeout while the transaction coordinator is silent", () => {
+  const harness = withTwoShards();
+  const { transactionalId, ...producer } = new TransactionSteps(harness, idIn(1), 1).who;
+  harness.world.network.cut("n2", "n1");
+  const records = [makeBatch(["v"], { ...producer, baseSequence: 0, attributes: TRANSACTIONAL_BIT })];
+  const body = { transactionalId, acks: -1, timeoutMs: 1_000, topicData: [{ name: "t", partitionData: [{ index: 0, records }] }] };
+  const { responses } = harness.world.wait(harness.world.connect("n2").call(PRODUCE, body, 12), 1_500);
+  expect(responses[0]!.partitionResponses[0]!.errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT);
 });
 
 test("a coordinator loads its healthy partitions beside one that cannot commit", () => {

@@ -26,6 +26,9 @@ type Request = ValueOf<typeof deleteRecordsRequest>;
 type Response = AnswerOf<typeof deleteRecordsResponse>;
 type Answer = Response["topics"][number]["partitions"][number];
 
+/** Apache Kafka does not fsync here, so its clients may give a timeout of 0. */
+const FSYNC_WAIT_MS_MIN = 2_000;
+
 export const deleteRecords = servedApi(
   findApi(deleteRecordsRequest.apiKey),
   deleteRecordsRequest,
@@ -35,6 +38,7 @@ export const deleteRecords = servedApi(
 
 async function handle(request: Request, call: Call): Promise<Response> {
   const { clock } = call.services;
+  const deadlineMs = clock.monotonicMs() + request.timeoutMs;
   const topics = await mapInTurns(clock, request.topics, async ({ name, partitions }) => {
     const last = new Map(partitions.map(({ partitionIndex, offset }) => [partitionIndex, offset]));
     const answers = await mapInTurns(clock, last, ([partitionIndex, offset]) =>
@@ -42,8 +46,8 @@ async function handle(request: Request, call: Call): Promise<Response> {
     return { name, partitions: answers };
   });
   // An answer is a promise: without this a crash within the minute would bring the records back.
-  const failure = await persistenceFailure(call);
-  if (failure === null) return { topics: await onAllReplicas(request, topics, call) };
+  const failure = await persistenceFailure(call, request.timeoutMs);
+  if (failure === null) return { topics: await onAllReplicas(deadlineMs, topics, call) };
   const refused = (answer: Answer): Answer =>
     answer.errorCode === ErrorCode.NONE ? { ...answer, lowWatermark: -1, errorCode: failure } : answer;
   return { topics: topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(refused) })) };
@@ -51,15 +55,17 @@ async function handle(request: Request, call: Call): Promise<Response> {
 
 /** The answers once the followers have let go, too. */
 function onAllReplicas(
-  request: Request,
+  deadlineMs: number,
   topics: Response["topics"],
   call: Call,
 ): Promise<Response["topics"]> {
   const wait = async (topic: string, answer: Answer): Promise<Answer> => {
     const { clock, store } = call.services;
     const partition = store.partitions.openedAt(topic, answer.partitionIndex);
-    if (answer.errorCode !== ErrorCode.NONE || partition?.leadership == null) return answer;
-    const deletion = await whenDeleted(clock, partition, answer.lowWatermark as Offset, request.timeoutMs);
+    if (answer.errorCode !== ErrorCode.NONE || partition === undefined) return answer;
+    if (partition.leadership === null && !partition.isFollowing) return answer;
+    const leftMs = deadlineMs - clock.monotonicMs();
+    const deletion = await whenDeleted(clock, partition, answer.lowWatermark as Offset, leftMs);
     switch (deletion) {
       case "done": return { ...answer, lowWatermark: partition.lowWatermark };
       case "late": {
@@ -72,13 +78,18 @@ function onAllReplicas(
     ({ name, partitions: await Promise.all(partitions.map((answer) => wait(name, answer))) })));
 }
 
-async function persistenceFailure(call: Call): Promise<ErrorCode | null> {
+async function persistenceFailure(call: Call, timeoutMs: number): Promise<ErrorCode | null> {
+  const { clock, store } = call.services;
+  const late = Promise.withResolvers<ErrorCode>();
+  const waitMs = Math.max(timeoutMs, FSYNC_WAIT_MS_MIN);
+  const cancel = clock.after(waitMs, () => late.resolve(ErrorCode.REQUEST_TIMED_OUT));
   try {
-    await call.services.store.persistLogStarts();
-    return null;
+    return await Promise.race([store.persistLogStarts().then(() => null), late.promise]);
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
     return error.errorCode;
+  } finally {
+    cancel();
   }
 }
 

@@ -6,8 +6,7 @@
  * - From version 5 on (KIP-890) each transaction ends with another epoch, at times another producer id:
  *   the answer tells them. A repeated request is told from the next one by its epoch. An abort of nothing
  *   is granted.
- * - Below version 5 a request on an older connection than the producer's last one closes that connection
- *   (transaction/late_requests.ts).
+ * - Below version 5 a request that may be late closes its connection (transaction/late_requests.ts).
  * - PRODUCER_FENCED is INVALID_PRODUCER_EPOCH below version 2.
  */
 import { ErrorCode } from "../../model/error_code.ts";
@@ -30,8 +29,10 @@ async function handle(
   const { committed, producerEpoch, producerId, transactionalId } = request;
   const isBumped = call.version >= EPOCH_BUMP_SINCE_VERSION;
   const { caller, services: { transactions } } = call;
-  if (!isBumped && transactions.lateRequests.isLateEnd(transactionalId, producerId, caller.openedAt!)) {
-    caller.abort("the producer has ended a transaction on a newer connection");
+  const isLate = !isBumped && transactions.lateRequests
+    .isLateEnd(transactionalId, producerId, transactions.partitionOf(transactionalId), caller.openedAt!);
+  if (isLate) {
+    caller.abort("an EndTxn came on a connection that its sender may have abandoned");
     return { errorCode: ErrorCode.NOT_COORDINATOR };
   }
   const clientVersion = isBumped ? 2 : 0;

@@ -112,6 +112,8 @@ class ProduceCall implements Reply, SettlementWaiter {
   #pending = 0;
   /** Who hears of which, once one has failed: then there may be thousands. */
   #bySettled: Map<Promise<void> | null, PartitionAnswer[]> | null = null;
+  /** Those that are over while others are not: a timeout is not theirs. */
+  #acknowledged: Promise<void>[] | null = null;
   #isDone = false;
 
   constructor(call: Call, request: PiecedProduceRequest) {
@@ -168,7 +170,7 @@ class ProduceCall implements Reply, SettlementWaiter {
   /** Null: everything is appended already. Otherwise it is when the promise resolves. */
   #verifyAndAppend(request: PiecedProduceRequest): Promise<void> | null {
     if (request.transactionalId === null) return this.#appendAll(request, null);
-    const verdicts = verifyTransaction(this.#call, request);
+    const verdicts = verifyTransaction(this.#call, request, this.#deadline);
     if (!(verdicts instanceof Promise)) return this.#appendAll(request, verdicts);
     return verdicts.then((told) => this.#appendAll(request, told) ?? undefined);
   }
@@ -240,12 +242,14 @@ class ProduceCall implements Reply, SettlementWaiter {
     if (this.#isDone) return;
     if (error !== null) this.#failSettled(settled, error);
     if (--this.#pending === 0) this.#finish();
+    else (this.#acknowledged ??= []).push(settled);
   }
 
   onSweep(now: MonotonicMs): boolean {
     if (this.#isDone || now < this.#deadline || this.#acks === 0) return this.#isDone;
+    const acknowledged = new Set([null, SETTLED, ...this.#acknowledged ?? []]);
     for (const answer of this.#answers()) {
-      if (answer.settled !== null && answer.errorCode === ErrorCode.NONE) {
+      if (!acknowledged.has(answer.settled)) {
         fail(answer, ErrorCode.REQUEST_TIMED_OUT, "not durable within the request's timeout");
       }
     }

@@ -35,6 +35,9 @@ export interface Verdicts {
 }
 
 const ALL_UNVERIFIED: Verdicts = { of: () => UNVERIFIED };
+const ALL_LATE: Verdicts = {
+  of: () => refused(ErrorCode.REQUEST_TIMED_OUT, "the transaction coordinator has not responded in time"),
+};
 
 /** A partition whose transactional batch waits for the coordinator. */
 interface Asked {
@@ -51,9 +54,13 @@ interface Asked {
  *   D  the log has the transaction open: append
  *   E  the coordinator has to be asked; with its answer and the guard, append
  *
- * Not a promise unless there is a case E.
+ * Not a promise unless there is a case E, which is REQUEST_TIMED_OUT at `deadlineMs`.
  */
-export function verifyTransaction(call: Call, request: PiecedProduceRequest): Verdicts | Promise<Verdicts> {
+export function verifyTransaction(
+  call: Call,
+  request: PiecedProduceRequest,
+  deadlineMs: number,
+): Verdicts | Promise<Verdicts> {
   const isAdding = call.version >= ADDS_SINCE_VERSION;
   const { config } = call.services.store;
   if (!isAdding && !config.flag("transaction.partition.verification.enable")) return ALL_UNVERIFIED; // A
@@ -75,7 +82,12 @@ export function verifyTransaction(call: Call, request: PiecedProduceRequest): Ve
     else if (guard === ONGOING_ONLY) verdicts.set(partition, granted(guard)); // D
     else asked.push({ partition, guard });
   }
-  return asked.length === 0 ? verdicts : ask(call, request.transactionalId!, first, asked, verdicts); // E
+  if (asked.length === 0) return verdicts;
+  const { clock } = call.services;
+  const late = Promise.withResolvers<Verdicts>();
+  const cancel = clock.after(Math.max(0, deadlineMs - clock.monotonicMs()), () => late.resolve(ALL_LATE));
+  const answered = ask(call, request.transactionalId!, first, asked, verdicts); // E
+  return Promise.race([answered, late.promise]).finally(cancel);
 }
 
 async function ask(
