@@ -343,10 +343,11 @@ export class LogSegments {
 
   retained(logEndOffset: Offset): RetainedSegment[] {
     const { disk } = this.#environment;
-    return this.#all.map((segment) => {
+    return this.#all.map((segment, index) => {
       const isLast = segment === this.#active;
       return {
-        endOffset: isLast ? logEndOffset : segment.readableEnd,
+        // Not its own end, which recovery puts behind the last batch that compaction has left.
+        endOffset: isLast ? logEndOffset : this.#all[index + 1]!.baseOffset,
         sizeBytes: isLast ? this.#active!.sizeBytes : segment.readableBytes,
         isLast,
         newestMs: () => {

@@ -1,17 +1,40 @@
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { ConfigSource } from "../model/config_definition.ts";
 import type { MetadataImage } from "./image.ts";
-import { ConfigResourceType } from "./image.ts";
-import { ELR_FEATURE } from "./record_versions.ts";
+import { ConfigResourceType, METADATA_VERSION_FEATURE } from "./image.ts";
+import { NO_LEADER_CHANGE } from "./image_delta.ts";
+import { ELR_FEATURE, partitionVersion } from "./record_versions.ts";
 import type { MetadataRecord } from "./records.ts";
 import { configRecord } from "./topic_configs.ts";
 
 export const MIN_ISR_CONFIG = "min.insync.replicas";
 
 const ALL_BROKERS = "";
+const NO_CHANGE = {
+  isr: null, leader: NO_LEADER_CHANGE, replicas: null, removingReplicas: null, addingReplicas: null,
+  leaderRecoveryState: -1, directories: null,
+} as const;
 
 export function hasElr(image: MetadataImage): boolean {
   return (image.features.get(ELR_FEATURE) ?? 0) > 0;
+}
+
+/**
+ * What goes with a change of min.insync.replicas, for one topic or (null) all. A leader may now commit
+ * without the eligible replicas, so they are cleared. A partition without a leader commits nothing, and gets
+ * them back: it could otherwise only recover by an unclean election.
+ */
+export function clearElrRecords(image: MetadataImage, topicName: string | null): MetadataRecord[] {
+  const records: MetadataRecord[] = [{ kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } }];
+  const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
+  for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
+    topic?.partitions.forEach(({ eligibleLeaderReplicas, lastKnownElr, leader }, partitionId) => {
+      if (leader >= 0 || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
+      const value = { ...NO_CHANGE, topicId: topic.id, partitionId, eligibleLeaderReplicas, lastKnownElr };
+      records.push({ kind: "partitionChange", version, value });
+    });
+  }
+  return records;
 }
 
 /**

@@ -329,7 +329,8 @@ export class ImageDelta {
 const MIGRATING = "AAAAAAAAAAAAAAAAAAAAAA" as Uuid;
 
 function directoriesOrMigrating(directories: readonly Uuid[], count: number): readonly Uuid[] {
-  return directories.length > 0 ? directories : new Array<Uuid>(count).fill(MIGRATING);
+  // Below metadata.version 3.7-IV2 a record changes the replicas without their directories.
+  return directories.length === count ? directories : new Array<Uuid>(count).fill(MIGRATING);
 }
 
 /** The partition after a change record: a named leader raises the leader epoch, even the same leader. */

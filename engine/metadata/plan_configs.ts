@@ -9,7 +9,7 @@ import { topicNameInvalidReason } from "../model/topic_name.ts";
 import { brokerChangesRefusal, brokerContradictionRefusal } from "./broker_changes.ts";
 import { clientMetricsRefusal } from "./client_metrics_configs.ts";
 import { brokerNameRefusal } from "./describe_configs.ts";
-import { MIN_ISR_CONFIG, hasElr } from "./eligible_leaders.ts";
+import { MIN_ISR_CONFIG, clearElrRecords, hasElr } from "./eligible_leaders.ts";
 import { groupConfigsRefusal } from "./group_configs.ts";
 import type { MetadataImage } from "./image.ts";
 import { ConfigResourceType } from "./image.ts";
@@ -183,7 +183,7 @@ function planChanges(context: PlanContext, target: Target, changes: Changes): Me
   // No group has it, and to take it back there changes nothing: each such record goes over all topics.
   const isAboutReplicas = isTopic || resourceType === ConfigResourceType.BROKER;
   if (isAboutReplicas && changes.has(MIN_ISR_CONFIG) && hasElr(context.image)) {
-    records.push({ kind: "clearElr", version: 0, value: { topicName: isTopic ? resourceName : "" } });
+    return [...records, ...clearElrRecords(context.image, isTopic ? resourceName : null)];
   }
   return records;
 }

@@ -383,7 +383,7 @@ class Story {
       for (const [index, { isr, leader, replicas }] of topic.partitions.entries()) {
         const where = `${topic.name}-${index}`;
         if (isr.length < replicas.length) return `${where} is in sync on ${isr.join()} alone`;
-        const partition = nodes[leader - 1]?.store?.partitions.openedAt(topic.name, index);
+        const partition = nodes[leader - 1]?.store?.partitions.find(topic.name, index);
         if (partition?.isLed !== true) return `${where} has no leader`;
         if (partition.highWatermark < partition.log.logEndOffset) return `${where} is not committed to its end`;
         if (partition.lastStableOffset < partition.highWatermark) return `${where} holds an open transaction`;
