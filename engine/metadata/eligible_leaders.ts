@@ -30,7 +30,8 @@ export function clearElrRecords(image: MetadataImage, topicName: string | null):
   for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
     topic?.partitions.forEach(({ eligibleLeaderReplicas, lastKnownElr, leader }, partitionId) => {
       if (leader >= 0 || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
-      const value = { ...NO_CHANGE, topicId: topic.id, partitionId, eligibleLeaderReplicas, lastKnownElr };
+      const kept = { eligibleLeaderReplicas: [...eligibleLeaderReplicas], lastKnownElr: [...lastKnownElr] };
+      const value = { ...NO_CHANGE, ...kept, topicId: topic.id, partitionId };
       records.push({ kind: "partitionChange", version, value });
     });
   }
