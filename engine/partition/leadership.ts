@@ -153,6 +153,9 @@ export class Leadership {
     else if (offset >= follower.endAtLastFetch && follower.lastFetchMs > follower.caughtUpMs) {
       follower.caughtUpMs = follower.lastFetchMs;
     }
+    // A new process has a backlog: that the last one was near must not make the high watermark wait for it.
+    const isRestarted = follower.brokerEpoch !== null && brokerEpoch > follower.brokerEpoch;
+    if (isRestarted && offset < written && !this.#counts(brokerId)) follower.caughtUpMs = NEVER;
     const hasDeleted = logStartOffset > follower.logStartOffset;
     const isOtherSource = source !== follower.source && (follower.source?.askedAtMs ?? NEVER) > NEVER;
     follower.hasAdvanced = offset > follower.offset;

@@ -67,7 +67,11 @@ export class IsrKeeper {
   }
 
   lookAtAll(): void {
-    for (const partition of this.#led) this.look(partition);
+    for (const partition of this.#led) {
+      // The high watermark may be waiting for a follower outside the ISR that can no longer join it.
+      partition.isrMoved();
+      this.look(partition);
+    }
   }
 
   stop(): void {

@@ -44,7 +44,11 @@ export class ReplicaRoles {
   /** A broker fetches before it is in service, and says no more of partitions where nothing is written. */
   followBrokers(before: MetadataImage, now: MetadataImage): void {
     const isBack = ({ fenced, id }: BrokerImage) => !fenced && before.brokers.get(id)?.fenced !== false;
-    if (now.brokers.values().some(isBack)) this.#options.replication.lookAtAll();
+    const hasLeft = (old: BrokerImage): boolean =>
+      !old.fenced && !old.inControlledShutdown && !this.#isEligible(old.id, old.epoch);
+    if (now.brokers.values().some(isBack) || before.brokers.values().some(hasLeft)) {
+      this.#options.replication.lookAtAll();
+    }
   }
 
   letGo(partition: Partition): void {

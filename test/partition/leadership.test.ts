@@ -121,3 +121,19 @@ test("followers that a consumer may read from are in sync and have what it asks 
   leader.follow({ replicas: [1, 2, 3], isr: [1, 3], partitionEpoch: 6, minIsr: 1 }, 0 as MonotonicMs);
   expect(leader.followersWith(4 as Offset)).toEqual([]);
 });
+
+test("a restarted follower holds up no write while it copies its backlog, however recently it was in sync", () => {
+  const leader = leading({ isEligible: (_, epoch) => epoch >= 50 && epoch !== 51 });
+  leader.fetched(fetch(2, 10), ends(10));
+  leader.fetched(fetch(3, 10, 51), ends(10));
+  leader.advance(ends(10));
+  leader.follow({ replicas: [1, 2, 3], isr: [1, 2], partitionEpoch: 6, minIsr: 2 }, 0 as MonotonicMs);
+  leader.fetched(fetch(2, 1_000), ends(1_000, 5_000));
+  leader.advance(ends(1_000, 5_000));
+  leader.fetched(fetch(3, 10, 52), ends(1_000, 5_000));
+  leader.fetched(fetch(2, 1_001), ends(1_001, 5_001));
+  leader.advance(ends(1_001, 5_001));
+  expect(leader.highWatermark).toBe(1_001 as Offset);
+  leader.fetched(fetch(3, 1_001, 52), ends(1_001, 6_000));
+  expect(leader.propose(ends(1_001, 6_000))!.isr).toEqual([1, 2, 3]);
+});
