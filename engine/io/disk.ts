@@ -91,6 +91,8 @@ export interface Disk {
   totalBytes(dir: string): number;
   /** A handle; touches nothing, and needs no descriptor until it is used. */
   file(path: string): DiskFile;
+  /** Reads a file from the device itself. It is opened by the first read. */
+  directReader(path: string): DirectReader;
   /**
    * Takes the lock that Kafka takes (an fcntl lock on the file, created if absent), without waiting.
    * Null: another process holds it. The descriptor's inode is compared with the path's, because a
@@ -106,6 +108,19 @@ export interface Disk {
  * grows too slowly to need it, or the file system cannot.
  */
 export type Reservation = "made" | "later" | "none";
+
+/** The unit in which a DirectReader reads, and in which a device fails. */
+export const DIRECT_BLOCK_BYTES = 4096;
+
+/**
+ * Reads off the event loop, and neither uses the page cache nor changes what it holds. Its errors never
+ * latch, against K2: a bad block that nobody has asked for must not take the whole directory out of service.
+ */
+export interface DirectReader {
+  /** Fewer bytes only where the file ends. They are valid until the next read; one read at a time. */
+  read(position: number, length: number): Promise<Uint8Array>;
+  close(): void;
+}
 
 export interface DirectoryEntry {
   readonly name: string;

@@ -6,7 +6,8 @@ import type { DiskFault } from "../model/errors.ts";
 import { pause } from "./clock.ts";
 import { Durations } from "../base/durations.ts";
 import type { Cancel } from "./clock.ts";
-import type { DirectoryEntry, Disk, DiskFile, DiskLock } from "./disk.ts";
+import { NodeDirectReader } from "./direct_reader.ts";
+import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock } from "./disk.ts";
 import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
 import { FaultLatch, SYNC_STAGE, codeOf } from "./disk_fault.ts";
@@ -289,6 +290,10 @@ export class NodeDisk implements Disk {
 
   file(path: string): DiskFile {
     return new NodeDiskFile(path, this.#fileContext);
+  }
+
+  directReader(path: string): DirectReader {
+    return new NodeDirectReader(this.native, path);
   }
 
   lock(path: string): DiskLock | null {

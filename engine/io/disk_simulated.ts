@@ -2,7 +2,7 @@ import type { Native } from "../../native/native.ts";
 import { assert } from "../base/assert.ts";
 import { DiskFault } from "../model/errors.ts";
 import type { Cancel } from "./clock.ts";
-import type { DirectoryEntry, Disk, DiskFile, DiskLock } from "./disk.ts";
+import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock } from "./disk.ts";
 import { FaultLatch, SYNC_STAGE } from "./disk_fault.ts";
 import { SimulatedFile } from "./disk_simulated_file.ts";
 import type { SimulatedHost } from "./disk_simulated_file.ts";
@@ -371,6 +371,17 @@ export class SimulatedDisk implements Disk, SimulatedHost {
 
   file(path: string): DiskFile {
     return new SimulatedFile(this, path);
+  }
+
+  directReader(path: string): DirectReader {
+    const read = async (position: number, length: number): Promise<Uint8Array> => {
+      await Promise.resolve();
+      const inode = this.#inode(path);
+      const code = inode === null ? "ENOENT" : this.planRead?.(path, position, length) ?? null;
+      if (code !== null) throw new DiskFault("read", path, code);
+      return inode!.bytes(position, position + length).slice();
+    };
+    return { read, close() {} };
   }
 
   lock(path: string): DiskLock | null {

@@ -18,6 +18,7 @@ import {
   parseMetaProperties,
 } from "./meta_properties.ts";
 import type { MetaProperties } from "./meta_properties.ts";
+import { SCRUB_NOTE_FILE } from "./scrub/scrub_note.ts";
 import { LOG_SUFFIX } from "./segment_names.ts";
 
 /** A data directory as it lies there, read without a lock and without changing anything. */
@@ -48,6 +49,7 @@ const FORMAT_FILES: ReadonlySet<string> = new Set([
   "bootstrap.checkpoint",
   ...OFFSET_CHECKPOINT_FILES,
   CLEAN_SHUTDOWN_FILE,
+  SCRUB_NOTE_FILE,
 ]);
 
 /**

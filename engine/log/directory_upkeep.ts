@@ -12,6 +12,9 @@ import { CLEANER_SETTINGS_DEFAULTS } from "./clean/log_cleaner.ts";
 import type { CleanerSettings } from "./clean/log_cleaner.ts";
 import type { LogEnvironment } from "./log_environment.ts";
 import { recoverySummary } from "./recovery_summary.ts";
+import type { ReplicaCopies } from "./scrub/copy_stream.ts";
+import { SCRUB_SETTINGS_DEFAULTS } from "./scrub/scrub_settings.ts";
+import type { ScrubSettings } from "./scrub/scrub_settings.ts";
 import { SlicedWork } from "./sliced_work.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
@@ -40,6 +43,7 @@ export interface DirectorySettings {
   readonly stallTimeoutMs: number;
   /** log.cleaner.*. */
   readonly cleaner: CleanerSettings;
+  readonly scrub: ScrubSettings;
 }
 
 export const DIRECTORY_SETTINGS_DEFAULTS: DirectorySettings = {
@@ -55,6 +59,7 @@ export const DIRECTORY_SETTINGS_DEFAULTS: DirectorySettings = {
   fileDeleteDelayMs: 60_000,
   stallTimeoutMs: 5_000,
   cleaner: CLEANER_SETTINGS_DEFAULTS,
+  scrub: SCRUB_SETTINGS_DEFAULTS,
 };
 
 /** Up to this size an active segment is read as fast as its indexes and a snapshot. */
@@ -74,6 +79,8 @@ export interface PartitionSource {
   /** Null: no such partition on this node; its directory is set aside by whoever finds that out. */
   describe(topic: string, partition: number): { topicId: Uuid; config: LogConfig } | null;
   highWatermarkOf(log: Log): Offset;
+  /** Absent: this node is alone. */
+  readonly copiesOf?: ReplicaCopies;
 }
 
 export interface UpkeepEntry {

@@ -42,6 +42,9 @@ import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
 import { countExpired } from "./retention.ts";
+import { intactSegments } from "./scrub/damage.ts";
+import type { SegmentDamage } from "./scrub/damage.ts";
+import type { ReadableSegment } from "./segment.ts";
 import type { SealedSegment } from "./sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
@@ -99,6 +102,8 @@ export class Log {
   readonly dir: string;
   /** What opening found and did. */
   readonly recovery: RecoveryReport;
+  /** What the scrub has found, which sets it. No read returns these ranges. */
+  damage: readonly SegmentDamage[] = [];
 
   readonly #environment: LogEnvironment;
   #config: LogConfig;
@@ -235,6 +240,11 @@ export class Log {
     return this.#segments.views;
   }
 
+  /** Ascending; the last is the active one. Another array when their set has changed. */
+  get readableSegments(): readonly ReadableSegment[] {
+    return this.#segments.all;
+  }
+
   /** False until the first append of a log that has no files yet. */
   get isOnDisk(): boolean {
     return this.#segments.active !== null;
@@ -248,7 +258,9 @@ export class Log {
   get impairment(): Impairment {
     const { gate, stall } = this.#environment;
     if (stall.isStalled) return Impairment.DISK_STALLED;
-    return gate.reason === null ? Impairment.NONE : Impairment.DISK_FULL;
+    if (gate.reason !== null) return Impairment.DISK_FULL;
+    const isDamaged = this.damage.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
+    return isDamaged ? Impairment.DAMAGED : Impairment.NONE;
   }
 
   /** The disk keeps it from storing records that it was given. */
@@ -609,7 +621,8 @@ export class Log {
     if (from < this.#logStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
     if (from >= bound) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
-    return planRead(this.#segments.all, this.#environment.scanner, {
+    const segments = this.damage.length === 0 ? this.#segments.all : this.#intactFrom(from);
+    return planRead(segments, this.#environment.scanner, {
       from,
       upTo: bound,
       maxBytes,
@@ -617,6 +630,12 @@ export class Log {
       known: this.#tail.stablePosition,
       mayWait,
     });
+  }
+
+  /** In a cluster the error is one after which clients look for the new leader and try again. */
+  #intactFrom(from: Offset): readonly ReadableSegment[] {
+    const errorCode = this.#environment.hasPeers ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.CORRUPT_MESSAGE;
+    return intactSegments(this.#segments.all, this.damage, from, errorCode);
   }
 
   /** Aborted transactions that overlap [from, upTo). */

@@ -15,6 +15,7 @@ import type { Log } from "./log.ts";
 import type { DirectoryFigures, LastStop, LogDirectory } from "./log_directory.ts";
 import { isReservedDirectoryId } from "./meta_properties.ts";
 import { PARTITION_METADATA_FILE } from "./partition_metadata.ts";
+import type { ScrubSettings } from "./scrub/scrub_settings.ts";
 import { LOG_SUFFIX } from "./segment_names.ts";
 
 /** What a store asks of its data, be it in one directory or in several. */
@@ -24,7 +25,7 @@ export interface LogStorage extends Pick<
   | "recall" | "noteRun" | "start" | "problems" | "figures" | "close" | "abandon"
   | "partitions" | "hasPartition" | "topicIdOnDisk" | "checkpointedHighWatermark"
   | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
-  | "isForgetting" | "persistDeletions" | "persistLogStarts"
+  | "configureScrub" | "isForgetting" | "persistDeletions" | "persistLogStarts"
 > {
   readonly cleaner: Pick<LogCleaner, "configure">;
   /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
@@ -226,6 +227,10 @@ export class LogDirectories implements LogStorage {
 
   start(source: PartitionSource): void {
     for (const directory of this.#directories()) directory.start(source);
+  }
+
+  configureScrub(settings: ScrubSettings): void {
+    for (const directory of this.#directories()) directory.configureScrub(settings);
   }
 
   *problems(): Generator<Problem, void, undefined> {

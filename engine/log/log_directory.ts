@@ -31,6 +31,9 @@ import {
   parsePartitionMetadata,
 } from "./partition_metadata.ts";
 import { isRemembered, removeRunNote, writeRunNote } from "./run_note.ts";
+import type { ScrubSettings } from "./scrub/scrub_settings.ts";
+import { Scrubber } from "./scrub/scrubber.ts";
+import type { ScrubFigures } from "./scrub/scrubber.ts";
 import { SpaceGuard } from "./space_guard.ts";
 import type { Syncer } from "./syncer.ts";
 import { removeSegments, truncateFiles } from "./truncate_files.ts";
@@ -41,6 +44,7 @@ export interface DirectoryFigures {
   readonly cleaner: Pick<LogCleaner, "backlogBytes" | "cleanings">;
   readonly journal: Syncer["journaled"];
   readonly isStalled: boolean;
+  readonly scrub: ScrubFigures;
 }
 
 export interface LogDirectoryOptions {
@@ -96,6 +100,7 @@ export class LogDirectory {
   readonly #checkpoints: DirectoryCheckpoints;
   readonly #upkeep: DirectoryUpkeep;
   readonly #cleaner: LogCleaner;
+  readonly #scrubber: Scrubber;
   #source: PartitionSource | null = null;
   readonly #topics = new Map<string, Map<number, PartitionEntry>>();
   #partitionCount = 0;
@@ -164,6 +169,14 @@ export class LogDirectory {
       logs: () => this.logs(),
       highWatermarkOf: (log) => this.#source?.highWatermarkOf(log) ?? log.stableOffset,
     }, options.settings.cleaner);
+    this.#scrubber = new Scrubber({
+      ...options,
+      checkpoints: this.#checkpoints,
+      cleaner: this.#cleaner,
+      entries: () => this.#entries(),
+      find: (topic, partition) => this.#find(topic, partition),
+      persistLogStarts: () => this.persistLogStarts(),
+    }, options.settings.scrub);
     this.#disk.onFault((fault) => {
       this.#logger.error("disk failed: nothing is written to this directory any more", {
         dir: this.dir,
@@ -207,6 +220,11 @@ export class LogDirectory {
     this.#source = source;
     this.#upkeep.start(source);
     this.#cleaner.start();
+    this.#scrubber.start(source);
+  }
+
+  configureScrub(settings: ScrubSettings): void {
+    this.#scrubber.configure(settings);
   }
 
   /** What is wrong with it now. */
@@ -224,17 +242,20 @@ export class LogDirectory {
     yield* this.#checkpoints.problems();
     yield* this.#upkeep.problems();
     yield* this.#cleaner.problems();
+    yield* this.#scrubber.problems();
   }
 
   /** The worst impairment that any of its logs has. */
   get impairment(): Impairment {
     if (this.#environment.stall.isStalled) return Impairment.DISK_STALLED;
-    return this.space.isLow ? Impairment.DISK_FULL : Impairment.NONE;
+    if (this.space.isLow) return Impairment.DISK_FULL;
+    return this.#scrubber.hasDamage ? Impairment.DAMAGED : Impairment.NONE;
   }
 
   figures(): DirectoryFigures[] {
     const { stall: { isStalled }, syncer } = this.#environment;
-    return [{ dir: this.dir, cleaner: this.#cleaner, journal: syncer.journaled, isStalled }];
+    const scrub = this.#scrubber.figures;
+    return [{ dir: this.dir, cleaner: this.#cleaner, journal: syncer.journaled, isStalled, scrub }];
   }
 
   /** The compaction of its logs. */
@@ -577,7 +598,7 @@ export class LogDirectory {
     this.#isClosed = true;
     this.#hasCloseFailed = !othersClosed;
     this.#environment.stall.stop();
-    await Promise.all([this.#upkeep.stop(), this.#cleaner.stop()]);
+    await Promise.all([this.#upkeep.stop(), this.#scrubber.stop(), this.#cleaner.stop()]);
     try {
       return await this.#closeCleanly(brokerEpoch, othersClosed);
     } finally {

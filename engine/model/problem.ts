@@ -7,6 +7,7 @@ export const PROBLEM_LEVELS = {
   disk_stalled: "error",
   disk_nearly_full: "error",
   partition_unreadable: "error",
+  log_damaged: "error",
   topic_not_supported: "error",
   coordinator_not_loaded: "error",
   compaction_stopped: "warn",

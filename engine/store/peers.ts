@@ -27,10 +27,11 @@ export class Peers {
     call: Call<Q, S>,
     value: InputOfFields<Q>,
     lane = "",
+    version?: number,
   ): Promise<ValueOfFields<S>> {
     try {
       const client = await this.#clientOf(brokerId, lane);
-      return await client.call(call, value);
+      return await client.call(call, value, version);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
       const text = `broker ${brokerId} does not answer: ${error.message}`;

@@ -16,7 +16,7 @@ import { Partition } from "../partition/partition.ts";
 import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
 import type { ReplicaRoles } from "./replica_roles.ts";
-import { cleanerSettings } from "./store_settings.ts";
+import { cleanerSettings, scrubSettings } from "./store_settings.ts";
 
 /** This node as the latest metadata has it. */
 export interface ServedNode {
@@ -79,6 +79,7 @@ export class ServedTopics {
     this.#warnings.tellBroker(this.#config);
     this.#warnings.tellGroups(this.#config, options.image);
     options.directory.cleaner.configure(cleanerSettings(this.#config));
+    options.directory.configureScrub(scrubSettings(this.#config));
     this.#defaultLogConfig = this.#config.logConfig(NO_TEXTS);
     this.#roles = options.roles?.(this) ?? null;
     this.partitions = new LazyPartitions({
@@ -315,6 +316,7 @@ export class ServedTopics {
     this.#config = withDynamicConfigs(this.#options.config, this.#image);
     this.#warnings.tellBroker(this.#config);
     this.#options.directory.cleaner.configure(cleanerSettings(this.#config));
+    this.#options.directory.configureScrub(scrubSettings(this.#config));
     this.#defaultLogConfig = this.#config.logConfig(NO_TEXTS);
     this.#logConfigs.clear();
     const opened = [...this.partitions.opened()].map((partition) => partition.topic);

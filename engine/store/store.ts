@@ -34,6 +34,7 @@ import { refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata
 import type { Peers } from "./peers.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController } from "./remote_controller.ts";
+import { replicaCopies } from "./replica_copies.ts";
 import { ReplicaMoves } from "./replica_moves.ts";
 import { ServedTopics, withDynamicConfigs } from "./served_topics.ts";
 import type { ServedTopicsOptions } from "./served_topics.ts";
@@ -326,6 +327,7 @@ export class Store extends Administration {
       describe: (topic, partition) => this.#topics.describe(topic, partition),
       highWatermarkOf: (log) =>
         this.partitions.openedAt(log.topic, log.partition)?.highWatermark ?? log.stableOffset,
+      copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
     });
     this.#topics.openReplicas();
     void this.moves?.resume();

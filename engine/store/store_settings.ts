@@ -1,6 +1,7 @@
 import type { DirectorySettings } from "../log/directory_upkeep.ts";
 import { DIRECTORY_SETTINGS_DEFAULTS } from "../log/directory_upkeep.ts";
 import type { CleanerSettings } from "../log/clean/log_cleaner.ts";
+import type { ScrubSettings } from "../log/scrub/scrub_settings.ts";
 import type { MetadataLogSettings } from "../metadata/metadata_log.ts";
 import type { EndpointImage } from "../metadata/image.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
@@ -19,6 +20,14 @@ export function directorySettings(config: BrokerConfig): DirectorySettings {
     fileDeleteDelayMs: config.number("log.segment.delete.delay.ms"),
     stallTimeoutMs: config.number("log.flush.stall.timeout.ms"),
     cleaner: cleanerSettings(config),
+    scrub: scrubSettings(config),
+  };
+}
+
+export function scrubSettings(config: BrokerConfig): ScrubSettings {
+  return {
+    intervalMs: config.number("log.scrub.interval.ms"),
+    bytesPerSecondMax: config.number("log.scrub.max.bytes.per.second"),
   };
 }
 

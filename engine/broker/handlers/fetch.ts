@@ -32,7 +32,7 @@ import { NO_EPOCH } from "../../model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../model/offsets.ts";
 import { ANSWER_NOW, parkFetch } from "../../partition/fetch_wait.ts";
 import type { FetchPlan, Isolation, Partition } from "../../partition/partition.ts";
-import { fetchRequest, fetchResponse } from "../../wire/api/01_fetch.ts";
+import { DEBUGGING_REPLICA_ID, fetchRequest, fetchResponse } from "../../wire/api/01_fetch.ts";
 import { findApi } from "../../wire/apis.ts";
 import { decode, encodeInto } from "../../wire/codec.ts";
 import { joinFrame } from "../../wire/frame_splitter.ts";
@@ -309,6 +309,7 @@ class FetchCall implements Reply {
   /** At each look: who loses the right in the middle of a session gets nothing more. */
   #isAllowed(rights: Rights, { topic, topicId }: FetchPartition, partition: Partition | undefined): boolean {
     if (this.#replicaId >= 0) return rights.allow(ACT_IN_CLUSTER);
+    if (this.#replicaId === DEBUGGING_REPLICA_ID && rights.allow(ACT_IN_CLUSTER)) return true;
     const { image } = this.#call.services.store;
     const name = partition?.topic ?? (this.#byId ? image.topicById(topicId)?.name : topic);
     return name === undefined || rights.allow(READ_TOPIC, name);

@@ -41,6 +41,7 @@ import {
   parsePartitionMetadata,
 } from "../partition_metadata.ts";
 import { RUN_NOTE_FILE } from "../run_note.ts";
+import { SCRUB_NOTE_FILE } from "../scrub/scrub_note.ts";
 import { LOG_SUFFIX } from "../segment_names.ts";
 
 export interface CheckOptions {
@@ -328,6 +329,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   LOCK_FILE,
   CLEAN_SHUTDOWN_FILE,
   RUN_NOTE_FILE,
+  SCRUB_NOTE_FILE,
   CRASH_NOTE_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);

@@ -99,6 +99,14 @@ export class CleaningPace {
     return result;
   }
 
+  /** As `during`, for work that need not be waited for once this is called off. */
+  async unlessAborted<Result>(work: Promise<Result>): Promise<Result> {
+    this.check();
+    const aborted = new Promise<void>((resolve) => (this.#wake = resolve));
+    await this.during(Promise.race([work, aborted]));
+    return work;
+  }
+
   #endSlice(): void {
     const heldMs = this.#clock.monotonicMs() - (this.#sliceEndMs - this.#sliceMs);
     if (heldMs > this.longestSliceMs) this.longestSliceMs = heldMs;

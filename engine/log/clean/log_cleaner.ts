@@ -61,7 +61,7 @@ export interface LogCleanerOptions {
  *  C2  before a segment of a log is replaced for the first time, cleaner-offset-checkpoint names the log: who
  *      finds gaps in it knows why
  *  C3  the checkpoint names an offset only once all below it is clean, and on the device
- *  C4  a log that could not be cleaned for what is in it is left alone until the next start
+ *  C4  a log that could not be cleaned for what is in it is left alone until a repair or the next start
  *
  * Owner: LogDirectory. Concurrency: cleanings take turns of 2 ms on the loop; waits for the disk and for
  * large batches to be unpacked are off it. Errors: none; what goes wrong is told.
@@ -156,6 +156,31 @@ export class LogCleaner {
 
   takeBack(log: Log): void {
     this.#left.delete(log);
+  }
+
+  /**
+   * Runs a repair in the place of a cleaning: no compaction or move touches the log meanwhile, and `leave`
+   * and `stop` abort `pace`. Rejects with CleaningAborted if the log is busy. A repaired log is compacted
+   * again.
+   */
+  async exclusively<Result>(log: Log, pace: CleaningPace, repair: () => Promise<Result>): Promise<Result> {
+    if (this.#isStopped || this.#running.has(log) || this.#left.has(log)) {
+      throw new CleaningAborted("the log is being compacted or moved");
+    }
+    this.#running.set(log, pace);
+    try {
+      const result = await repair();
+      this.#uncleanable.delete(log);
+      return result;
+    } finally {
+      this.#free(log);
+    }
+  }
+
+  #free(log: Log): void {
+    this.#running.delete(log);
+    this.#whenFree.get(log)?.();
+    this.#whenFree.delete(log);
   }
 
   #wait(): void {
@@ -253,9 +278,7 @@ export class LogCleaner {
       this.#leaveAlone(log, error);
     } finally {
       this.#longestSliceMs = Math.max(this.#longestSliceMs, pace.longestSliceMs);
-      this.#running.delete(log);
-      this.#whenFree.get(log)?.();
-      this.#whenFree.delete(log);
+      this.#free(log);
     }
     await this.#options.checkpoints.writeCleaned();
   }

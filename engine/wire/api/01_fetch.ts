@@ -32,6 +32,9 @@ import {
   uuid,
 } from "../schema.ts";
 
+/** Reads as a consumer does, from any replica. A broker uses it to repair its log. */
+export const DEBUGGING_REPLICA_ID = -2;
+
 export const fetchRequest = message({
   name: "FetchRequest",
   apiKey: 1,

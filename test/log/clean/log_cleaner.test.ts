@@ -278,6 +278,7 @@ describe("what is in the way of a cleaning", () => {
     expect(logger.lines.filter((line) => line.includes("cannot be compacted"))).toHaveLength(1);
     expect([...directory.problems()]).toEqual([
       { kind: "compaction_stopped", reason: expect.any(String), topic: "bad", partition: 0 },
+      expect.objectContaining({ kind: "log_damaged", topic: "bad" }),
     ]);
     expect(disk.list(`${DATA}/bad-0`).filter((name) => !name.endsWith("index") && !name.endsWith(".snapshot")))
       .toEqual(files.filter((name) => !name.endsWith("index") && !name.endsWith(".snapshot")));

@@ -439,7 +439,7 @@ describe("life of a directory", () => {
 describe("beside the requests", () => {
   test("checkpoints are written when due, and only when they changed", async () => {
     const disk = formattedDisk();
-    const opened = openDirectory({ disk });
+    const opened = openDirectory({ disk, settings: { scrub: { intervalMs: -1, bytesPerSecondMax: 1 << 20 } } });
     opened.directory.start(source());
     await settledAppend(opened, "a", "one");
     opened.clock.advance(4_999);

@@ -1,0 +1,31 @@
+/** log.scrub.* */
+export interface ScrubSettings {
+  /** From the start of one pass over all segments to the start of the next; -1: no passes. */
+  readonly intervalMs: number;
+  /** For reads and repairs, per data directory. */
+  readonly bytesPerSecondMax: number;
+}
+
+export const SCRUB_SETTINGS_DEFAULTS: ScrubSettings = {
+  intervalMs: 7 * 24 * 3_600_000,
+  bytesPerSecondMax: 64 * 1024 * 1024,
+};
+
+/** A small directory is not spread over days. */
+const BYTES_PER_SECOND_MIN = 1024 * 1024;
+
+/** Half of the interval is left for the time that the reads take, for growth and for restarts. */
+const INTERVAL_SHARE = 0.5;
+
+/** Opening a segment costs about as much as reading this many bytes. */
+export const SEGMENT_COST_BYTES = 64 * 1024;
+
+/** The gentlest rate at which a pass over `totalBytes` ends well within the interval. */
+export function scrubRate({ bytesPerSecondMax, intervalMs }: ScrubSettings, totalBytes: number): number {
+  const needed = totalBytes * 1000 / Math.max(1, intervalMs * INTERVAL_SHARE);
+  return Math.min(bytesPerSecondMax, Math.max(BYTES_PER_SECOND_MIN, needed));
+}
+
+export function fitsInterval({ bytesPerSecondMax, intervalMs }: ScrubSettings, totalBytes: number): boolean {
+  return intervalMs < 0 || totalBytes * 1000 / bytesPerSecondMax <= intervalMs;
+}

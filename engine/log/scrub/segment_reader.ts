@@ -1,0 +1,31 @@
+import type { DirectReader, Disk, DiskFile } from "../../io/disk.ts";
+import type { ScrubTarget } from "./scrub_targets.ts";
+
+/**
+ * Reads a segment for the scrub: from the device, past the page cache. Only what is cached of an active
+ * segment is read from the cache, because a direct read holds the file's lock, and appends would wait for it.
+ */
+export class SegmentReader {
+  /** Null: all of it is read from the device. */
+  readonly #cached: DiskFile | null;
+  readonly #direct: DirectReader;
+  #buffer: Uint8Array = new Uint8Array(0);
+
+  constructor(disk: Disk, target: ScrubTarget) {
+    // The portable build cannot tell what is cached.
+    this.#cached = target.isActive && disk.native.build !== "off" ? target.file : null;
+    this.#direct = disk.directReader(target.path);
+  }
+
+  /** See ReadBytes. */
+  async read(position: number, length: number): Promise<Uint8Array> {
+    const file = this.#cached;
+    if (file?.isResident(position, length) !== true) return this.#direct.read(position, length);
+    if (this.#buffer.length < length) this.#buffer = new Uint8Array(length);
+    return this.#buffer.subarray(0, file.read(this.#buffer, 0, length, position));
+  }
+
+  close(): void {
+    this.#direct.close();
+  }
+}

@@ -1,0 +1,68 @@
+/** Whole nodes find a flipped bit, do not serve it, and repair it over the network. */
+import { expect, test } from "bun:test";
+import { batchesIn } from "../../engine/model/batch_run.ts";
+import { ErrorCode } from "../../engine/model/error_code.ts";
+import type { Offset } from "../../engine/model/offsets.ts";
+import { RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { DATA_DIR } from "../support/log_harness.ts";
+import { findingsIn } from "./damage.ts";
+import { DiskHarness } from "./disk_harness.ts";
+
+const DIR = `${DATA_DIR}/t-0`;
+const FILE = `${DIR}/00000000000000000000.log`;
+const VALUES = ["zero", "one", "two", "three", "four"];
+
+function filled(): DiskHarness {
+  const harness = new DiskHarness({ "log.scrub.interval.ms": "5000" });
+  harness.createTopic("t", [1, 2, 3]);
+  for (const value of VALUES) harness.produce("t", value);
+  return harness;
+}
+
+function flip(harness: DiskHarness, id: number, offset: number): void {
+  const { disk } = harness.node(id);
+  const bytes = disk.readAll(FILE)!;
+  disk.flip(FILE, [...batchesIn(bytes, 0, bytes.length)][offset]!.start + RECORDS_AT + 7, 1);
+}
+
+function untilWhole(harness: DiskHarness, ids: readonly number[]): void {
+  harness.until(() => ids.every((id) => harness.logged(`n${id} info a damaged log was repaired`)));
+  harness.until(() => harness.state("t").leader === 1 && harness.state("t").isr.length === 3);
+  for (const id of [1, 2, 3]) {
+    expect(harness.valuesAt(id, "t").slice(0, VALUES.length)).toEqual(VALUES);
+    expect(findingsIn(harness.node(id).disk, DIR).filter((line) => /CRC|checksum/i.test(line))).toEqual([]);
+    expect(harness.node(id).store!.problems.list(1).count).toBe(0);
+  }
+}
+
+test.each([[[1]], [[3]], [[1, 2, 3]]])("replicas %j, each damaged in another batch, repair themselves", (ids) => {
+  const harness = filled();
+  for (const id of ids) flip(harness, id, id);
+  untilWhole(harness, ids);
+  expect(harness.produce("t", "five")).toBe(ErrorCode.NONE);
+});
+
+test("a damaged leader refuses the range and gives up leadership until it can repair it", () => {
+  const harness = filled();
+  const { network } = harness.world;
+  for (const other of ["n2", "n3"]) network.cut("n1", other);
+  flip(harness, 1, 2);
+  harness.until(() => harness.state("t").leader !== 1, 15_000);
+  expect(harness.logged("its log is damaged")).toBe(true);
+  const read = (offset: number): number =>
+    harness.node(1).store!.partitions.find("t", 0)!.planReplicaRead(offset as Offset, 1 << 20, "uncommitted", true).errorCode;
+  expect([1, 2, 3].map(read)).toEqual([ErrorCode.NONE, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE]);
+  network.mendAll();
+  untilWhole(harness, [1]);
+});
+
+test("a node stops cleanly while its repair waits for a frozen replica", () => {
+  const harness = filled();
+  flip(harness, 3, 2);
+  harness.until(() => harness.logged("n3 error a log is damaged"));
+  harness.node(1).freeze(1_000);
+  harness.world.time.advance(300);
+  harness.world.wait(harness.node(3).stop(), 10_000);
+  harness.world.wait(harness.node(3).start());
+  untilWhole(harness, [3]);
+});
