@@ -23,7 +23,7 @@ type JournalFormat = typeof import("../../engine/log/journal/journal_format.ts")
 
 const START_MS_MAX = 180_000;
 
-async function withBroker(
+export async function withBroker(
   release: string,
   dir: string,
   properties: Readonly<Record<string, string>>,
@@ -46,7 +46,7 @@ async function withBroker(
 }
 
 /** What `release` finds in a copy of `dir`. */
-async function inventoryBy(release: string, dir: string): Promise<Inventory> {
+export async function inventoryBy(release: string, dir: string): Promise<Inventory> {
   const copy = `${dir}.copy`;
   cpSync(dir, copy, { recursive: true });
   let told = {};
@@ -96,7 +96,7 @@ function takeAway(path: string, ends: ReadonlyMap<number, number>): void {
   writeFileSync(path, bytes.subarray(0, size));
 }
 
-function pack(out: string, name: string, dir: string, inventory: Inventory): void {
+export function pack(out: string, name: string, dir: string, inventory: object): void {
   const work = mkdtempSync(join(tmpdir(), "millrace-pack-"));
   cpSync(dir, join(work, name), { recursive: true });
   writeFileSync(join(work, `${name}.json`), JSON.stringify(inventory));

@@ -12,16 +12,17 @@ import { parseBrokerConfig } from "../../engine/model/broker_config.ts";
 import { startTestBroker } from "../broker/harness.ts";
 import type { TestBroker } from "../broker/harness.ts";
 import { ask, must } from "./asking.ts";
+import { httpSurfaceOf } from "./http_surface.ts";
 import { commandsOf, VERSIONS_REQUEST } from "./surface.ts";
 import type { ApiVersions, FlagUse, PropertyUse, Surface } from "./surface.ts";
+import { RELEASES, goldenOf } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const RELEASE = join(ROOT, "test/golden/millrace-b466281/surface.json");
-const surface = JSON.parse(readFileSync(RELEASE, "utf8")) as Surface;
+const SURFACES = RELEASES.map((release) =>
+  [release, JSON.parse(readFileSync(goldenOf(release, "surface.json"), "utf8")) as Surface] as const);
+const commands = await commandsOf(ROOT);
 
-describe("the command line", async () => {
-  const commands = await commandsOf(ROOT);
-
+describe.each(SURFACES)("the command line of %s", (_release, surface) => {
   /** Each way in which a flag was written, with nothing left over for the positionals. */
   function ways(name: string, { kind, short }: FlagUse): string[][] {
     const names = [`--${name}`, ...(short === undefined ? [] : [`-${short}`])];
@@ -58,7 +59,7 @@ describe("the command line", async () => {
   });
 });
 
-describe("server.properties", () => {
+describe.each(SURFACES)("server.properties of %s", (_release, surface) => {
   function problemWith(name: string, { meaning, value }: PropertyUse): string | null {
     const { config, problems, unknown, withoutEffect } = parseBrokerConfig(new Map([[name, value]]));
     if (unknown.length > 0) return "unknown";
@@ -79,7 +80,14 @@ describe("server.properties", () => {
   });
 });
 
-describe("a broker", () => {
+test("routes and metrics are still there", async () => {
+  const served = new Set(await httpSurfaceOf(ROOT));
+  const promised = SURFACES.flatMap(([, { http = [] }]) => http);
+  expect(promised.length).toBeGreaterThan(100);
+  expect(promised.filter((line) => !served.has(line))).toEqual([]);
+}, 300_000);
+
+describe.each(SURFACES)("a broker, for clients of %s", (_release, surface) => {
   let running: TestBroker;
   let client: Client;
 

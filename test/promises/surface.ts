@@ -10,6 +10,7 @@ import type { Command } from "../../engine/cli/command.ts";
 import { Client } from "../../engine/client/client.ts";
 import { findApi } from "../../engine/wire/apis.ts";
 import { ask } from "./asking.ts";
+import { httpSurfaceOf } from "./http_surface.ts";
 
 /** The parts of a release that know its surface: every release that is asked has them in these places. */
 type Configs = typeof import("../../engine/model/broker_config.ts");
@@ -40,6 +41,8 @@ export interface Surface {
   readonly clientMetricsConfigs: Record<string, string | null>;
   /** By API key: name, first and last version that ApiVersions told. */
   readonly apis: Record<string, readonly [name: string, first: number, last: number]>;
+  /** Absent: the release served nothing over HTTP that was promised. */
+  readonly http?: readonly string[];
 }
 
 export interface ApiVersions {
@@ -56,7 +59,7 @@ export async function commandsOf(root: string): Promise<Map<string, Command>> {
   const found = new Map<string, Command>();
   for (const file of readdirSync(folder).filter((name) => /^[a-z_]+\.ts$/.test(name)).sort()) {
     // Programs start when they are loaded.
-    if (/main\.ts$|^bundle\.ts$/.test(file)) continue;
+    if (/main\.ts$|^(bundle|compile)\.ts$/.test(file)) continue;
     const parts = (await import(join(folder, file))) as Record<string, unknown>;
     for (const [name, part] of Object.entries(parts)) {
       if (!/^[a-z]\w*Command$/.test(name) || typeof part !== "object") continue;
@@ -104,6 +107,7 @@ export async function surfaceOf(root: string): Promise<Surface> {
     groupConfigs: fallbacks(GROUP_CONFIGS),
     clientMetricsConfigs: fallbacks(metrics.CLIENT_METRICS_CONFIGS),
     apis: await apisOf(root),
+    http: await httpSurfaceOf(root),
   };
 }
 
