@@ -49,7 +49,7 @@ const NOTE_INTERVAL_MS = 60_000;
 /** Between slices of adding up the sizes of logs. */
 const MEASURE_PAUSE_MS = 20;
 
-/** The stop came, or the segment is not part of its log any more. */
+/** The scrub was stopped or turned off, or the segment is not part of its log any more. */
 class ScanEnded extends Error {}
 
 /**
@@ -159,6 +159,11 @@ export class Scrubber {
     return this.#sleeper.isStopped || this.#settings.intervalMs < 0;
   }
 
+  /** 0 ends a scan. */
+  get #passRate(): number {
+    return this.#isPaused ? 0 : scrubRate(this.#settings, this.#totalBytes);
+  }
+
   async #pass(): Promise<void> {
     const { dir, environment: { clock }, logger } = this.#options;
     const resumeAt = this.#note.next;
@@ -172,7 +177,7 @@ export class Scrubber {
         const next: LogPlace = { topic: entry.topic, partition: entry.partition, offset };
         this.#note = { ...this.#note, startedMs, next };
         if (clock.monotonicMs() - this.#notedAtMs >= NOTE_INTERVAL_MS) this.#saveNote();
-        offset = await this.#scrubSegment(entry, offset, () => scrubRate(this.#settings, this.#totalBytes));
+        offset = await this.#scrubSegment(entry, offset, () => this.#passRate);
       }
       if (this.#isPaused) break;
     }
@@ -212,7 +217,7 @@ export class Scrubber {
       await this.#scan(target, rate);
     } catch (error) {
       if (!(error instanceof ScanEnded || error instanceof DiskFault)) throw error;
-      if (this.#sleeper.isStopped || entry.log !== target.log) return offset;
+      if (this.#sleeper.isStopped || rate() === 0 || entry.log !== target.log) return offset;
       // A segment that is gone needs no second try: compaction verifies what it copies.
       if (this.#isCurrent(target)) this.#report(error);
     }
@@ -225,13 +230,16 @@ export class Scrubber {
   }
 
   async #scan(target: ScrubTarget, rate: () => number): Promise<void> {
-    const { disk } = this.#options.environment;
+    const { clock, disk } = this.#options.environment;
     const repairs = this.#repairer!.repairs;
     let owedBytes = SEGMENT_COST_BYTES;
+    let paidAtMs = clock.monotonicMs();
     const pay = async (): Promise<void> => {
-      await this.#sleeper.sleep(owedBytes * 1000 / rate());
+      const passedMs = clock.monotonicMs() - paidAtMs;
+      if (rate() > 0) await this.#sleeper.sleep(Math.max(0, owedBytes * 1000 / rate() - passedMs));
+      paidAtMs = clock.monotonicMs();
       owedBytes = 0;
-      if (this.#sleeper.isStopped || !this.#isCurrent(target)) throw new ScanEnded();
+      if (this.#sleeper.isStopped || rate() === 0 || !this.#isCurrent(target)) throw new ScanEnded();
     };
     const reader = new SegmentReader(disk, target);
     try {

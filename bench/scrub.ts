@@ -1,0 +1,109 @@
+/**
+ * What the scrub costs a producer: bun bench/scrub.ts [--rounds 20] [--flush commit|os] [--rate 5000]
+ *
+ * One broker with 1 GiB of history takes records of 1 KB at a steady rate. Each round measures it without the
+ * scrub and with the scrub at two rates, in changing order. The ratios are of slices of the same round.
+ */
+import { parseArgs } from "node:util";
+import { ConfigResourceType } from "../engine/metadata/image.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../engine/wire/api/44_incremental_alter_configs.ts";
+import { freePort } from "../test/foreign/support/process.ts";
+import { scrape } from "../test/support/scrape.ts";
+import { createTopic } from "./load/admin.ts";
+import { generatorCommand, measureWith } from "./load/generator.ts";
+import { connect } from "./load/many_partitions.ts";
+import { figuresOf } from "./load/measurement.ts";
+import type { Figures } from "./load/measurement.ts";
+import { bootstrapMedian } from "./load/statistics.ts";
+import { startMillrace } from "./load/targets.ts";
+
+const MIB = 1 << 20;
+const HISTORY_BATCHES = 65_536;
+const HISTORY_BATCH_BYTES = 16_384;
+const WARMUP_MS = 200;
+const SLICE_MS = 2_000;
+/** In MiB/s: off; what 1 TiB needs with the default interval; the default limit, which 18 TiB reach. */
+const SCRUB_RATES = [0, 3.5, 64];
+const ALTER = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
+
+interface Slice extends Figures {
+  readonly scrubbedMibPerSecond: number;
+}
+
+const { values } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "20" },
+    flush: { type: "string", default: "commit" },
+    rate: { type: "string", default: "5000" },
+  },
+});
+const { flush, rate } = values;
+if (flush !== "commit" && flush !== "os") throw new Error("--flush: write commit or os");
+const metricsPort = freePort();
+const broker = await startMillrace({
+  flush, dirRoot: null, properties: {}, environment: {}, bunArguments: [], flags: ["--metrics-port", String(metricsPort)],
+});
+const { pid, port } = broker;
+
+/** The interval is so short that the limit decides the rate. */
+async function setScrub(mibPerSecond: number): Promise<void> {
+  const settings = mibPerSecond === 0
+    ? { "log.scrub.interval.ms": -1 }
+    : { "log.scrub.interval.ms": 1_000, "log.scrub.max.bytes.per.second": mibPerSecond * MIB };
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: String(value) }));
+  const resources = [{ resourceType: ConfigResourceType.BROKER, resourceName: "", configs }];
+  const client = await connect(port);
+  const { errorCode, errorMessage } = (await client.call(ALTER, { resources, validateOnly: false })).responses[0]!;
+  client.close();
+  if (errorCode !== 0) throw new Error(`the scrub was not configured: ${errorMessage}`);
+}
+
+async function scrubbedBytes(): Promise<number> {
+  return [...await scrape(metricsPort)].find(([name]) => name.startsWith("millrace_scrub_read_bytes_total"))![1];
+}
+
+async function slice(mibPerSecond: number): Promise<Slice> {
+  await setScrub(mibPerSecond);
+  const [before, startMs] = [await scrubbedBytes(), performance.now()];
+  const measured = await measureWith(generatorCommand({
+    pid, port, rate, "mode": "produce", "topic": "live", "acks": -1, "in-flight": 1_000,
+    "batch-bytes": 1_100, "value-bytes": 1_024, "warmup-ms": WARMUP_MS, "duration-ms": SLICE_MS,
+  }));
+  const scrubbedMibPerSecond = (await scrubbedBytes() - before) / MIB / ((performance.now() - startMs) / 1_000);
+  return { ...figuresOf(measured), scrubbedMibPerSecond };
+}
+
+function report(rounds: readonly ReadonlyMap<number, Slice>[]): void {
+  for (const scrubRate of SCRUB_RATES) {
+    const medianOf = (figure: keyof Slice): number => bootstrapMedian(rounds.map((round) => round.get(scrubRate)![figure]), 1).median;
+    const ratioOf = (figure: keyof Slice): string => {
+      const { high, low, median } = bootstrapMedian(rounds.map((round) => round.get(scrubRate)![figure] / round.get(0)![figure]), 1);
+      return scrubRate === 0 ? "" : `, with / without ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`;
+    };
+    console.log(scrubRate === 0 ? "no scrub" : `scrub limited to ${scrubRate} MiB/s`);
+    console.log(`  verified ${medianOf("scrubbedMibPerSecond").toFixed(1)} MiB/s`);
+    for (const figure of ["p50Us", "p99Us"] as const) console.log(`  ${figure} ${medianOf(figure).toFixed(0)}${ratioOf(figure)}`);
+  }
+}
+
+try {
+  await createTopic(port, { name: "history", partitions: 1, configs: { "segment.bytes": String(512 * MIB), "flush.mode": "commit" } });
+  await createTopic(port, { name: "live", partitions: 1, configs: {} });
+  await measureWith(generatorCommand({
+    pid, port, "mode": "produce", "topic": "history", "count": HISTORY_BATCHES, "batch-bytes": HISTORY_BATCH_BYTES, "in-flight": 64,
+  }));
+  for (const scrubRate of SCRUB_RATES.toReversed()) await slice(scrubRate);
+  const rounds: Map<number, Slice>[] = [];
+  for (let index = 0; index < Number(values.rounds); index++) {
+    const round = new Map<number, Slice>();
+    for (const scrubRate of index % 2 === 0 ? SCRUB_RATES : SCRUB_RATES.toReversed()) round.set(scrubRate, await slice(scrubRate));
+    rounds.push(round);
+    process.stderr.write(`round ${index + 1} of ${values.rounds}\n`);
+  }
+  report(rounds);
+} finally {
+  await broker.stop();
+}
