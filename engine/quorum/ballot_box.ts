@@ -58,6 +58,10 @@ export class BallotBox {
     this.#writing.catch(() => {}); // whoever waits hears of it
   }
 
+  get isStoring(): boolean {
+    return this.#writing !== null;
+  }
+
   /** Resolves when the last ballot that was given is on the device. */
   async settled(): Promise<void> {
     await this.#writing;

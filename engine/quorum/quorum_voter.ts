@@ -284,10 +284,13 @@ export class QuorumVoter implements MetadataQuorum {
     };
   }
 
-  /** V1: what is known now may be told when this has resolved. */
-  async #settled(): Promise<void> {
-    await this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
+  /** V1: what is known now may be told when this has resolved to true. */
+  async #settled(): Promise<boolean> {
+    const stored = this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
+    if (this.#ballots.isStoring && !await this.#options.environment.stall.unlessStalled(stored)) return false;
+    await stored;
     await this.#begun;
+    return true;
   }
 
   #take(event: ElectionEvent): void {

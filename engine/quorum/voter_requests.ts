@@ -35,8 +35,8 @@ export interface AskedVoter {
   readonly log: FollowedLog;
   readonly changes: VoterChanges;
   readonly peers: Peers;
-  /** Resolves when what is known now may be told: it is on the device. */
-  settled(): Promise<void>;
+  /** Resolves when what is known now may be told: it is on the device. False: the disk is stalled. */
+  settled(): Promise<boolean>;
   take(event: ElectionEvent): void;
   /** Whether the candidate gets this node's vote in the epoch of now. */
   vote(candidate: ReplicaKey, isPreVote: boolean, log: { lastEpoch: number; endOffset: number }): boolean;
@@ -63,7 +63,8 @@ const NOT_SERVED_TEXT = "This server does not host this topic-partition.";
 /**
  * VoterRequests: what other nodes ask a voter, as it comes over the wire, answered as Apache Kafka does.
  *
- * An answer leaves when the ballot that it follows from is on the device.
+ * An answer leaves when the ballot that it follows from is on the device. If the disk is stalled the request
+ * is refused instead, so that brokers look for the active controller elsewhere before their sessions end.
  *
  * Owner: a controller, which routes the requests here. Errors: none; they are in the answers.
  */
@@ -140,7 +141,8 @@ export class VoterRequests implements QuorumRequests {
     );
     const refused = this.#refuse(request.clusterId, asked);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, responses: [] };
-    await this.#voter.settled();
+    const unavailable = { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, responses: [] };
+    if (!await this.#voter.settled()) return unavailable;
     const { currentLeaderEpoch, fetchOffset, highWatermark, lastFetchedEpoch, replicaDirectoryId } = asked!;
     const isImpossible = request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 ||
       lastFetchedEpoch > currentLeaderEpoch;
@@ -167,8 +169,7 @@ export class VoterRequests implements QuorumRequests {
       }],
       ...(version >= FETCH_ENDPOINTS_SINCE && { nodeEndpoints: this.#leaderEndpoints() }),
     };
-    await this.#voter.settled();
-    return response;
+    return await this.#voter.settled() ? response : unavailable;
   }
 
   async fetchSnapshot(
@@ -178,7 +179,7 @@ export class VoterRequests implements QuorumRequests {
     const asked = onlyPartition(topics, ({ name }) => name, ({ partition }) => partition);
     const refused = this.#refuse(clusterId, asked);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
-    await this.#voter.settled();
+    if (!await this.#voter.settled()) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
     const { currentLeaderEpoch, position, replicaDirectoryId } = asked!;
     const snapshotId = asked!.snapshotId as SnapshotId;
     let errorCode = this.#refuseEpoch(currentLeaderEpoch);
@@ -335,9 +336,9 @@ export class VoterRequests implements QuorumRequests {
   /** What is said is of now; it is told when that is on the device. */
   async #quorumAnswer<Part extends { readonly errorCode: ErrorCode }>(part: Part, version: number) {
     const nodeEndpoints = this.#leaderEndpoints();
-    await this.#voter.settled();
     // A ballot that could not be stored was not cast.
-    if (!this.#voter.isRunning()) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
+    const isStored = await this.#voter.settled() && this.#voter.isRunning();
+    if (!isStored) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
     return {
       errorCode: ErrorCode.NONE,
       topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [{ partitionIndex: 0, ...part }] }],

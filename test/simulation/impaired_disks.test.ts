@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { PartitionImage } from "../../engine/metadata/image.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import { DiskHarness } from "./disk_harness.ts";
+import { WholeHarness } from "./whole_harness.ts";
 
 const MIB = 1 << 20;
 /** Between the floor at which clients are refused and the one at which followers stop copying. */
@@ -38,6 +39,18 @@ test.each([true, false])("a leader whose fsyncs hang hands over within 10 s; it 
   harness.until(() => harness.state("t").isr.length === 3 && harness.state("t").leader === hung.id);
   expect(hung.broker!.health().ok).toBe(true);
   expect(harness.valuesAt(hung.id, "t")).toEqual(harness.valuesAt(others[0]!, "t"));
+});
+
+test("brokers find the next active controller at once when the last one's fsyncs hang", () => {
+  const harness = new WholeHarness({ isApart: true, properties: { "log.flush.stall.timeout.ms": "400" } });
+  const { cluster, world } = harness;
+  const hung = cluster.active!;
+  let wasFenced = false;
+  cluster.onCommit = ({ brokers }) => (wasFenced ||= brokers.values().some(({ fenced }) => fenced));
+  hung.stallDisk(HOUR_MS);
+  harness.until(() => cluster.active !== undefined && cluster.active !== hung);
+  world.time.advance(10_000);
+  expect(wasFenced).toBe(false);
 });
 
 test("a follower whose fsyncs hang leaves the ISR long before it counts as lagging, and stays out", () => {
