@@ -609,12 +609,14 @@ export class LogDirectory {
   }
 
   /**
-   * Lets go of a directory that turned out not to be for this program, before `start`. `isUnchanged`:
+   * Lets go of a directory that turned out not to be for this program. `isUnchanged`:
    * nothing was written to it since `open`; the marker that was there comes back then.
    */
   abandon(isUnchanged: boolean, keepsPageCache = false): void {
     assert(!this.#isClosed, "a directory that is closed is abandoned", this.dir);
     this.#isClosed = true;
+    // A start can fail after the background work has begun, which must not outlive the lock.
+    for (const work of [this.#upkeep, this.#scrubber, this.#cleaner]) void work.stop();
     this.#environment.stall.stop();
     this.#environment.syncer.stop();
     try {

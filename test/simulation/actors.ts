@@ -1,6 +1,7 @@
 /** Clients that do what real ones do: try again, find the new leader, and keep to the protocol of producers. */
 import { AbortedProducers } from "../../engine/model/aborted_producers.ts";
 import { batchesIn } from "../../engine/model/batch_run.ts";
+import type { BatchSpan } from "../../engine/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
 import * as batch from "../../engine/model/record_batch.ts";
 import { readRecords } from "../../engine/model/records.ts";
@@ -9,7 +10,7 @@ import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../../engine/wire/api/08_offset_commit.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../engine/wire/api/09_offset_fetch.ts";
 import { initProducerIdRequest, initProducerIdResponse } from "../../engine/wire/api/22_init_producer_id.ts";
-import { makeBatch } from "../support/log_harness.ts";
+import { crc32c, makeBatch } from "../support/log_harness.ts";
 import { NoAnswer } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
@@ -217,6 +218,11 @@ export class Reader {
 
 const utf8 = new TextDecoder();
 
+/** As real consumers check it: they fetch a damaged batch again. */
+export function isIntact(bytes: Uint8Array, { end, start }: BatchSpan): boolean {
+  return crc32c(bytes, start + batch.ATTRIBUTES_AT, end) >>> 0 === batch.crcOf(bytes, start) >>> 0;
+}
+
 export function readCommitted(
   bytes: Uint8Array,
   aborted: readonly { producerId: number; firstOffset: number }[],
@@ -226,6 +232,7 @@ export function readCommitted(
   const records: Seen[] = [];
   let next = from;
   for (const span of batchesIn(bytes, 0, bytes.length)) {
+    if (!isIntact(bytes, span)) break;
     next = batch.nextOffsetOf(bytes, span.start);
     if (producers.covers(bytes, span)) continue;
     for (const { offset, value } of readRecords(bytes, span.start, bytes.subarray(span.start + batch.RECORDS_AT, span.end))) {

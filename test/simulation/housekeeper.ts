@@ -12,7 +12,7 @@ import { listOffsetsRequest, listOffsetsResponse } from "../../engine/wire/api/0
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
-import { COME_AGAIN } from "./actors.ts";
+import { COME_AGAIN, isIntact } from "./actors.ts";
 import { configure, createTopic, reassign, someBrokers } from "./admin.ts";
 import { NoAnswer } from "./caller.ts";
 import type { Caller } from "./caller.ts";
@@ -152,9 +152,10 @@ export class Housekeeper {
       const answer = await this.#ask(async (host) =>
         (await this.#caller.ask(host, FETCH, { maxWaitMs: 0, minBytes: 0, topics }, BY_NAME)).responses[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
       if (answer === null || answer.highWatermark < end) return null;
-      const bytes = (answer.records ?? new Uint8Array());
+      const bytes = answer.records ?? new Uint8Array();
       const before = fetchOffset;
       for (const span of batchesIn(bytes, 0, bytes.length)) {
+        if (!isIntact(bytes, span)) return null;
         for (const { key, offset, value } of readRecords(bytes, span.start, bytes.subarray(span.start + batch.RECORDS_AT, span.end))) {
           found.push({ offset, key: utf8.decode(key!), value: utf8.decode(value!) });
         }

@@ -11,6 +11,7 @@ import { committedRecords } from "../support/committed_view.ts";
 import { readBytes } from "../support/log_harness.ts";
 import { Committer, IdempotentProducer, Reader, TOPIC, TransactionalProducer } from "./actors.ts";
 import { createTopic } from "./admin.ts";
+import { rot } from "./bit_rot.ts";
 import { hitOneMachine } from "./bystanders.ts";
 import { Caller } from "./caller.ts";
 import { SimulatedCluster } from "./cluster.ts";
@@ -80,6 +81,7 @@ const SHORT_METADATA_LOG = {
 };
 /** Some batches each: cuts and losses of power meet rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
+const DAMAGE_MESSAGE = "a log is damaged";
 const SETTLE_MS = 3_000;
 /** After a disk was damaged. */
 const LATER_OPERATIONS = 40;
@@ -122,6 +124,9 @@ class Story {
   #wrong: unknown = null;
   /** A disk is replaced or damaged when the first faults are over. */
   readonly #endsInDamage: boolean;
+  /** The scrub runs all the time, and bits flip when the first faults are over. */
+  readonly #endsInRot: boolean;
+  #hasRotted = false;
   readonly #replicasMin: number;
   readonly #metadataVersion: number | undefined;
 
@@ -138,9 +143,10 @@ class Story {
     // Where nothing waits for the disk, a record is safe because several machines have it.
     const losesMemory = chance.is(0.3);
     this.#endsInDamage = options.controllers !== "stand-in" && chance.is(0.25);
+    this.#endsInRot = !this.#endsInDamage && chance.is(0.35);
     // One replica, and a cluster without eligible leader replicas, lose what one machine loses.
     const isDurable = !losesMemory && !this.#endsInDamage;
-    this.#replicasMin = isDurable && chance.is(0.6) ? 1 : 2;
+    this.#replicasMin = isDurable && !this.#endsInRot && chance.is(0.8) ? 1 : 2;
     this.#metadataVersion = isDurable && chance.is(0.3) ? chance.one(OLD_METADATA_VERSIONS) : undefined;
     this.#world.network.deliversAbandoned = chance.is(0.7);
     const common: ClusterOptions = {
@@ -148,6 +154,7 @@ class Story {
       metadataVersion: this.#metadataVersion,
       properties: {
         ...PROPERTIES,
+        ...(this.#endsInRot && { "log.scrub.interval.ms": "4000" }),
         ...(losesMemory && { "flush.mode": "os" }),
         // Recovery then begins in the middle of logs.
         ...(this.#world.random("checkpoints").below(3) === 0 && { "log.flush.offset.checkpoint.interval.ms": "2000" }),
@@ -210,7 +217,8 @@ class Story {
     const warn: Logger["warn"] = (message, fields) => {
       log(message, fields);
       const line = `${message} ${JSON.stringify(fields)}`;
-      if (MISTAKE.test(line)) this.#wrong ??= new Violation(`${name} logs: ${line}`);
+      const isFalseAlarm = message === DAMAGE_MESSAGE && this.#endsInRot && !this.#hasRotted;
+      if (isFalseAlarm || MISTAKE.test(line)) this.#wrong ??= new Violation(`${name} logs: ${line}`);
     };
     return { info, warn, error: warn, debug() {} };
   }
@@ -229,7 +237,9 @@ class Story {
       this.#damage(this.#whole!);
       this.#play(actors);
       this.#comeToRest();
-    } else if (this.#chance.is(0.4) && this.#metadataVersion === undefined) {
+    } else if (this.#endsInRot) {
+      this.#rot(actors);
+    } else if (this.#chance.is(0.6)) {
       this.#hitOneMachine();
     }
     for (const { check, name } of actors) if (check !== undefined) this.#waitFor(name, check());
@@ -250,11 +260,31 @@ class Story {
     work.then(() => this.#busy.delete(name), (error: unknown) => this.#fail(error));
   }
 
-  #hitOneMachine(): void {
+  /** Hung fsyncs and held packets outlast the calm. */
+  #settle(): void {
     const { time } = this.#world;
-    // Hung fsyncs and held packets outlast the calm.
     for (const endMs = Math.max(this.#faults.lateUntilMs, this.#faults.hungUntilMs) + SETTLE_MS; time.nowMs < endMs;) this.#step();
     this.#comeToRest();
+  }
+
+  #rot(actors: readonly StoryClient[]): void {
+    this.#settle();
+    this.#hasRotted = true;
+    const flipped = rot(this.#cluster, this.#chance);
+    for (const { told } of flipped) this.#tell(told);
+    const caller = this.#caller("waiter");
+    this.#waitFor("a flipped bit", (async () => {
+      while (!flipped.every((each) => each.isOver())) await caller.pause();
+    })());
+    if (flipped.every(({ isChecksummed }) => isChecksummed)) {
+      this.#goal = this.#history.operations + LATER_OPERATIONS;
+      this.#play(actors);
+    }
+    this.#comeToRest();
+  }
+
+  #hitOneMachine(): void {
+    this.#settle();
     this.#waitFor("a bystander", hitOneMachine({
       cluster: this.#cluster, chance: this.#chance, history: this.#history,
       tell: (line) => this.#tell(line),

@@ -1,0 +1,45 @@
+/** Bits that flip under running brokers, in any topic and any byte of a batch. The scrub has to find and repair them. */
+import { batchesIn } from "../../engine/model/batch_run.ts";
+import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/model/record_batch.ts";
+import type { Chance } from "../support/chance.ts";
+import type { Cluster, Machine } from "./machine.ts";
+
+export interface Rot {
+  readonly told: string;
+  /** A client notices it by the checksum. Else it would take a wrong offset for true. */
+  readonly isChecksummed: boolean;
+  /** The bit is right again, or its file is gone. */
+  isOver(): boolean;
+}
+
+/** In one partition with several replicas: in one of them, or in each, but never twice in the same records. */
+export function rot({ image, nodes }: Cluster, chance: Chance): Rot[] {
+  const shared = [...image.topics()].flatMap(({ name, partitions }) =>
+    partitions.flatMap(({ replicas }, index) => (replicas.length > 1 ? [{ name, index, replicas }] : [])));
+  if (shared.length === 0) return [];
+  const { index, name, replicas } = chance.one(shared);
+  const hit: [first: number, last: number][] = [];
+  return (chance.is(0.6) ? [chance.one(replicas)] : replicas).flatMap((id) => flip(nodes[id - 1]!, name, index, hit, chance));
+}
+
+function flip(node: Machine, topic: string, index: number, hit: [number, number][], chance: Chance): Rot[] {
+  const { log } = node.store!.partitions.find(topic, index)!;
+  const batches = log.segments.flatMap(({ logPath, sizeBytes }) => {
+    const bytes = node.disk.readAll(logPath)!;
+    return [...batchesIn(bytes, 0, sizeBytes)]
+      .map((span) => ({ ...span, logPath, bytes, first: baseOffsetOf(bytes, span.start), last: lastOffsetOf(bytes, span.start) }));
+  }).filter(({ first, last }) => last >= log.logStartOffset && hit.every(([from, to]) => last < from || first > to));
+  if (batches.length === 0) return [];
+  const { bytes, end, first, last, logPath, start } = chance.one(batches);
+  hit.push([first, last]);
+  const at = start + chance.below(end - start);
+  const mask = 1 << chance.below(8);
+  const rotten = Buffer.from(bytes.subarray(0, end));
+  rotten[at]! ^= mask;
+  node.disk.flip(logPath, at, mask);
+  return [{
+    told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
+    isChecksummed: at - start >= CRC_AT,
+    isOver: () => !rotten.equals(node.disk.readAll(logPath)?.subarray(0, end) ?? new Uint8Array()),
+  }];
+}
