@@ -52,7 +52,8 @@ function tell(flags: Flags, terminal: Terminal): Promise<number> {
 }
 
 async function stateOf(cluster: Cluster): Promise<State> {
-  const found = await allBrokers(cluster);
+  // Apache Kafka before 4.0 cannot be asked for fenced brokers.
+  const found = await allBrokers(cluster, true).catch(() => allBrokers(cluster));
   const metadata = await cluster.any(
     { request: metadataRequest, response: metadataResponse },
     { topics: null, allowAutoTopicCreation: false },
@@ -78,9 +79,13 @@ async function stateOf(cluster: Cluster): Promise<State> {
         const address = formatHostAndPort(host, port);
         cluster.learn(id, host, port);
         const isReached = await isReachable(cluster, id);
-        return { id, isInService: true, address, ...(!isReached && { unreachableAt: address }) };
+        const reach = isReached ? { isRunning: true } : { unreachableAt: address };
+        return { id, isInService: true, address, ...reach };
       })),
-      ...Array.from(missing, (id) => ({ id, isInService: false, address: null })),
+      ...await Promise.all(Array.from(missing, async (id) => {
+        const isRunning = found.some((broker) => broker.id === id) && await isReachable(cluster, id);
+        return { id, isInService: false, isRunning, address: null };
+      })),
     ].sort((one, other) => one.id - other.id),
     partitions,
     quorum: await quorumOf(cluster),
@@ -123,6 +128,7 @@ function risksText(risks: readonly Risk[]): string {
 /** For a node that cannot simply be started again. */
 function lossText(state: State): string {
   const away = summaryOf(state).nodes
+    .filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
     .find((node) => node.isInService === false || node.controller === "silent");
   const there = state.brokers.find(({ address }) => address !== null);
   if (away === undefined || there === undefined) return "";

@@ -9,6 +9,8 @@ export interface ClusterState {
 export interface BrokerState {
   readonly id: number;
   readonly isInService: boolean;
+  /** Its port answers, whether or not it is in service. Absent: false. */
+  readonly isRunning?: boolean;
   /** The address that it advertises, if nothing answered there. */
   readonly unreachableAt?: string;
 }
@@ -64,7 +66,7 @@ function* quorumRisks({ brokers, quorum }: ClusterState): Generator<Risk> {
     const after = sparesLeft > 0 ? "" : ", and the cluster cannot be changed when another one stops";
     const which = `${silent.length === 1 ? "controller" : "controllers"} ${silent.join(", ")}`;
     const what = `${which} ${silent.length === 1 ? "is" : "are"} not there${after}`;
-    yield { kind: "at risk", what, advice: start(silent) };
+    yield { kind: "at risk", what, advice: bringBack(silent, brokers) };
   } else if (sparesLeft === 0 && brokers.length > 1) {
     const ids = voters.map(({ id }) => id);
     const what = voters.length === 1
@@ -89,7 +91,8 @@ function* partitionRisks({ brokers, partitions }: ClusterState): Generator<Risk>
     [...new Set(some.flatMap(({ replicas }) => replicas.filter((id) => !inService.has(id))))].sort(ascending);
   const advise = (some: readonly PartitionState[]) => {
     const missing = missingOf(some);
-    return missing.length > 0 ? start(missing) : "replicas are catching up: look again in a while";
+    if (missing.length > 0) return bringBack(missing, brokers);
+    return "replicas are catching up: look again in a while; if it lasts, see /health of their nodes";
   };
   const leaderless = partitions.filter(({ leader }) => leader < 0);
   if (leaderless.length > 0) {
@@ -130,6 +133,14 @@ function counted(partitions: readonly PartitionState[]): string {
   if (partitions.length > NAMES_TOLD_MAX) names.push("...");
   const { length } = partitions;
   return length === 1 ? `partition ${names[0]} has` : `${length} partitions (${names.join(", ")}) have`;
+}
+
+function bringBack(ids: readonly number[], brokers: readonly BrokerState[]): string {
+  const running = ids.filter((id) => brokers.some((broker) => broker.id === id && broker.isRunning === true));
+  const stopped = ids.filter((id) => !running.includes(id));
+  const advice = "see its log or /health for a disk that is full, stalled or failed";
+  const parts = running.map((id) => `node ${id} runs: ${advice}`);
+  return (stopped.length > 0 ? [start(stopped), ...parts] : parts).join("; ");
 }
 
 function start(ids: readonly number[]): string {

@@ -39,6 +39,15 @@ describe("a cluster", () => {
       "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> start node 3",
       "at risk: partition t-0 has replicas that are not in sync -> start node 3",
     ]],
+    ["with a node that runs, but is fenced and lags as a controller", {
+      brokers: [...BROKERS.slice(0, 2), { id: 3, isInService: false, isRunning: true }], partitions: [partition({ isr: [1, 2] })],
+      quorum: { leaderId: 1, voters: [VOTERS[0]!, VOTERS[1]!, { id: 3, isFollowing: false }] },
+    }, [
+      "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> " +
+        "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
+      "at risk: partition t-0 has replicas that are not in sync -> " +
+        "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
+    ]],
     ["with partitions that are down", {
       brokers: without(2),
       partitions: [
