@@ -6,10 +6,12 @@
  *                           one is open on a partition that falls below min.insync.replicas
  */
 import { CALM_NETWORK } from "../../engine/io/network_simulated.ts";
+import { brokerHeartbeatRequest } from "../../engine/wire/api/63_broker_heartbeat.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC, TransactionalProducer } from "./actors.ts";
 import { reassign } from "./admin.ts";
 import { Caller } from "./caller.ts";
+import { API_KEY_AT } from "./faults.ts";
 import { Violation } from "./history.ts";
 import type { History } from "./history.ts";
 import type { Cluster, Machine } from "./machine.ts";
@@ -40,6 +42,13 @@ const HARMS: Readonly<Record<string, (scene: Scene) => void>> = {
     scene.cluster.world.network.holdConnections(own, other, HARM_MS);
     scene.cluster.world.network.dropSyns(own, HARM_MS);
   }),
+  "is well, and a heartbeat connection goes silent": ({ cluster: { world: { network } } }) => {
+    network.delayOf = (_, bytes) => {
+      if (bytes[API_KEY_AT] !== brokerHeartbeatRequest.apiKey) return 0;
+      network.delayOf = null;
+      return HARM_MS;
+    };
+  },
 };
 
 function forLinks({ cluster, victim }: Scene, harm: (own: string, other: string) => void): void {
@@ -93,6 +102,7 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
   }
   cluster.onCommit = () => {};
   network.mendAll();
+  network.delayOf = null;
   victim.powerOn();
   if (!victim.isUp) victim.start().catch(failed);
   await open;

@@ -213,6 +213,25 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: "await Promise.race([outcome, deadline.then(() => TIMED_OUT)]);",
     wrong: "await outcome;",
   },
+  "silent-controller": {
+    what: "brokers wait for a connection to a controller whose machine is silent, and miss its successor",
+    file: "engine/quorum/connect_attempts.ts",
+    right: "const CONNECT_WAIT_MS = 250;",
+    wrong: "const CONNECT_WAIT_MS = 60_000;",
+  },
+  "kept-heartbeat-connection": {
+    what: "a broker keeps a heartbeat connection that has gone silent",
+    file: "engine/quorum/controller_channel.ts",
+    right: "sentOn?.close();",
+    wrong: "",
+  },
+  "starved-follower": {
+    what: "a follower without a fetch session names its partitions in one order, so a large batch is never copied",
+    file: "engine/replication/replica_fetcher.ts",
+    right: "this.#moveToEnd(followed);",
+    wrong: ";",
+    isOfSequenceOnly: true,
+  },
 };
 
 /** Before anything of the engine is imported. */

@@ -7,12 +7,14 @@ import { makeBatch } from "../support/log_harness.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { API_KEY_AT } from "./faults.ts";
 import { END_TXN, OLD_VERSIONS, STATE_TOPIC, TransactionSteps } from "./transaction_steps.ts";
+import { WholeHarness } from "./whole_harness.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;
 const FETCH_KEY = 1;
 const END_TXN_KEY = 26;
 const MARKERS_KEY = 27;
+const HEARTBEAT_KEY = 63;
 /** Longer than a broker waits for another one's response. */
 const LATE_MS = 12_000;
 const SOON_MS = 1_000;
@@ -28,7 +30,7 @@ function movedAfterDeletion(offset: number): ClusterHarness {
 }
 
 /** The next such request is held by a proxy, which delivers it although its sender has reset the connection. */
-function holdBack({ world: { network } }: ClusterHarness, sender: string, apiKey: number): void {
+function holdBack({ world: { network } }: ClusterHarness | WholeHarness, sender: string, apiKey: number): void {
   network.deliversAbandoned = true;
   network.delayOf = (from, bytes) => {
     if (from !== sender || bytes[API_KEY_AT] !== apiKey) return 0;
@@ -56,6 +58,13 @@ function expectAbortedUnseen(harness: ClusterHarness, producer: TransactionSteps
   const partition = harness.node(2).store!.partitions.find("t", 0)!;
   harness.until(() => partition.lastStableOffset === partition.log.logEndOffset);
   expect(committedValues(partition)).toEqual(["first", "second"]);
+}
+
+function expectNobodyFenced({ cluster, world }: WholeHarness): void {
+  const fenced = new Set<number>();
+  cluster.onCommit = ({ brokers }) => brokers.forEach((broker) => broker.fenced && fenced.add(broker.id));
+  world.time.advance(LATE_MS);
+  expect([...fenced]).toEqual([]);
 }
 
 export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
@@ -143,5 +152,26 @@ export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
     harness.world.wait(harness.node(3).start());
     stuck!.write("strict", "next");
     expect(committedValues(harness.node(2).store!.partitions.find("strict", 0)!)).toEqual(["v"]);
+  },
+  "starved-follower": () => {
+    const harness = new ClusterHarness(1, 2, { "max.incremental.fetch.session.cache.slots": "0" });
+    harness.createTopic("t", [[1, 2], [1, 2]]);
+    harness.produce("t", "first");
+    harness.world.network.cut("n2", "n1");
+    for (let index = 0; index < 8; index++) harness.produce("t", "x".repeat(300_000), 0, 1);
+    harness.produce("t", "x".repeat(900_000), 1, 1);
+    harness.world.network.mendAll();
+    harness.until(() => harness.node(2).store!.partitions.find("t", 1)!.log.logEndOffset === 1);
+    expect(harness.logAt(2, "t").logEndOffset).toBeLessThan(6);
+  },
+  "silent-controller": () => {
+    const harness = new WholeHarness({ isApart: true });
+    harness.world.network.powerOff(harness.cluster.active!.name);
+    expectNobodyFenced(harness);
+  },
+  "kept-heartbeat-connection": () => {
+    const harness = new WholeHarness({ isApart: true });
+    holdBack(harness, "n1", HEARTBEAT_KEY);
+    expectNobodyFenced(harness);
   },
 };

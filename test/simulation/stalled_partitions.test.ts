@@ -112,18 +112,6 @@ test("a follower gets a fetch session although consumers hold them all", () => {
   expect(fetch(0, 0).sessionId).toBe(0);
 });
 
-test("a follower without a session copies a large batch behind a busy partition", () => {
-  const harness = new ClusterHarness(1, 2, { "max.incremental.fetch.session.cache.slots": "0" });
-  harness.createTopic("t", [[1, 2], [1, 2]]);
-  harness.produce("t", "first");
-  harness.world.network.cut("n2", "n1");
-  for (let index = 0; index < 8; index++) harness.produce("t", "x".repeat(300_000), 0, 1);
-  harness.produce("t", "x".repeat(900_000), 1, 1);
-  harness.world.network.mendAll();
-  harness.until(() => harness.node(2).store!.partitions.find("t", 1)!.log.logEndOffset === 1);
-  expect(harness.logAt(2, "t").logEndOffset).toBeLessThan(6);
-});
-
 test("a fetch error that persists is logged, once a minute", () => {
   const lines: object[] = [];
   const warn = (message: string, fields?: object) => void (message === "replica fetches keep failing" && lines.push(fields!));
