@@ -38,7 +38,7 @@ import type { DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState } fr
 import { OUT_OF_RANGE } from "./read_plan.ts";
 import type { OutOfRange, ReadPlan } from "./read_plan.ts";
 import { blameEveryRecord } from "./record_blame.ts";
-import { planRead } from "./read_planner.ts";
+import { floorIndex, planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
 import { countExpired } from "./retention.ts";
@@ -630,6 +630,14 @@ export class Log {
       known: this.#tail.stablePosition,
       mayWait,
     });
+  }
+
+  /** A reader has failed at `offset`: the scrub verifies that segment ahead of its turn. */
+  suspect(offset: Offset): void {
+    const { all } = this.#segments;
+    const segment = all[floorIndex(all, offset)];
+    if (segment === undefined) return;
+    this.#environment.suspects.add(segment.file, { topic: this.topic, partition: this.partition, offset });
   }
 
   /** In a cluster the error is one after which clients look for the new leader and try again. */

@@ -6,6 +6,7 @@ import type { Codecs } from "../model/compression.ts";
 import { HeaderScanner } from "./header_scanner.ts";
 import { IndexCache } from "./index_cache.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "./producer_state.ts";
+import { Suspects } from "./scrub/suspects.ts";
 import { StagePool } from "./stage_pool.ts";
 import { StallWatch } from "./stall_watch.ts";
 import { FileSyncer } from "./syncer.ts";
@@ -35,6 +36,7 @@ export interface LogEnvironment {
   readonly scan: BatchScan;
   readonly gate: AppendGate;
   readonly stall: StallWatch;
+  readonly suspects: Suspects;
   /** producer.id.expiration.ms, which may change while running. */
   readonly producerExpirationMs: () => number;
   /** What of a log a start after a kill may have to scan. */
@@ -77,6 +79,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
     gate: { reason: null, isExhausted: false },
+    suspects: new Suspects(options.clock),
     stall: new StallWatch(options.disk, options.clock),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),
     unrememberedBytesMax: options.unrememberedBytesMax ?? UNREMEMBERED_BYTES_MAX,

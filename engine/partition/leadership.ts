@@ -2,6 +2,7 @@ import { assert } from "../base/assert.ts";
 import type { MonotonicMs, Offset } from "../model/offsets.ts";
 
 const NEVER = -Infinity as MonotonicMs;
+const STUCK_REPEATS_MIN = 5;
 
 /** A follower as its fetches tell of it. */
 interface Follower {
@@ -17,6 +18,8 @@ interface Follower {
   endAtLastFetch: Offset;
   /** Its last fetch asked for more than the one before, and it has not been proposed for removal since. */
   hasAdvanced: boolean;
+  /** Consecutive fetches that asked again for records which were there at the fetch before. */
+  repeats: number;
   source: FetchSource | null;
 }
 
@@ -159,6 +162,8 @@ export class Leadership {
     const hasDeleted = logStartOffset > follower.logStartOffset;
     const isOtherSource = source !== follower.source && (follower.source?.askedAtMs ?? NEVER) > NEVER;
     follower.hasAdvanced = offset > follower.offset;
+    const isRepeat = offset === follower.offset && offset < follower.endAtLastFetch;
+    follower.repeats = isRepeat ? follower.repeats + 1 : 0;
     follower.source = source;
     follower.offset = offset;
     follower.logStartOffset = logStartOffset;
@@ -166,6 +171,11 @@ export class Leadership {
     follower.lastFetchMs = nowMs;
     follower.endAtLastFetch = written;
     return hasDeleted || isOtherSource;
+  }
+
+  /** The follower keeps asking for the same records, as it does when it finds them damaged. */
+  isStuck(brokerId: number): boolean {
+    return (this.#followers.get(brokerId)?.repeats ?? 0) >= STUCK_REPEATS_MIN;
   }
 
   /** Whether this source gave the follower's last offset. If not, its session has to report again. */
@@ -291,6 +301,7 @@ export class Leadership {
         lastFetchMs: NEVER,
         endAtLastFetch: Infinity as Offset,
         hasAdvanced: false,
+        repeats: 0,
         source: null,
       });
     }

@@ -261,7 +261,9 @@ export class Partition {
     const isNews = this.#leadership.fetched(follower, this.logEnds);
     this.#advance();
     if (isNews) this.#wake();
-    if (!this.#leadership.isr.includes(follower.brokerId)) this.#leading!.onOutsider(this);
+    if (this.#leadership.isr.includes(follower.brokerId)) return;
+    if (this.#leadership.isStuck(follower.brokerId)) this.#log.suspect(follower.offset);
+    this.#leading!.onOutsider(this);
   }
 
   /** Records below it are gone from every replica in service. */
@@ -452,8 +454,9 @@ export class Partition {
           : null,
       };
     } catch (error) {
-      if (error instanceof KafkaError) return this.#refusedPlan(error.errorCode);
-      throw error;
+      if (!(error instanceof KafkaError)) throw error;
+      if (error.errorCode === ErrorCode.CORRUPT_MESSAGE) log.suspect(from);
+      return this.#refusedPlan(error.errorCode);
     }
   }
 

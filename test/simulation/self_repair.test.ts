@@ -3,26 +3,26 @@ import { expect, test } from "bun:test";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import type { Offset } from "../../engine/model/offsets.ts";
-import { RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { BATCH_LENGTH_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
 import { DATA_DIR } from "../support/log_harness.ts";
-import { findingsIn } from "./damage.ts";
+import { findingsIn, giveUpReplica } from "./damage.ts";
 import { DiskHarness } from "./disk_harness.ts";
 
 const DIR = `${DATA_DIR}/t-0`;
 const FILE = `${DIR}/00000000000000000000.log`;
 const VALUES = ["zero", "one", "two", "three", "four"];
 
-function filled(): DiskHarness {
-  const harness = new DiskHarness({ "log.scrub.interval.ms": "5000" });
+function filled(intervalMs = 5_000): DiskHarness {
+  const harness = new DiskHarness({ "log.scrub.interval.ms": String(intervalMs) });
   harness.createTopic("t", [1, 2, 3]);
   for (const value of VALUES) harness.produce("t", value);
   return harness;
 }
 
-function flip(harness: DiskHarness, id: number, offset: number): void {
+function flip(harness: DiskHarness, id: number, offset: number, byte = RECORDS_AT + 7): void {
   const { disk } = harness.node(id);
   const bytes = disk.readAll(FILE)!;
-  disk.flip(FILE, [...batchesIn(bytes, 0, bytes.length)][offset]!.start + RECORDS_AT + 7, 1);
+  disk.flip(FILE, [...batchesIn(bytes, 0, bytes.length)][offset]!.start + byte, 1);
 }
 
 function untilWhole(harness: DiskHarness, ids: readonly number[]): void {
@@ -53,6 +53,17 @@ test("a damaged leader refuses the range and gives up leadership until it can re
     harness.node(1).store!.partitions.find("t", 0)!.planReplicaRead(offset as Offset, 1 << 20, "uncommitted", true).errorCode;
   expect([1, 2, 3].map(read)).toEqual([ErrorCode.NONE, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE]);
   network.mendAll();
+  untilWhole(harness, [1]);
+});
+
+test.each([RECORDS_AT + 7, BATCH_LENGTH_AT])("damage at byte %d that stops a new replica is repaired before the next pass", (byte) => {
+  const harness = filled(86_400_000);
+  const third = harness.node(3);
+  harness.until(() => harness.logged("n1 debug scrub pass completed"), 120_000);
+  flip(harness, 1, 2, byte);
+  harness.world.wait(third.stop());
+  giveUpReplica(third.disk, DIR);
+  harness.world.wait(third.start());
   untilWhole(harness, [1]);
 });
 

@@ -5,6 +5,7 @@ import { addUpkeep } from "../../engine/broker/metrics/storage_metrics.ts";
 import type { ScrubFigures } from "../../engine/log/scrub/scrubber.ts";
 import { ConfigResourceType } from "../../engine/metadata/image.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
+import { DiskFault } from "../../engine/model/errors.ts";
 import type { Offset } from "../../engine/model/offsets.ts";
 import { RECORDS_AT } from "../../engine/model/record_batch.ts";
 import type { Partition } from "../../engine/partition/partition.ts";
@@ -90,6 +91,16 @@ test("a log that nobody has opened is scrubbed as it is", () => {
   expect(scrubbed.figures.damage).toMatchObject([{ topic: "t", range: { from: 0, to: 1 } }]);
   expect([...scrubbed.node.store!.partitions.opened()]).toEqual([]);
   scrubbed.until(() => scrubbed.partition.log.damage.length > 0, 1_000);
+});
+
+test("the torn write of a disk that has failed is not reported as damage", () => {
+  const scrubbed = new Scrubbed();
+  const { disk } = scrubbed.node;
+  scrubbed.restart();
+  disk.flip(FILE, RECORDS_AT + 50, 4);
+  disk.report(new DiskFault("write", FILE, "EIO"));
+  scrubbed.world.time.advance(2 * MINUTE_MS);
+  expect(scrubbed.figures).toMatchObject({ damage: [], completedMs: 0 });
 });
 
 test("a pass keeps to the rate, goes on after a restart, and comes once per interval", () => {

@@ -47,6 +47,7 @@ const RETRY_MS_MAX = 60_000;
 export class Repairer {
   readonly #options: RepairerOptions;
   readonly #sleeper: Sleeper;
+  readonly #suspects: LogPlace[] = [];
   #repairs = 0;
 
   constructor(options: RepairerOptions) {
@@ -61,13 +62,21 @@ export class Repairer {
 
   /** Resolves after `stop`. */
   async run(): Promise<void> {
-    const { findings } = this.#options;
+    const { findings, rescan } = this.#options;
     while (!this.#sleeper.isStopped) {
-      await this.#sleeper.sleep(findings.all.length > 0 ? CHECK_MS : Infinity);
+      await this.#sleeper.sleep(findings.all.length + this.#suspects.length > 0 ? CHECK_MS : Infinity);
+      const suspect = this.#suspects.shift();
+      if (suspect !== undefined) await rescan(suspect);
       for (const finding of findings.all) {
         if (!this.#sleeper.isStopped && findings.all.includes(finding)) await this.#attend(finding);
       }
     }
+  }
+
+  /** Has the segment verified soon. */
+  suspect(place: LogPlace): void {
+    this.#suspects.push(place);
+    this.wake();
   }
 
   wake(): void {

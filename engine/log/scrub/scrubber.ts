@@ -115,6 +115,9 @@ export class Scrubber {
       rescan: (place) => this.#rescan(place),
       changed: () => this.#saveNote(),
     });
+    this.#options.environment.suspects.listener = (place) => {
+      if (!this.#isPaused) this.#repairer!.suspect(place);
+    };
     this.#running = Promise.all([this.#run(), this.#repairer.run()]);
   }
 
@@ -150,13 +153,15 @@ export class Scrubber {
     const { intervalMs } = this.#settings;
     const { next, startedMs } = this.#note;
     const sinceMs = this.#options.environment.clock.wallMs() - startedMs;
-    if (intervalMs < 0) return Infinity;
+    if (this.#isPaused) return Infinity;
     // A pass that began in the future was noted by a wrong clock.
     return next !== null || startedMs === 0 || sinceMs < 0 ? 0 : intervalMs - sinceMs;
   }
 
   get #isPaused(): boolean {
-    return this.#sleeper.isStopped || this.#settings.intervalMs < 0;
+    // The files of a failed disk may end in a torn write, and nothing can be repaired there.
+    const hasFailed = this.#options.environment.disk.fault !== null;
+    return this.#sleeper.isStopped || this.#settings.intervalMs < 0 || hasFailed;
   }
 
   /** 0 ends a scan. */
@@ -250,6 +255,7 @@ export class Scrubber {
         return reader.read(position, length);
       });
       await pay();
+      if (disk.fault !== null) return;
       // A patch may have overwritten what this scan has read.
       if (ranges.length > 0 && repairs !== this.#repairer!.repairs) return await this.#scan(target, rate);
       if (!this.#findings.record(target, ranges)) return;

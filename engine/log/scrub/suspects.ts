@@ -1,0 +1,25 @@
+import type { Clock } from "../../io/clock.ts";
+import type { DiskFile } from "../../io/disk.ts";
+import type { LogPlace } from "./scrub_note.ts";
+
+/** A reader may fail for other reasons, again and again: a throttled follower, or one with a full disk. */
+const REPEAT_MS_MIN = 3_600_000;
+
+/** Segments that readers have failed in, for the Scrubber of their data directory. */
+export class Suspects {
+  /** Null: nobody verifies them. */
+  listener: ((place: LogPlace) => void) | null = null;
+  readonly #clock: Clock;
+  readonly #addedAtMs = new WeakMap<DiskFile, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(file: DiskFile, place: LogPlace): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - (this.#addedAtMs.get(file) ?? -Infinity) < REPEAT_MS_MIN) return;
+    this.#addedAtMs.set(file, nowMs);
+    this.listener?.(place);
+  }
+}
