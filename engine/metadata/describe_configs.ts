@@ -17,7 +17,7 @@ import { GROUP_CONFIGS } from "../model/group_config.ts";
 import { topicNameInvalidReason } from "../model/topic_name.ts";
 import type { TopicConfigDefinition } from "../model/topic_config.ts";
 import { TOPIC_CONFIGS } from "../model/topic_config.ts";
-import { isWithoutEffect } from "../model/without_effect.ts";
+import { isOnlyOfClusters, isWithoutEffect } from "../model/without_effect.ts";
 import type { MetadataImage } from "./image.ts";
 import { ConfigResourceType } from "./image.ts";
 import type { Outcome } from "./plan.ts";
@@ -280,6 +280,7 @@ function describe(definition: ConfigDefinition, { value, synonyms, readOnly }: D
 }
 
 function documentationOf({ documentation, name }: ConfigDefinition): string {
+  if (isOnlyOfClusters(name)) return `${documentation} Without effect on a single node.`;
   const hasEffect = !isWithoutEffect(name) && (!isInertBrokerConfig(name) || isSecurityConfig(name));
   return hasEffect ? documentation : `${documentation} Without effect here.`;
 }

@@ -92,7 +92,10 @@ export function topicConfigsRefusal(
   changed: Iterable<string>,
 ): string | null {
   const inherited = (definition: TopicConfigDefinition) => config.topicDefault(definition);
-  return tooLong(values.values()) ?? topicConfigsInvalidReason(values, changed, inherited);
+  const names = new Set(changed);
+  // Kafka 3 may have stored configs that Kafka 4 has removed. They must not keep a topic from being altered.
+  const judged = new Map([...values].filter(([name]) => TOPIC_CONFIGS.has(name) || names.has(name)));
+  return tooLong(values.values()) ?? topicConfigsInvalidReason(judged, names, inherited);
 }
 
 /** The resource that a change is about, as it is now. */

@@ -316,8 +316,10 @@ function keepUsable(dynamic: Texts, leftOut: string[]): Map<string, string> {
   for (const [name, text] of dynamic) {
     const definition = findBrokerConfig(name);
     const parsed = definition === undefined ? null : parseConfigValue(definition, text);
+    const refused = REFUSED_BROKER_CONFIGS.get(name);
     if (definition?.update === "read-only") leftOut.push(`${name}: set it in the properties of the start`);
     else if (parsed?.ok === false) leftOut.push(parsed.reason);
+    else if (refused?.allowed.test(text.trim()) === false) leftOut.push(`${name}=${text}: ${refused.reason}`);
     else kept.set(name, text);
   }
   return kept;

@@ -6,16 +6,6 @@
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   // lz4 is compressed in one way.
   "compression.lz4.level",
-  // One replica of everything, which leads.
-  "follower.replication.throttled.replicas",
-  "leader.replication.throttled.replicas",
-  "min.insync.replicas",
-  "offsets.topic.replication.factor",
-  "share.coordinator.state.topic.min.isr",
-  "share.coordinator.state.topic.replication.factor",
-  "transaction.state.log.min.isr",
-  "transaction.state.log.replication.factor",
-  "unclean.leader.election.enable",
   // Tiered storage is refused.
   "local.retention.bytes",
   "local.retention.ms",
@@ -30,6 +20,24 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   "transaction.two.phase.commit.enable",
 ]);
 
+/** A single node has one replica of everything, which leads. A cluster honours these. */
+const OF_CLUSTERS: ReadonlySet<string> = new Set([
+  "follower.replication.throttled.replicas",
+  "leader.replication.throttled.replicas",
+  "min.insync.replicas",
+  "offsets.topic.replication.factor",
+  "share.coordinator.state.topic.min.isr",
+  "share.coordinator.state.topic.replication.factor",
+  "transaction.state.log.min.isr",
+  "transaction.state.log.replication.factor",
+  "unclean.leader.election.enable",
+]);
+
+/** On a single node. */
 export function isWithoutEffect(name: string): boolean {
-  return WITHOUT_EFFECT.has(name);
+  return WITHOUT_EFFECT.has(name) || OF_CLUSTERS.has(name);
+}
+
+export function isOnlyOfClusters(name: string): boolean {
+  return OF_CLUSTERS.has(name);
 }

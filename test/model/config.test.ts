@@ -102,8 +102,8 @@ describe("broker configs", () => {
       expect(isInertBrokerConfig(name), name).toBe(true);
     }
     expect([...BROKER_CONFIGS.keys()]).toEqual([...BROKER_CONFIGS.keys()].sort());
-    // Kafka's 360, three rates that exist only while running, two of its authorizer, and six of ours.
-    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 6);
+    // Kafka's 360, three rates that exist only while running, two of its authorizer, and nine of ours.
+    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 9);
     expect([...knownBrokerConfigs().values()].filter(({ documentation }) => documentation === "")).toEqual([]);
   });
 

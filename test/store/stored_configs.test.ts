@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { groupConfig } from "../../engine/metadata/group_configs.ts";
 import { ConfigResourceType } from "../../engine/metadata/image.ts";
 import { configRecord } from "../../engine/metadata/topic_configs.ts";
+import { ErrorCode } from "../../engine/model/error_code.ts";
 import { simulatedDisk } from "../support/log_harness.ts";
 import { RecordingLogger, createTopics, openMetadataLog, openStore, topic } from "../support/store_harness.ts";
 
@@ -54,4 +55,33 @@ test.each([[1, true], [2, true], [3, false]])("ZooKeeper migration state %d is r
   await log.close();
   const outcome = await openStore({ disk }).then((store) => store.close().then(() => "opened"), String);
   expect(outcome).toContain(isRefused ? "finish the migration" : "opened");
+});
+
+test("configs that only Apache Kafka honours are reported, and do not keep a topic from being altered", async () => {
+  const disk = simulatedDisk();
+  const before = await openStore({ disk });
+  await createTopics(before, topic("t"));
+  await before.close();
+  const { log } = openMetadataLog(disk, {}, true);
+  log.lead();
+  const removedInKafka4 = ["message.format.version", "message.timestamp.difference.max.ms"];
+  await log.append([
+    configRecord(BROKER, "1", "cordoned.log.dirs", "/data"),
+    ...removedInKafka4.map((name) => configRecord(TOPIC, "t", name, "2")),
+  ]);
+  await log.close();
+
+  const store = await openStore({ disk });
+  const reasons = (): string[] => store.problems.list(10).problems.map(({ reason }) => reason);
+  const alter = async (name: string, value: string | null): Promise<number> => {
+    const configs = [{ name, configOperation: value === null ? 1 : 0, value }];
+    const [result] = await store.incrementalAlterConfigs([{ resourceType: TOPIC, resourceName: "t", configs }], { validateOnly: false });
+    return result!.errorCode;
+  };
+  expect(await alter("retention.ms", "1000")).toBe(0);
+  expect(await alter("message.format.version", "3")).toBe(ErrorCode.INVALID_CONFIG);
+  expect(reasons()).toEqual([expect.stringContaining("cordoned.log.dirs"), expect.stringContaining("message.format.version")]);
+  for (const name of removedInKafka4) expect(await alter(name, null)).toBe(0);
+  expect(reasons()).toHaveLength(1);
+  await store.close();
 });
