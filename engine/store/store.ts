@@ -8,6 +8,7 @@ import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
 import type { LogDirectories, LogStorage } from "../log/log_directories.ts";
 import { NO_BROKER_EPOCH } from "../log/clean_shutdown.ts";
+import type { Log } from "../log/log.ts";
 import type { DirectoryFigures, LastStop } from "../log/log_directory.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
@@ -24,6 +25,7 @@ import type { Codecs } from "../model/compression.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
 import type { FlushMode, LogConfig } from "../model/log_config.ts";
+import type { Offset } from "../model/offsets.ts";
 import { Problems } from "../model/problem.ts";
 import { isInternalTopic } from "../model/topic_name.ts";
 import { Administration } from "./administration.ts";
@@ -325,13 +327,21 @@ export class Store extends Administration {
     for (const [topic, partition] of strays) directory.setAside(topic, partition);
     directory.start({
       describe: (topic, partition) => this.#topics.describe(topic, partition),
-      highWatermarkOf: (log) =>
-        this.partitions.openedAt(log.topic, log.partition)?.highWatermark ?? log.stableOffset,
+      highWatermarkOf: (log) => this.#highWatermarkOf(log),
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
     });
     this.#topics.openReplicas();
     void this.moves?.resume();
     options.clock.after(0, () => void directory.noteRun(metadata.epoch));
+  }
+
+  /** Upkeep also opens logs whose partition is not open. Only a sole replica's end counts as committed. */
+  #highWatermarkOf({ logStartOffset, partition, stableOffset, topic }: Log): Offset {
+    const opened = this.partitions.openedAt(topic, partition);
+    if (opened != null) return opened.highWatermark;
+    if ((this.image.topic(topic)?.partitions[partition]?.replicas.length ?? 1) === 1) return stableOffset;
+    const known = this.#parts.directory.checkpointedHighWatermark(topic, partition) ?? 0;
+    return Math.max(Math.min(known, stableOffset), logStartOffset) as Offset;
   }
 
   #prepareMoves(directories: LogDirectories): ReplicaMoves {
