@@ -38,6 +38,8 @@ export class DirectoryCheckpoints {
   readonly #logStarts: CheckpointFile;
   readonly #highWatermarks: CheckpointFile;
   readonly #cleaned: CheckpointFile;
+  /** The cleaner's file was there and readable: a log that it does not name was never compacted. */
+  readonly #knowsCleaned: boolean;
   /** Counts lines and partitions forgotten; of the first `#settled` of them the files know, too. */
   #forgotten = 0;
   /** By topic, what `#forgotten` was at the last of its partitions, until the files know of it. */
@@ -52,6 +54,7 @@ export class DirectoryCheckpoints {
     this.#logStarts = this.#open(LOG_START_FILE);
     this.#highWatermarks = this.#open(REPLICATION_FILE);
     this.#cleaned = this.#open(CLEANER_FILE);
+    this.#knowsCleaned = !this.#cleaned.isStale;
   }
 
   of(topic: string, partition: number): CheckpointedOffsets {
@@ -65,6 +68,17 @@ export class DirectoryCheckpoints {
   /** Null: no compaction ever went over the log. */
   cleanedUpTo(topic: string, partition: number): Offset | null {
     return this.#cleaned.content.get(topic, partition) ?? null;
+  }
+
+  /** From where on no compaction is known to have gone over the log. */
+  compactedBelow(topic: string, partition: number): number {
+    return this.#knowsCleaned ? this.cleanedUpTo(topic, partition) ?? 0 : Infinity;
+  }
+
+  /** On the device when this resolves. Rejects with the DiskFault. */
+  persistRecoveryPoint(topic: string, partition: number, offset: Offset): Promise<void> {
+    this.setRecoveryPoint(topic, partition, offset);
+    return this.#persist(this.#recoveryPoints);
   }
 
   setCleanedUpTo(topic: string, partition: number, offset: Offset): void {

@@ -17,6 +17,7 @@ import {
   stampBatch,
 } from "../model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../model/topic_name.ts";
+import { SEGMENT_OFFSET_SPAN_MAX } from "./active_segment.ts";
 import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
 import type { AppendRefused, AppendResult, AppendSource } from "./append_result.ts";
@@ -70,6 +71,10 @@ export interface LogOptions {
   readonly logStartOffset: Offset;
   /** A compaction went over it, whatever its config says today. */
   readonly wasCompacted?: boolean;
+  /** Compaction has left no gap from this offset on, as far as its checkpoint tells. Absent: not known. */
+  readonly compactedBelow?: number;
+  /** Makes this recovery point durable. Absent: nobody else has a replica, so no gap is taken for a loss. */
+  readonly persistRecoveryPoint?: (offset: Offset) => Promise<void>;
   /**
    * A scan after an unclean stop starts at the front of this log, whatever happens, and finds its epochs
    * there: so the file of a later epoch can wait for the clean stop.
@@ -127,6 +132,7 @@ export class Log {
   /** The last batch of the leader was refused for lack of disk space. */
   #hasRefusedCopy = false;
   readonly #isScannedWhole: boolean;
+  readonly #persistRecoveryPoint: LogOptions["persistRecoveryPoint"];
 
   private constructor(options: LogOptions, recovered: RecoveredLog) {
     const { config, dir, environment } = options;
@@ -137,6 +143,7 @@ export class Log {
     this.partition = options.partition;
     this.topicId = options.topicId;
     this.#isScannedWhole = options.isScannedWhole === true;
+    this.#persistRecoveryPoint = options.persistRecoveryPoint;
     this.recovery = recovered.report;
     this.#producers = recovered.producers;
     this.#epochs = recovered.epochs;
@@ -496,7 +503,9 @@ export class Log {
       }
       if (baseOffset < segments.active!.baseOffset) segments.rebase(baseOffset, this.#config);
       else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
-        this.#rollTo(baseOffset);
+        // Recovery takes a gap at the end of a segment for a loss, so a copied gap begins the next one.
+        const isNear = lastOffset - this.logEndOffset <= SEGMENT_OFFSET_SPAN_MAX;
+        this.#rollTo(isNear ? this.logEndOffset : baseOffset);
       }
       if (leaderEpoch > this.#epochs.latestEpoch) {
         this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
@@ -764,14 +773,27 @@ export class Log {
    * Replaces neighbouring segments by the one that a compaction made of them (LogSegments.swap). False:
    * they are not all there any more. Rejects with a DiskFault.
    */
-  swapSegments(
+  async swapSegments(
     old: readonly SealedSegment[],
     cleaned: SealedSegment,
     contentEnd: Offset,
   ): Promise<boolean> {
-    if (this.#state !== "open") return Promise.resolve(false);
+    const isShared = this.#persistRecoveryPoint !== undefined;
+    if (isShared && !await this.#moveRecoveryPointTo(cleaned.nextOffset)) return false;
+    if (this.#state !== "open") return false;
     this.#changes++;
     return this.#segments.swap(old, cleaned, contentEnd, this.#config.fileDeleteDelayMs);
+  }
+
+  /** A replica's recovery tells the gaps of compaction from lost writes by the recovery point. */
+  async #moveRecoveryPointTo(offset: Offset): Promise<boolean> {
+    if (this.isOpen && this.recoveryPoint < offset) {
+      await this.flush();
+      await this.#environment.syncer.retire();
+    }
+    if (!this.isOpen || this.recoveryPoint < offset) return false;
+    await this.#persistRecoveryPoint!(this.recoveryPoint);
+    return true;
   }
 
   /** Forgets producers that were idle for longer than producer.id.expiration.ms. Returns how many. */

@@ -320,6 +320,9 @@ export class LogDirectory {
       cleanStop: entry === null || (this.wasCleanlyClosed && !entry.isStranger),
       isRemembered: this.#isRemembered && entry?.isStranger !== true,
       ...this.#checkpoints.of(topic, partition),
+      ...(this.#environment.hasPeers && entry?.isStranger === false && {
+        compactedBelow: this.#checkpoints.compactedBelow(topic, partition),
+      }),
     });
     if (entry === null) this.#add({ ...NEW_ENTRY, topic, partition, log });
     else {
@@ -340,6 +343,10 @@ export class LogDirectory {
       topic,
       partition,
       wasCompacted: this.wasCompacted(topic, partition),
+      ...(this.#environment.hasPeers && {
+        persistRecoveryPoint: (offset: Offset) =>
+          this.#checkpoints.persistRecoveryPoint(topic, partition, offset),
+      }),
     };
   }
 
@@ -391,11 +398,7 @@ export class LogDirectory {
       }
       if (entry.log === log && log.isOnDisk) await cut(log.dir);
     } finally {
-      if (entry.log === log) {
-        entry.log = null;
-        entry.needsRecovery = true;
-        entry.isStranger = true; // until it is whole again
-      }
+      if (entry.log === log) markForRecovery(entry);
     }
     if (this.#find(topic, partition) !== entry || this.#isClosed) {
       throw gone(topic, partition);
@@ -406,7 +409,14 @@ export class LogDirectory {
     });
     entry.needsRecovery = false;
     entry.isStranger = false;
-    await replacement.persistEmptyStart();
+    try {
+      await replacement.persistEmptyStart();
+    } catch (error) {
+      // Its offsets are in memory alone: whoever asks for the log gets what a restart would find.
+      replacement.discard();
+      if (entry.log === replacement) markForRecovery(entry);
+      throw error;
+    }
     return replacement;
   }
 
@@ -424,9 +434,7 @@ export class LogDirectory {
     const entry = this.#find(log.topic, log.partition);
     assert(entry?.log === log, "a log of another directory is opened again", log.topic, log.partition);
     this.#checkpoints.setRecoveryPoint(log.topic, log.partition, log.syncedOffset);
-    entry.log = null;
-    entry.needsRecovery = true;
-    entry.isStranger = true;
+    markForRecovery(entry);
     return this.reopenLog(log);
   }
 
@@ -717,6 +725,7 @@ export class LogDirectory {
     const path = `${this.dir}/${partitionDirectoryName(entry.topic, entry.partition)}`;
     const found = this.topicIdOnDisk(entry.topic, entry.partition);
     if (found !== null) return found === topicId;
+    if (!this.#disk.isDirectory(path)) return true; // a log that never had files, opened again
     this.#logger.warn("partition.metadata is missing or damaged, and written again", { path });
     const bytes = formatPartitionMetadata({ topicId });
     this.#disk.replaceFile(`${path}/${PARTITION_METADATA_FILE}`, bytes);
@@ -817,6 +826,13 @@ const UNUSED_KINDS = {
  * millisecond.
  */
 const CLOSES_AT_ONCE = 4096;
+
+/** Its log is closed, and its files are not trusted until they are scanned. */
+function markForRecovery(entry: PartitionEntry): void {
+  entry.log = null;
+  entry.needsRecovery = true;
+  entry.isStranger = true;
+}
 
 function ignore(): void {}
 

@@ -30,6 +30,8 @@ export interface RecoveryOptions {
   readonly settings: SegmentSettings;
   /** Compaction leaves gaps between offsets; elsewhere a gap is a loss. */
   readonly isCompacted: boolean;
+  /** See LogOptions. */
+  readonly compactedBelow?: number;
   /** The data directory was closed cleanly, so that nothing needs scanning. */
   readonly cleanStop: boolean;
   /** Only the process died: what it had written is there, in the order in which it was written. */
@@ -360,7 +362,7 @@ class LogRecovery {
     const truncatedBefore = this.#truncatedBytes;
     if (outcome.reason !== null) {
       this.#noteTruncation(segment, outcome, outcome.reason, nextBase === null);
-    } else if (nextBase !== null && isDense && this.#isLoss(segment.nextOffset, nextBase)) {
+    } else if (nextBase !== null && this.#isLoss(segment.nextOffset, nextBase, isDense)) {
       endsHere = true;
       this.#notes.push(`${segment.file.path}: offsets ${segment.nextOffset} to ${nextBase} are lost`);
     }
@@ -396,10 +398,14 @@ class LogRecovery {
     return this.#snapshots.newestReadable(baseOffset, vouchedUpTo);
   }
 
-  /** A hole above the recovery point: a file reached the device, and the one before it did not. */
-  #isLoss(endOffset: Offset, nextBase: Offset): boolean {
-    const { isCompacted, recoveryPoint } = this.#options;
-    return endOffset < nextBase && endOffset >= recoveryPoint && !isCompacted;
+  /**
+   * A hole above the recovery point: a file reached the device, and the one before it did not. A replica
+   * compacts only below that point, and would never fetch what is missing in a hole.
+   */
+  #isLoss(endOffset: Offset, nextBase: Offset, isDense: boolean): boolean {
+    const { cleanStop, compactedBelow = Infinity, isCompacted, isRemembered, recoveryPoint } = this.#options;
+    if (endOffset >= nextBase || endOffset < recoveryPoint) return false;
+    return isCompacted ? !cleanStop && !isRemembered && endOffset >= compactedBelow : isDense;
   }
 
   /** Producer state as it was where the scan of `segment` goes on. False: its kept part is damaged. */

@@ -1,5 +1,6 @@
 import type { Disk } from "../io/disk.ts";
 import type { Offset } from "../model/offsets.ts";
+import { EPOCH_CHECKPOINT_FILE } from "./epoch_checkpoint.ts";
 import type { HeaderScanner } from "./header_scanner.ts";
 import { OFFSET_ENTRY_BYTES, entryPosition, findOffsetEntry } from "./offset_index.ts";
 import { settleFiles } from "./recovery_files.ts";
@@ -60,6 +61,9 @@ export async function removeSegments(disk: Disk, dir: string): Promise<void> {
   const { segments, snapshotOffsets } = settleFiles(disk, dir);
   for (const offset of snapshotOffsets) disk.remove(segmentPath(dir, offset, SNAPSHOT_SUFFIX));
   for (const { baseOffset } of segments.toReversed()) await removeSegment(disk, dir, baseOffset);
+  // Its last epoch would be taken for that of the offset at which the log goes on.
+  disk.remove(`${dir}/${EPOCH_CHECKPOINT_FILE}`);
+  await disk.syncDirectoryLater(dir);
 }
 
 /** Durably. */

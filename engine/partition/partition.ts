@@ -471,7 +471,9 @@ export class Partition {
     const { latestEpoch } = epochs;
     const isUnwritten = epoch >= 0 && epoch > latestEpoch && epoch < this.#leaderEpoch;
     if (!isUnwritten) return epochs.endOffsetFor(epoch, endOffset);
-    return { epoch: latestEpoch < 0 ? epoch : latestEpoch, endOffset };
+    // A log without records cannot tell of which epoch those were that it has deleted.
+    const isEmpty = latestEpoch < 0 || this.log.logStartOffset === endOffset;
+    return { epoch: isEmpty ? epoch : latestEpoch, endOffset };
   }
 
   offsetForTimestamp(

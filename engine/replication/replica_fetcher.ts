@@ -5,6 +5,7 @@ import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import { ErrorCode, errorName } from "../model/error_code.ts";
 import { DiskFault, KafkaError } from "../model/errors.ts";
+import { NO_EPOCH } from "../model/offsets.ts";
 import type { LeaderEpoch, MonotonicMs, Offset } from "../model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../wire/api/02_list_offsets.ts";
@@ -290,7 +291,7 @@ export class ReplicaFetcher {
   #position(followed: Followed): FetchPosition {
     const { key, leaderEpoch, partition, position } = followed;
     const isThere = position !== null && position.fetchOffset === partition.logEndOffset &&
-      position.lastFetchedEpoch === partition.epochs.latestEpoch &&
+      position.lastFetchedEpoch === lastEpochOf(partition) &&
       position.logStartOffset === partition.logStartOffset;
     if (isThere) return position;
     followed.position = {
@@ -299,7 +300,7 @@ export class ReplicaFetcher {
       partition: partition.index,
       currentLeaderEpoch: leaderEpoch,
       fetchOffset: partition.logEndOffset,
-      lastFetchedEpoch: partition.epochs.latestEpoch,
+      lastFetchedEpoch: lastEpochOf(partition),
       logStartOffset: partition.logStartOffset,
       partitionMaxBytes: this.#options.settings.partitionBytesMax,
     };
@@ -446,6 +447,11 @@ export class ReplicaFetcher {
       });
     });
   }
+}
+
+/** An empty log cannot diverge, and what it remembers of deleted records may differ from the leader's. */
+function lastEpochOf({ epochs, logEndOffset, logStartOffset }: FollowedPartition): LeaderEpoch {
+  return logStartOffset === logEndOffset ? NO_EPOCH : epochs.latestEpoch;
 }
 
 function keyOf(topicId: Uuid, index: number): string {

@@ -43,7 +43,8 @@ export class Invariants {
     const { highWatermark, leaderEpoch, log } = partition;
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
-    if (highWatermark < replica.committed) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
+    // A replica that starts over has nothing in between, and is not electable: InSyncHasAll.
+    if (highWatermark < replica.committed && log.sizeBytes > 0) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
     if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
     if (log.stableOffset < past.committed && mayBeElected(node, partition, image)) {

@@ -24,7 +24,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "kip-101": {
     what: "a follower does not say what its last record is, and nobody sees that the logs have parted",
     file: "engine/replication/replica_fetcher.ts",
-    right: "lastFetchedEpoch: partition.epochs.latestEpoch,",
+    right: "lastFetchedEpoch: lastEpochOf(partition),",
     wrong: "lastFetchedEpoch: -1,",
   },
   "high-watermark-cut": {

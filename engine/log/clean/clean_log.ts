@@ -181,6 +181,8 @@ class LogCleaning {
       if (!await this.#mapSegment(transactions)) return;
       map.advanceTo((segment.nextOffset - 1) as Offset);
     }
+    // On a follower the range may end in a gap that its leader's compaction has left.
+    if (map.latestOffset < firstDirtyOffset) map.advanceTo((range.endOffset - 1) as Offset);
   }
 
   /** False: the map is full. */
