@@ -1,5 +1,6 @@
 /** Bits that flip under running brokers, in any topic and any byte of a batch. The scrub has to find and repair them. */
 import { batchesIn } from "../../engine/model/batch_run.ts";
+import { Impairment } from "../../engine/model/impairment.ts";
 import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/model/record_batch.ts";
 import type { Chance } from "../support/chance.ts";
 import type { Cluster, Machine } from "./machine.ts";
@@ -8,7 +9,7 @@ export interface Rot {
   readonly told: string;
   /** A client notices it by the checksum. Else it would take a wrong offset for true. */
   readonly isChecksummed: boolean;
-  /** The bit is right again, or its file is gone. */
+  /** The bit is right again or its records are deleted, and the broker knows. */
   isOver(): boolean;
 }
 
@@ -40,6 +41,10 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
   return [{
     told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
     isChecksummed: at - start >= CRC_AT,
-    isOver: () => !rotten.equals(node.disk.readAll(logPath)?.subarray(0, end) ?? new Uint8Array()),
+    isOver: () => {
+      const now = node.store?.partitions.openedAt(topic, index)?.log;
+      const isThere = rotten.equals(node.disk.readAll(logPath)?.subarray(0, end) ?? new Uint8Array());
+      return (!isThere || (now?.logStartOffset ?? 0) > last) && now?.impairment !== Impairment.DAMAGED;
+    },
   }];
 }

@@ -153,7 +153,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "early-voter-fetch": {
     what: "a voter fetches on before its device has what it got",
     file: "engine/quorum/following.ts",
-    right: "await log.flush();",
+    right: "this.#store(this.#storing);",
     wrong: "",
   },
   "forgotten-start": {
