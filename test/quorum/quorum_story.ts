@@ -168,8 +168,8 @@ class Story {
   }
 
   #gone(node: VoterNode, end: () => void): void {
+    this.#down.add(node); // first: a stop takes time, in which a flicker could end the process
     end();
-    this.#down.add(node);
   }
 
   #restart(node: VoterNode): void {
