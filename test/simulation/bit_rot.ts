@@ -2,10 +2,12 @@
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { Impairment } from "../../engine/model/impairment.ts";
 import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/model/record_batch.ts";
+import type { Partition } from "../../engine/partition/partition.ts";
 import type { Chance } from "../support/chance.ts";
 import type { Cluster, Machine } from "./machine.ts";
 
 export interface Rot {
+  readonly partition: Partition;
   readonly told: string;
   /** A client notices it by the checksum. Else it would take a wrong offset for true. */
   readonly isChecksummed: boolean;
@@ -24,21 +26,27 @@ export function rot({ image, nodes }: Cluster, chance: Chance): Rot[] {
 }
 
 function flip(node: Machine, topic: string, index: number, hit: [number, number][], chance: Chance): Rot[] {
-  const { log } = node.store!.partitions.find(topic, index)!;
-  const batches = log.segments.flatMap(({ logPath, sizeBytes }) => {
+  const partition = node.store!.partitions.find(topic, index)!;
+  const { log } = partition;
+  const all = log.segments.flatMap(({ logPath, sizeBytes }) => {
     const bytes = node.disk.readAll(logPath)!;
     return [...batchesIn(bytes, 0, sizeBytes)]
       .map((span) => ({ ...span, logPath, bytes, first: baseOffsetOf(bytes, span.start), last: lastOffsetOf(bytes, span.start) }));
-  }).filter(({ first, last }) => last >= log.logStartOffset && hit.every(([from, to]) => last < from || first > to));
+  });
+  // Nobody can tell afterwards that the gaps around a damaged batch were compaction's.
+  const batches = all
+    .map((each, at) => ({ ...each, from: (all[at - 1]?.last ?? -1) + 1, to: (all[at + 1]?.first ?? log.logEndOffset) - 1 }))
+    .filter(({ from, last, to }) => last >= log.logStartOffset && hit.every((other) => to < other[0] || from > other[1]));
   if (batches.length === 0) return [];
-  const { bytes, end, first, last, logPath, start } = chance.one(batches);
-  hit.push([first, last]);
+  const { bytes, end, first, from, last, logPath, start, to } = chance.one(batches);
+  hit.push([from, to]);
   const at = start + chance.below(end - start);
   const mask = 1 << chance.below(8);
   const rotten = Buffer.from(bytes.subarray(0, end));
   rotten[at]! ^= mask;
   node.disk.flip(logPath, at, mask);
   return [{
+    partition,
     told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
     isChecksummed: at - start >= CRC_AT,
     isOver: () => {

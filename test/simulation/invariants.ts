@@ -1,4 +1,5 @@
 /** What must be true of a cluster's replicas at every moment. Looks into the brokers, as no client could. */
+import type { Log } from "../../engine/log/log.ts";
 import type { MetadataImage } from "../../engine/metadata/image.ts";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/model/record_batch.ts";
@@ -25,6 +26,13 @@ export class Invariants {
   readonly #pasts = new Map<Partition["topicId"], Past[]>();
   readonly #replicas = new Map<Partition, { readonly past: Past; committed: number }>();
 
+  /** With their logs as they were. A truncation scans the log, and ends it at damage that is not repaired yet. */
+  readonly #rotten = new Map<Partition, Log>();
+
+  rotted(partition: Partition): void {
+    this.#rotten.set(partition, partition.log);
+  }
+
   check(cluster: Cluster): void {
     const { nodes } = cluster;
     const image = newestImage(cluster);
@@ -43,6 +51,8 @@ export class Invariants {
     const { highWatermark, leaderEpoch, log } = partition;
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
+    const isRefetching = partition.isFollowing && (this.#rotten.get(partition) ?? log) !== log;
+    if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed)) return null;
     // A replica that starts over has nothing in between, and is not electable: InSyncHasAll.
     if (highWatermark < replica.committed && log.sizeBytes > 0) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;

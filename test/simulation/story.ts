@@ -271,7 +271,10 @@ class Story {
     this.#settle();
     this.#hasRotted = true;
     const flipped = rot(this.#cluster, this.#chance);
-    for (const { told } of flipped) this.#tell(told);
+    for (const { partition, told } of flipped) {
+      this.#invariants.rotted(partition);
+      this.#tell(told);
+    }
     const caller = this.#caller("waiter");
     this.#waitFor("a flipped bit", (async () => {
       while (!flipped.every((each) => each.isOver())) await caller.pause();
