@@ -437,6 +437,18 @@ describe("life of a directory", () => {
 });
 
 describe("beside the requests", () => {
+  test("nothing is written to a directory that was abandoned after its start", async () => {
+    const disk = formattedDisk();
+    const opened = openDirectory({ disk });
+    opened.directory.start(source());
+    await settledAppend(opened, "a", "one");
+    opened.directory.abandon(false);
+    const { points } = disk;
+    opened.clock.advance(600_000);
+    await microtasks();
+    expect(disk.points).toBe(points);
+  });
+
   test("checkpoints are written when due, and only when they changed", async () => {
     const disk = formattedDisk();
     const opened = openDirectory({ disk, settings: { scrub: { intervalMs: -1, bytesPerSecondMax: 1 << 20 } } });
