@@ -21,15 +21,21 @@ export function hasElr(image: MetadataImage): boolean {
 
 /**
  * What goes with a change of min.insync.replicas, for one topic or (null) all. A leader may now commit
- * without the eligible replicas, so they are cleared. A partition without a leader commits nothing, and gets
- * them back: it could otherwise only recover by an unclean election.
+ * without the eligible replicas, so they are cleared. A partition that still commits nothing gets them back,
+ * or it could only recover by an unclean election: one without a leader, or with fewer in sync than `minIsr`,
+ * the topic's new value where it has its own.
  */
-export function clearElrRecords(image: MetadataImage, topicName: string | null): MetadataRecord[] {
+export function clearElrRecords(
+  image: MetadataImage,
+  topicName: string | null,
+  minIsr: number,
+): MetadataRecord[] {
   const records: MetadataRecord[] = [{ kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } }];
   const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
   for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
-    topic?.partitions.forEach(({ eligibleLeaderReplicas, lastKnownElr, leader }, partitionId) => {
-      if (leader >= 0 || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
+    topic?.partitions.forEach(({ eligibleLeaderReplicas, isr, lastKnownElr, leader, replicas }, partitionId) => {
+      const mayCommit = leader >= 0 && isr.length >= Math.min(minIsr, replicas.length);
+      if (mayCommit || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
       const kept = { eligibleLeaderReplicas: [...eligibleLeaderReplicas], lastKnownElr: [...lastKnownElr] };
       const value = { ...NO_CHANGE, ...kept, topicId: topic.id, partitionId };
       records.push({ kind: "partitionChange", version, value });

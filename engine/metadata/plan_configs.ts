@@ -186,7 +186,8 @@ function planChanges(context: PlanContext, target: Target, changes: Changes): Me
   // No group has it, and to take it back there changes nothing: each such record goes over all topics.
   const isAboutReplicas = isTopic || resourceType === ConfigResourceType.BROKER;
   if (isAboutReplicas && changes.has(MIN_ISR_CONFIG) && hasElr(context.image)) {
-    return [...records, ...clearElrRecords(context.image, isTopic ? resourceName : null)];
+    const minIsr = isTopic ? Number(after.get(MIN_ISR_CONFIG) ?? 1) : 1;
+    return [...records, ...clearElrRecords(context.image, isTopic ? resourceName : null, minIsr)];
   }
   return records;
 }

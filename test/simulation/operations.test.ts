@@ -104,3 +104,11 @@ test("the gaps of its own compaction are no holes to a replica, whenever the pow
   harness.world.wait(node.start());
   expect(harness.logAt(1, "t").logEndOffset).toBe(3 as never);
 });
+
+test.each([["3", [2]], ["2", [2]], ["1", []]])("with one of two replicas in sync, min.insync.replicas=%s leaves %j eligible", (value, eligible) => {
+  const harness = new ClusterHarness(1, 2);
+  harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
+  harness.world.wait(harness.node(2).stop());
+  harness.world.wait(configure(new Caller(harness.world, "admin", ["n1"]), "t", "min.insync.replicas", value));
+  expect(harness.partition("t").eligibleLeaderReplicas).toEqual(eligible);
+});
