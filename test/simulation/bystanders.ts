@@ -2,6 +2,7 @@
  * One machine of a healthy cluster is hit, and the others must not notice while it lasts:
  *
  *  BystandersStayUnfenced   a broker that can reach the active controller is not fenced
+ *  NoIsrWithoutFetches      a victim that has left an ISR does not get back in while it can fetch nothing
  *  HealthyWorkGoesOn        transactions on partitions without the victim take no longer than usual, although another
  *                           one is open on a partition that falls below min.insync.replicas
  */
@@ -11,6 +12,7 @@ import type { Chance } from "../support/chance.ts";
 import { TOPIC, TransactionalProducer } from "./actors.ts";
 import { reassign } from "./admin.ts";
 import { Caller } from "./caller.ts";
+import { MEMBER_SETTINGS } from "./cluster.ts";
 import { API_KEY_AT } from "./faults.ts";
 import { Violation } from "./history.ts";
 import type { History } from "./history.ts";
@@ -38,6 +40,9 @@ const HARMS: Readonly<Record<string, (scene: Scene) => void>> = {
   "has fsyncs that hang": ({ victim }) => victim.stallDisk(HARM_MS),
   "is deaf": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(other, own)),
   "is mute": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(own, other)),
+  "hears nothing of other brokers": ({ cluster: { nodes, world: { network } }, victim }) => {
+    for (const other of nodes) if (other !== victim) network.cut(other.name, victim.name);
+  },
   "drops connections and SYNs in silence": (scene) => forLinks(scene, (own, other) => {
     scene.cluster.world.network.holdConnections(own, other, HARM_MS);
     scene.cluster.world.network.dropSyns(own, HARM_MS);
@@ -91,8 +96,13 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
 
   const name = chance.one(Object.keys(HARMS));
   tell(`${victim.name} alone ${name}`);
-  cluster.onCommit = ({ brokers }) => {
-    const fenced = bystanders.find(({ id }) => brokers.get(id)!.fenced);
+  const beganMs = time.nowMs;
+  cluster.onCommit = (image, { base }) => {
+    const [wasIn, isIn] = [base, image].map((each) => each.topic(TOPIC)!.partitions[EXPOSED]!.isr.includes(victim.id));
+    // Its last fetch counts for replica.lag.time.max.ms.
+    const isSilent = time.nowMs - beganMs > MEMBER_SETTINGS.lagMsMax + 1_000 && time.nowMs - beganMs < HARM_MS;
+    if (isIn! && !wasIn! && isSilent && name.startsWith("hears")) failed(new Violation(`${victim.name} rejoins the ISR, and ${name}`));
+    const fenced = bystanders.find(({ id }) => image.brokers.get(id)!.fenced);
     if (fenced !== undefined) failed(new Violation(`${fenced.name} is fenced because ${victim.name} ${name}`));
   };
   HARMS[name]!({ chance, cluster, victim });

@@ -63,7 +63,9 @@ const LATE_REQUESTS = [0, 1, 24, 26, 27, 27, 27, 27];
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
 const LATE_REQUESTS_MAX = 4;
 const LATE_MS_MIN = 2_000;
+const MARKERS = 27;
 /** Brokers give up on each other after five seconds. */
+const GIVEN_UP_MS = 5_500;
 const LATE_MS_MAX = 8_000;
 const HUNG_MS_MAX = 15_000;
 /** Its lower byte, in a frame. */
@@ -281,16 +283,17 @@ export class Faults {
       if (--left === 0) network.delayOf = null;
       const sender = machines.find(({ hosts }) => hosts.includes(from));
       const isKilled = sender !== undefined && chance.is(0.5);
-      const ms = this.#lateMs();
+      // A sender that lives gives up on a marker only after its socket timeout.
+      const ms = this.#lateMs(key === MARKERS && !isKilled ? GIVEN_UP_MS : LATE_MS_MIN);
       this.#tell(`${findApi(key)!.name} of ${from} is ${ms} ms late${isKilled ? ", who starts anew" : ""}`);
       if (isKilled) this.#after(0, () => this.#kill(sender, 0));
       return ms;
     };
   }
 
-  #lateMs(): number {
+  #lateMs(msMin = LATE_MS_MIN): number {
     const { chance, cluster: { world: { time } } } = this.#options;
-    const ms = LATE_MS_MIN + chance.below(LATE_MS_MAX - LATE_MS_MIN);
+    const ms = msMin + chance.below(LATE_MS_MAX - msMin);
     this.lateUntilMs = Math.max(this.lateUntilMs, time.nowMs + ms);
     return ms;
   }

@@ -8,12 +8,13 @@ import { NetError } from "../../engine/io/net.ts";
 import type { Net, SocketHandler } from "../../engine/io/net.ts";
 import type { Dialer } from "../../engine/io/tcp.ts";
 import { SimulatedClock } from "../../engine/io/time_simulated.ts";
+import { CLEAN_SHUTDOWN_FILE } from "../../engine/log/clean_shutdown.ts";
 import type { MetadataImage } from "../../engine/metadata/image.ts";
 import type { ImageDelta } from "../../engine/metadata/image_delta.ts";
 import type { ClusterMember } from "../../engine/store/cluster_member.ts";
 import type { Store } from "../../engine/store/store.ts";
 import type { Chance } from "../support/chance.ts";
-import { NOW, native } from "../support/log_harness.ts";
+import { DATA_DIR, NOW, native } from "../support/log_harness.ts";
 import { NodeWatch } from "./node_watch.ts";
 import { SimulatedCodecs } from "./world.ts";
 import type { SeededRandom, World } from "./world.ts";
@@ -156,6 +157,7 @@ export abstract class Machine {
   }
 
   protected begin(): Life {
+    if (!this.disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) this.watch.forgetEnds();
     const clock = this.#clock = new SimulatedClock(this.world.time, NOW);
     const random = this.world.random(`${this.name} ${this.#starts++}`);
     const logger = this.#options.logger?.(this.name) ?? SILENT_LOGGER;

@@ -60,7 +60,7 @@ export class NodeWatch {
   opened(store: Store): void {
     for (const { index, log, topic, topicId } of store.partitions.opened()) {
       const before = this.#endsAtStop.get(`${topicId} ${index}`) ?? 0;
-      if (log.recovery.wasUnclean || log.logEndOffset >= before) continue;
+      if (log.logEndOffset >= before) continue;
       this.#wrong ??= `${topic}-${index} ended at ${before} before a clean stop, and ends at ${log.logEndOffset} now`;
     }
     this.forgetEnds();

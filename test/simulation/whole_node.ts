@@ -67,7 +67,6 @@ export class WholeNode extends Machine {
     const parts = { disk, clock: new SimulatedClock(this.world.time, NOW), random: this.world.random("format") };
     formatDirectory({ ...parts, controls, directoryId, dir: DATA_DIR, nodeId: this.id, clusterId: CLUSTER_ID });
     if (this.#options.metadataVersion !== undefined) bootstrapWith(disk, this.#options.metadataVersion);
-    this.watch.forgetEnds();
     disk.settle();
   }
 
