@@ -161,12 +161,17 @@ export class Partition {
     this.#leaderEpoch = leaderEpoch;
     this.#isFollowing = false;
     this.#leadership = null;
-    if (this.#sharedHighWatermark !== null) {
-      this.#sharedHighWatermark = null;
-      this.#log.commitAlone();
-      this.#commits.commitWhenSettled();
-    }
+    // A closed log may be under truncation, so `replaceLog` commits what remains of it.
+    if (this.#log.isOpen) this.#commitAlone();
     this.#wake();
+  }
+
+  /** The only replica commits all that it has stored. */
+  #commitAlone(): void {
+    if (this.#sharedHighWatermark === null) return;
+    this.#sharedHighWatermark = null;
+    this.#log.commitAlone();
+    this.#commits.commitWhenSettled();
   }
 
   /** Leads one replica of several, from a new epoch on or with another state of the same one. */
@@ -306,6 +311,7 @@ export class Partition {
     this.#log.producers.orphanGuards();
     this.#log = log;
     log.onStable(() => this.#logMoved());
+    if (!this.#isFollowing && this.#leadership === null) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
     log.shareCommits();
     const { logEndOffset, logStartOffset } = log;

@@ -32,3 +32,18 @@ test("an epoch that begins while the log is cut starts where the log ends then",
   expect(partition.highWatermark).toBe(offset(3));
   expect(partition.leadership!.hasReachedEpoch).toBe(true);
 });
+
+test("a follower that becomes the only replica during a truncation commits only what remains", async () => {
+  const { log } = logWith(5, "/data/t-0");
+  const partition = new Partition(log, epoch(3));
+  partition.follow(epoch(4), offset(2));
+  await log.close();
+  partition.becomeLeader(epoch(5));
+  expect(partition.highWatermark).toBe(offset(2));
+  const truncated = logWith(3, "/data/t-1");
+  partition.replaceLog(truncated.log);
+  expect(partition.highWatermark).toBe(offset(3));
+  expect(partition.append([makeBatch(["next"])], "client").ok).toBe(true);
+  truncated.clock.endTick();
+  expect(partition.highWatermark).toBe(offset(4));
+});
