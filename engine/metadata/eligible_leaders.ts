@@ -33,7 +33,8 @@ export function clearElrRecords(
   const records: MetadataRecord[] = [{ kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } }];
   const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
   for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
-    topic?.partitions.forEach(({ eligibleLeaderReplicas, isr, lastKnownElr, leader, replicas }, partitionId) => {
+    topic?.partitions.forEach((partition, partitionId) => {
+      const { eligibleLeaderReplicas, isr, lastKnownElr, leader, replicas } = partition;
       const mayCommit = leader >= 0 && isr.length >= Math.min(minIsr, replicas.length);
       if (mayCommit || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
       const kept = { eligibleLeaderReplicas: [...eligibleLeaderReplicas], lastKnownElr: [...lastKnownElr] };
