@@ -23,6 +23,7 @@ import { WholeCluster } from "./whole_cluster.ts";
 const HEALTHY = 0;
 const EXPOSED = 1;
 const HARM_MS = 7_000;
+const CUT_FROM_BROKERS = "hears nothing of other brokers";
 /** Some eight syncs of up to 100 ms, and the pauses of a client that is told to retry. */
 const TRANSACTION_MS_MAX = 2_500;
 
@@ -40,7 +41,7 @@ const HARMS: Readonly<Record<string, (scene: Scene) => void>> = {
   "has fsyncs that hang": ({ victim }) => victim.stallDisk(HARM_MS),
   "is deaf": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(other, own)),
   "is mute": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(own, other)),
-  "hears nothing of other brokers": ({ cluster: { nodes, world: { network } }, victim }) => {
+  [CUT_FROM_BROKERS]: ({ cluster: { nodes, world: { network } }, victim }) => {
     for (const other of nodes) if (other !== victim) network.cut(other.name, victim.name);
   },
   "drops connections and SYNs in silence": (scene) => forLinks(scene, (own, other) => {
@@ -75,13 +76,14 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
   network.settings = CALM_NETWORK;
   const active = cluster instanceof WholeCluster && chance.is(0.5) ? cluster.active : undefined;
   const victim = active ?? chance.one(cluster.nodes);
+  const isBroker = cluster.nodes.includes(victim);
   const bystanders = cluster.nodes.filter((node) => node !== victim);
   const [leader, coordinator] = bystanders.map(({ id }) => id) as [number, number];
   const callers = ["stuck", "healthy"].map((name) => new Caller(cluster.world, name, bystanders.map((node) => node.name)));
   const admin = callers[0]!;
   await place(cluster, admin, [
     [TOPIC, HEALTHY, [leader, coordinator]],
-    [TOPIC, EXPOSED, [leader, cluster.nodes.includes(victim) ? victim.id : coordinator]],
+    [TOPIC, EXPOSED, [leader, isBroker ? victim.id : coordinator]],
     [STATE_TOPIC, 0, [coordinator, leader]],
     [STATE_TOPIC, 1, [coordinator, leader]],
   ]);
@@ -94,14 +96,15 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
   const open = transact(stuck!, EXPOSED, 1_500);
   await admin.pause(1_400);
 
-  const name = chance.one(Object.keys(HARMS));
+  // A controller on its own machine that hears no broker keeps its quorum, and is right to fence them all.
+  const name = chance.one(Object.keys(HARMS).filter((harm) => isBroker || harm !== CUT_FROM_BROKERS));
   tell(`${victim.name} alone ${name}`);
   const beganMs = time.nowMs;
   cluster.onCommit = (image, { base }) => {
     const [wasIn, isIn] = [base, image].map((each) => each.topic(TOPIC)!.partitions[EXPOSED]!.isr.includes(victim.id));
     // Its last fetch counts for replica.lag.time.max.ms.
     const isSilent = time.nowMs - beganMs > MEMBER_SETTINGS.lagMsMax + 1_000 && time.nowMs - beganMs < HARM_MS;
-    if (isIn! && !wasIn! && isSilent && name.startsWith("hears")) failed(new Violation(`${victim.name} rejoins the ISR, and ${name}`));
+    if (isIn! && !wasIn! && isSilent && name === CUT_FROM_BROKERS) failed(new Violation(`${victim.name} rejoins the ISR, and ${name}`));
     const fenced = bystanders.find(({ id }) => image.brokers.get(id)!.fenced);
     if (fenced !== undefined) failed(new Violation(`${fenced.name} is fenced because ${victim.name} ${name}`));
   };
