@@ -259,6 +259,7 @@ class PartitionChecker {
           this.#report.advance(path, damage.end - damage.start);
         },
       );
+      this.#checkFirstOffset(path, isLast ? null : this.#baseAfter(base));
       isEndKnown = damages.at(-1)?.end !== window.size;
       for (const damage of damages) {
         const isAtEnd = damage.end === window.size;
@@ -317,6 +318,7 @@ class PartitionChecker {
     const { scan, position, size } = checked;
     this.#passSnapshots(scan.baseOffset as Offset);
     if (checked.wrong !== null) this.#report.error(path, checked.wrong, position, position + size);
+    this.#checkFirstOffset(path, scan.baseOffset);
     const offsets = this.#continuity.offsetReason(scan);
     if (offsets !== null) this.#report.error(path, offsets, position, position + 8);
     const last = (scan.baseOffset + scan.lastOffsetDelta) as Offset;
@@ -337,6 +339,11 @@ class PartitionChecker {
     const maxTimestamp = scan.maxTimestamp;
     indexes.see({ position, lastOffset: last, maxTimestamp });
     return this.#continuity.expected ?? ((last + 1) as Offset);
+  }
+
+  #checkFirstOffset(path: string, following: number | null): void {
+    const reason = this.#continuity.firstOffsetReason(following);
+    if (reason !== null) this.#report.error(path, reason, 0, 8);
   }
 
   #epochReason(scan: BatchScan): string | null {

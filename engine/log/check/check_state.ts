@@ -38,6 +38,9 @@ export class LogContinuity {
   #expected: Offset | null = null;
   /** Where the log begins by now; -1: nothing was read yet. */
   #firstBase = NO_OFFSET;
+  #segmentBase = NO_OFFSET;
+  /** Where the segment's first batch starts, if that is behind its base and nothing confirms it yet. */
+  #lateStart: number | null = null;
   #epochs: readonly EpochLine[] | null;
   readonly #mayHaveGaps: boolean;
   #logStart: Offset;
@@ -71,8 +74,21 @@ export class LogContinuity {
   /** A segment begins: so must its first batch, unless batches may be missing. */
   begin(base: Offset): void {
     if (this.#firstBase < 0) this.#firstBase = base;
+    this.#segmentBase = base;
+    this.#lateStart = null;
     this.#expected = base;
     this.#otherExpected = null;
+  }
+
+  /**
+   * A segment's first batch may start late, up to the log start: a repair cannot copy what lies below. Its
+   * offset is damaged, though, unless the batch or segment that starts at `following` continues it.
+   */
+  firstOffsetReason(following: number | null): string | null {
+    const start = this.#lateStart;
+    this.#lateStart = null;
+    if (start === null || this.#expected === null || following === this.#expected) return null;
+    return `batch starts at offset ${start}, ${this.#segmentBase} was expected`;
   }
 
   /** What is wrong with the offsets of a batch, given those before; null when they continue. */
@@ -94,6 +110,10 @@ export class LogContinuity {
     this.#otherExpected = expected + lastOffsetDelta + 1;
     if (baseOffset > expected && Number.isSafeInteger(next)) this.#expected = next;
     else this.#expected = this.#otherExpected as Offset;
+    if (expected === this.#segmentBase && baseOffset > expected && baseOffset <= this.#logStart) {
+      this.#lateStart = baseOffset;
+      return null;
+    }
     return `batch starts at offset ${baseOffset}, ${expected} was expected`;
   }
 

@@ -1,12 +1,14 @@
 /** Replicas repair each other: what is written, what is refused, and what a crash in between leaves. */
 import { expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
+import { checkDirectory } from "../../../engine/log/check/check.ts";
 import type { LogConfig } from "../../../engine/model/log_config.ts";
 import type { Offset } from "../../../engine/model/offsets.ts";
 import { BATCH_LENGTH_AT, MAGIC_AT, RECORDS_AT, TRANSACTIONAL_BIT } from "../../../engine/model/record_batch.ts";
 import { readSeen } from "../../support/clean_harness.ts";
 import { crashVariants } from "../../support/crash_states.ts";
-import { logProblems, makeBatch, marker, readBytes } from "../../support/log_harness.ts";
+import { DATA } from "../../support/directory_harness.ts";
+import { codecs, logProblems, makeBatch, marker, readBytes } from "../../support/log_harness.ts";
 import { Replica, replicasOf } from "./replicas.ts";
 
 const BATCHES = 12;
@@ -110,6 +112,8 @@ test("damage that reaches below the log start is repaired from the start on", ()
   for (const { log } of [one, other]) log.deleteRecordsBefore(2 as Offset);
   untilRepaired(one);
   expect(bytesOf(one)).toEqual(bytesOf(other));
+  const problems = checkDirectory(one.disk, DATA, { codecs });
+  expect(problems.filter(({ path }) => path.startsWith(one.log.dir))).toEqual([]);
 });
 
 /** Three segments. Compacting twice removes the tombstone of "gone" and the marker of the aborted transaction. */
