@@ -225,9 +225,13 @@ export class ServedTopics {
     // A cluster goes on while this broker closes its logs: the next start finds out what became of them.
     if (this.#isRetired && this.#roles !== null) return;
     for (const topic of delta.deletedTopics.values()) this.#dropTopic(topic);
+    // Configs go first: with a smaller ISR and the old min.insync.replicas, a leader would commit records
+    // that the eligible leader replicas lack.
+    const configured = delta.changedConfigs.size > 0 ? this.#followConfigs(delta) : [];
+    for (const topic of configured) this.#configure(topic);
     const retiered = changedTiering(image, delta);
-    for (const id of new Set([...delta.changedTopics, ...retiered])) this.#followTopic(image.topicById(id)!);
-    if (delta.changedConfigs.size > 0) this.#followConfigs(delta);
+    const changed = [...delta.changedTopics, ...retiered, ...configured.map(({ id }) => id)];
+    for (const id of new Set(changed)) this.#followTopic(image.topicById(id)!);
     this.#roles?.followBrokers(delta.base, image);
   }
 
@@ -297,22 +301,22 @@ export class ServedTopics {
     partition.retire();
   }
 
-  #followConfigs({ changedConfigs }: ImageDelta): void {
+  /** Returns the topics whose configs may have changed. */
+  #followConfigs({ changedConfigs }: ImageDelta): TopicImage[] {
     const { nodeId } = this.#options.config;
     const ofBrokers = ["", String(nodeId)].map((name) => configKey(ConfigResourceType.BROKER, name));
     // Brokers' configs are the defaults of topics' - and hold their flush modes.
     if (ofBrokers.some((key) => changedConfigs.has(key))) return this.#followBrokerConfigs();
     this.#warnings.followGroups(this.#config, this.#image);
-    for (const key of changedConfigs) {
-      const topic = this.#image.topic(topicNameOf(key) ?? "");
-      if (topic === undefined) continue;
+    const topics = [...changedConfigs].flatMap((key) => this.#image.topic(topicNameOf(key) ?? "") ?? []);
+    for (const topic of topics) {
       this.#logConfigs.delete(topic.id);
       this.#warnings.forgetTopic(topic.name);
-      this.#configure(topic);
     }
+    return topics;
   }
 
-  #followBrokerConfigs(): void {
+  #followBrokerConfigs(): TopicImage[] {
     this.#config = withDynamicConfigs(this.#options.config, this.#image);
     this.#warnings.tellBroker(this.#config);
     this.#options.directory.cleaner.configure(cleanerSettings(this.#config));
@@ -321,18 +325,13 @@ export class ServedTopics {
     this.#logConfigs.clear();
     const opened = [...this.partitions.opened()].map((partition) => partition.topic);
     const names = new Set([...opened, ...this.#warnings.forgetTopics()]);
-    for (const name of names) {
-      const topic = this.#image.topic(name);
-      if (topic !== undefined) this.#configure(topic);
-    }
+    return [...names].flatMap((name) => this.#image.topic(name) ?? []);
   }
 
   #configure(topic: TopicImage): void {
     const config = this.logConfigOf(topic);
     for (const partition of this.partitions.openedOf(topic.name)) {
-      if (partition.topicId !== topic.id) continue;
-      partition.log.configure(config);
-      this.#roles?.take(partition, topic.partitions[partition.index]!);
+      if (partition.topicId === topic.id) partition.log.configure(config);
     }
   }
 
