@@ -43,7 +43,7 @@ export class GroupReading {
   readonly #topic: TopicPlace;
   readonly #options: GroupReadOptions;
   readonly #clock: Clock = new SystemClock();
-  /** The next offset of each partition that was read since the last commit. */
+  /** The position of each partition for which the group has not committed it yet. */
   readonly #uncommitted = new Map<number, Offset>();
   #committedAt: MonotonicMs;
   #isStopped = false;
@@ -127,9 +127,12 @@ export class GroupReading {
       const end = await at(LATEST);
       ends.set(partition, end);
       const first = await at(EARLIEST);
-      const fresh = this.#options.fromBeginning ? first : end;
       const committed = starts.get(partition);
-      starts.set(partition, committed === undefined || committed < first ? fresh : committed);
+      if (committed !== undefined && committed >= first) continue;
+      const fresh = this.#options.fromBeginning ? first : end;
+      starts.set(partition, fresh);
+      // Without a commit, the group's next reader would skip what is produced before it starts.
+      this.#uncommitted.set(partition, fresh);
     }
     const loop = new FetchLoop(this.#cluster, this.#topic, starts, {
       codecs: new NativeCodecs(),

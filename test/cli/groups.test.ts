@@ -53,6 +53,19 @@ describe("consume --group", () => {
     expect(await consume("walked", "walkers", "--timeout-ms", "200")).toBe("");
   });
 
+  test("goes on, too, in partitions of which it has read nothing", async () => {
+    await printed(["topics", ...world.at, "--create", "--topic", "uneven", "--partitions", "2"]);
+    const produce = (partition: string, line: string) =>
+      printed(["produce", ...world.at, "--topic", "uneven", "--partition", partition], line);
+    await produce("0", "first\n");
+    expect(await consume("uneven", "from-start", "--from-beginning", "--exit-at-end")).toBe("first\n");
+    expect(await consume("uneven", "from-end", "--exit-at-end")).toBe("");
+    await produce("1", "between two runs\n");
+    for (const group of ["from-start", "from-end"]) {
+      expect(await consume("uneven", group, "--exit-at-end")).toBe("between two runs\n");
+    }
+  });
+
   test("gets again what a disk had no room for", async () => {
     await topicWith("short", 200);
     const file = join(world.root, "short.txt");

@@ -22,7 +22,8 @@ describe("a cluster that grew from one node under 4e6a637, of which one was kill
       await cluster.untilReplicated();
       expect(await cluster.tell()).toEqual(golden.found);
       await cluster.stop(1);
-      await cluster.says("produce --topic later", "four\n");
+      // The release committed an offset only for the partition that held records.
+      await cluster.says("produce --topic later --partition 1", "four\n");
       expect(await cluster.says("consume --topic later --group later --max-messages 1")).toBe("four\n");
       await cluster.stop(2);
     } finally {
