@@ -46,6 +46,11 @@ interface Older<State> {
   readonly endedBy: number;
 }
 
+interface OlderSector extends Older<Uint8Array> {
+  /** The change began inside the sector, so what lies before is content even if it is all zeros. */
+  readonly keepsFront: boolean;
+}
+
 /**
  * SimulatedInode: content as readers see it, beside what each unsynced sector held before.
  *
@@ -65,7 +70,7 @@ export class SimulatedInode {
   #content = NO_CONTENT;
   #isShared = true;
   #size = 0;
-  readonly #sectors = new Map<number, Older<Uint8Array>[]>();
+  readonly #sectors = new Map<number, OlderSector[]>();
   #sizes: Older<number>[] = [];
 
   constructor(number: number) {
@@ -162,7 +167,8 @@ export class SimulatedInode {
       const picked = choice.sector?.({ path, sector, versions }) ?? 0;
       const start = sector * SECTOR_BYTES;
       if (picked === "garbage") {
-        const nothingDurable = older[0]!.state.every((byte) => byte === 0);
+        const { keepsFront, state } = older[0]!;
+        const nothingDurable = !keepsFront && state.every((byte) => byte === 0);
         if (nothingDurable) content.fill(GARBAGE, start, start + SECTOR_BYTES);
       } else if (picked !== true && picked !== versions - 1) {
         const index = picked === false ? 0 : picked;
@@ -189,7 +195,7 @@ export class SimulatedInode {
     for (let sector = first; sector * SECTOR_BYTES < end; sector++) {
       const at = sector * SECTOR_BYTES;
       const state = at >= this.#size ? EMPTY_SECTOR : this.#content.slice(at, at + SECTOR_BYTES);
-      const older = { state, endedBy: change };
+      const older = { state, endedBy: change, keepsFront: start > at && at < this.#size };
       const list = this.#sectors.get(sector);
       if (list === undefined) this.#sectors.set(sector, [older]);
       else list.push(older);

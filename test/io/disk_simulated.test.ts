@@ -64,6 +64,17 @@ describe("a power cut", () => {
     expect(letters(named.kill(), "/d/f")).toBe("abc");
   });
 
+  test("makes no garbage of a sector in which synced content ends with zeros", () => {
+    const disk = freshDisk();
+    const file = disk.file("/d/f");
+    file.create();
+    disk.syncDirectory("/d");
+    file.write([new Uint8Array(6)], 0);
+    file.syncNow();
+    file.write([Uint8Array.of(1)], 6);
+    expect([...disk.crash({ ...ALL, sector: () => "garbage" }).readAll("/d/f")!]).toEqual([0, 0, 0, 0, 0, 0, 1]);
+  });
+
   test("keeps what was synced, and nothing written after the sync began", async () => {
     const disk = freshDisk();
     const file = disk.file("/d/f");
