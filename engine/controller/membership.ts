@@ -1,5 +1,6 @@
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { brokerChangeRecord } from "../metadata/image_records.ts";
+import { isReassigning } from "../metadata/placement.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";
@@ -52,13 +53,15 @@ function hasOtherInSync(view: ClusterView, topic: TopicImage, partition: Partiti
   return partition.isr.some((id) => id !== brokerId && canLead(id));
 }
 
-/** It is in service: whoever waited for it as a leader has one. */
+/** It is in service: partitions and reassignments that waited for it as a leader go on. */
 export function unfenceBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   const broker = view.broker(brokerId)!;
   const after = view.with({ ...broker, fenced: false });
+  const hasWaited = (partition: PartitionImage): boolean =>
+    partition.leader === NO_LEADER || isReassigning(partition) && partition.isr.includes(brokerId);
   return [
     brokerChangeRecord(broker, { fenced: -1, inControlledShutdown: 0 }, view.image.metadataVersion),
-    ...changes(after, ({ leader }) => leader === NO_LEADER, () => ({})),
+    ...changes(after, hasWaited, () => ({})),
   ];
 }
 

@@ -50,7 +50,7 @@ export function nextPartition(
   edit: PartitionEdit,
   rules: PartitionRules,
 ): PartitionImage {
-  const moved = completedReassignment({ ...before, ...edit });
+  const moved = completedReassignment({ ...before, ...edit }, rules.canLead);
   const lost = edit.lostReplicas ?? [];
   // Who left the partition has deleted its log, and has nothing of it when it comes back.
   const stays = (id: number) => before.replicas.includes(id) && moved.replicas.includes(id);

@@ -1,5 +1,6 @@
 import type { Uuid } from "../base/uuid.ts";
 import type { BrokerImage, PartitionImage } from "../metadata/image.ts";
+import { isReassigning } from "../metadata/placement.ts";
 import { brokerRegistrationChangeVersion, recordsDirectories } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../model/error_code.ts";
@@ -48,7 +49,7 @@ export function planDirectories(
     if (directoryId === LOST_DIRECTORY || online.length > 0 && !online.includes(directoryId)) {
       const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
       drafts.change(view, topic, partitionIndex, { isr });
-    } else if (partition.leader === NO_LEADER) {
+    } else if (partition.leader === NO_LEADER || isReassigning(partition)) {
       // The change above judged the replica by its old directory, which may be that of a replaced disk.
       drafts.change(view, topic, partitionIndex, {});
     }

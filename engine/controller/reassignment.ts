@@ -28,18 +28,21 @@ export function startReassignment(before: PartitionImage, wanted: readonly numbe
 /**
  * The assignment when its reassignment is complete, else as it was. It is complete when
  *  - every new replica is in sync: it might be a broker that never gets there,
- *  - one that stays is: somebody has to lead,
+ *  - one that stays is, and can lead: else the partition would lose its leader, and the other copies,
  *  - and, when there are to be fewer than before, all that stay are: else it would cost copies that are
  *    there.
  */
-export function completedReassignment<Given extends Assignment>(given: Given): Given {
+export function completedReassignment<Given extends Assignment>(
+  given: Given,
+  canLead: (brokerId: number) => boolean,
+): Given {
   const { addingReplicas, isr, removingReplicas, replicas } = given;
   if (addingReplicas.length + removingReplicas.length === 0) return given;
   const stays = (id: number) => !removingReplicas.includes(id);
   const [left, inSync] = [replicas.filter(stays), isr.filter(stays)];
   const becomesFewer = addingReplicas.length < removingReplicas.length;
   const mustBeInSync = becomesFewer ? left : addingReplicas;
-  if (inSync.length === 0 || !mustBeInSync.every((id) => inSync.includes(id))) return given;
+  if (!inSync.some(canLead) || !mustBeInSync.every((id) => inSync.includes(id))) return given;
   return { ...given, replicas: left, isr: inSync, addingReplicas: [], removingReplicas: [] };
 }
 

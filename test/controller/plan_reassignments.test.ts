@@ -1,9 +1,10 @@
 /** Replicas that are to go elsewhere, and leaders that are asked for. */
 import { describe, expect, test } from "bun:test";
+import { unfenceBroker } from "../../engine/controller/membership.ts";
 import { planElections, planReassignments } from "../../engine/controller/plan_reassignments.ts";
 import type { MetadataImage, PartitionImage } from "../../engine/metadata/image.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
-import { TOPIC_ID, broker, clusterImage, partition } from "../support/clusters.ts";
+import { TOPIC_ID, broker, clusterImage, clusterView, partition, partitionsAfter } from "../support/clusters.ts";
 import type { ClusterParts } from "../support/clusters.ts";
 import { planContext, replayed } from "../support/images.ts";
 
@@ -25,6 +26,14 @@ const edited = (image: MetadataImage, more: Partial<PartitionImage>) =>
   cluster([{ ...image.topic("t")!.partitions[0]!, ...more }]);
 
 describe("a reassignment", () => {
+  test("keeps its leader until a remaining replica can lead, and completes when that one is in service", () => {
+    const brokers = [broker(1, { fenced: true }), broker(2), broker(3)];
+    const waiting = reassign(cluster([partition([2, 3, 1])], { brokers }), [[1]]);
+    expect(waiting.partition).toMatchObject({ leader: 2, replicas: [1, 2, 3], removingReplicas: [2, 3] });
+    const view = clusterView({ brokers, partitions: [waiting.partition] });
+    expect(partitionsAfter(view, unfenceBroker(view, 1))[0]).toMatchObject({ leader: 1, replicas: [1], removingReplicas: [] });
+  });
+
   test("has the old replicas and the new ones until these are in sync", () => {
     const { codes, partition: moving } = reassign(cluster([partition([1, 2, 3])]), [[4, 5, 3]]);
     expect(codes).toEqual([ErrorCode.NONE]);

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { nextPartition } from "../../../engine/controller/partition_change.ts";
+import { completedReassignment } from "../../../engine/controller/reassignment.ts";
 import type { PartitionImage } from "../../../engine/metadata/image.ts";
 import { randomCase, rulesOf } from "../../controller/random_partitions.ts";
 import type { RandomCase } from "../../controller/random_partitions.ts";
@@ -53,9 +54,15 @@ function essence(line: string, before: string): string {
   return fields.with(EPOCH, isChanged ? fields[EPOCH]! : "").join("|");
 }
 
+/** Kafka completes a reassignment although no remaining replica can lead. Millrace waits until one can. */
+function waitsForLeader(given: RandomCase): boolean {
+  const edited = { ...given.partition, ...given.edit };
+  return completedReassignment(edited, () => true) !== edited && completedReassignment(edited, rulesOf(given).canLead) === edited;
+}
+
 test.skipIf(WHY_NOT !== null)("every change leads where Kafka's controller takes it", async () => {
   const chance = new Chance(seedFromEnvironment());
-  const cases = Array.from({ length: CASES }, () => randomCase(chance));
+  const cases = Array.from({ length: 2 * CASES }, () => randomCase(chance)).filter((given) => !waitsForLeader(given)).slice(0, CASES);
   const input = `${cases.map(question).join("\n")}\n`;
   const { stdout } = await kafkaTool(join(import.meta.dir, "PartitionChanges.java"), [], { input, timeoutMs: TIMEOUT_MS });
   const theirs = stdout.trimEnd().split("\n");
