@@ -89,7 +89,7 @@ export interface ProposedIsr {
  * Invariants:
  *  E1  the high watermark never goes back, and stands while fewer than `minIsr` are in sync (KIP-966)
  *  E2  who was proposed for the set counts as in it, who was proposed to leave it does so, too, until the
- *      answer
+ *      controller refuses or the metadata has the change
  *  E3  nobody joins who has not reached the high watermark and the beginning of this epoch
  *  E4  nobody joins who has stopped fetching, or whose fetches get no further
  *
@@ -198,7 +198,7 @@ export class Leadership {
     return true;
   }
 
-  /** What the in-sync set should be; null when it is right, or the controller has not answered yet. */
+  /** What the in-sync set should be; null when it is right, or a proposal is pending. */
   propose(ends: LogEnds): ProposedIsr | null {
     if (this.#proposed !== null) return null;
     const { isr, partitionEpoch } = this.#state;
@@ -220,14 +220,7 @@ export class Leadership {
     };
   }
 
-  /** The controller granted a set, maybe another one than was proposed. */
-  granted(isr: readonly number[], partitionEpoch: number): void {
-    if (partitionEpoch < this.#state.partitionEpoch) return; // the metadata was faster
-    this.#proposed = null;
-    this.#state = { ...this.#state, isr, partitionEpoch };
-  }
-
-  /** The controller refused, and nothing has changed. */
+  /** The controller has changed nothing. */
   refused(): void {
     this.#proposed = null;
   }

@@ -236,7 +236,7 @@ export class Partition {
     this.#wake();
   }
 
-  /** The controller has answered, and the in-sync set may be another one. */
+  /** Which followers count for the high watermark may have changed. */
   isrMoved(): void {
     this.#advance();
   }

@@ -117,8 +117,8 @@ export class IsrKeeper {
     const { leadership } = partition;
     if (leadership === null || !isWanted({ partition, proposal })) return;
     if (state !== null) {
-      leadership.granted(state.isr, state.partitionEpoch);
-      partition.isrMoved();
+      // A new ISR takes effect with the metadata, which brings a raised min.insync.replicas before it.
+      if (state.partitionEpoch === proposal.partitionEpoch) leadership.refused();
       return;
     }
     const { index, topic } = partition;

@@ -94,10 +94,6 @@ describe("the in-sync set", () => {
     leader.fetched(fetch(3, 12), ends(20));
     const proposed = leader.propose(ends(20))!;
     expect([proposed.isr, proposed.partitionEpoch, proposed.brokerEpochOf(3)]).toEqual([[1, 2, 3], 5, 50]);
-    leader.granted([1, 2, 3], 6);
-    expect(leader.isr).toEqual([1, 2, 3]);
-    leader.granted([1], 5); // late, and overtaken
-    expect(leader.isr).toEqual([1, 2, 3]);
   });
 
   test("follows the metadata, which also adds and removes replicas", () => {
