@@ -24,6 +24,7 @@ const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsRespons
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;
 const BY_NAME = 12;
 const EARLIEST = -2;
+const LATEST = -1;
 const KEYS = ["a", "b", "c", "d", "e"];
 const IDLE_MS_MAX = 3_000;
 const utf8 = new TextDecoder();
@@ -123,29 +124,34 @@ export class Housekeeper {
   async check(): Promise<void> {
     const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
     if (end === 0) return;
-    const start = await this.#earliest();
+    const start = await this.#offsetAt(EARLIEST);
     if (start === null) return;
     if (start > this.#deletableBelow) throw new Violation(`${this.#topic} starts at ${start}, and may start at ${this.#deletableBelow}`);
-    const found = await this.#readFrom(start, end);
-    if (found === null) return;
+    const read = await this.#readFrom(start, end);
+    if (read === null) return;
+    const { found, position } = read;
     const values = new Map(found.map(({ offset, value }) => [offset, value]));
     const newest = new Map(found.map(({ key, offset }) => [key, offset]));
     for (const { key, offset, value } of this.#acknowledged) {
       if (offset < start || values.get(offset) === value) continue;
       const isCompacted = this.#options.policy === "compact" && !values.has(offset) && (newest.get(key) ?? -1) > offset;
-      if (!isCompacted) throw new Violation(`${this.#topic} has ${values.get(offset) ?? "nothing"} at ${offset}, and should have ${value}`);
+      if (isCompacted) continue;
+      // The newer value may lie above a new leader's high watermark. Only the end offset tells a consumer that it has all.
+      const mayFollow = this.#options.policy === "compact" && !values.has(offset);
+      if (mayFollow && (await this.#offsetAt(LATEST) ?? Infinity) > position) return;
+      throw new Violation(`${this.#topic} has ${values.get(offset) ?? "nothing"} at ${offset}, and should have ${value}`);
     }
   }
 
-  async #earliest(): Promise<number | null> {
-    const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, timestamp: EARLIEST }] }];
+  async #offsetAt(timestamp: number): Promise<number | null> {
+    const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, timestamp }] }];
     const answer = await this.#ask(async (host) =>
       (await this.#caller.ask(host, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics })).topics[0]!.partitions[0]!);
     return answer?.offset ?? null;
   }
 
   /** Up to the high watermark, from one leader. Null: it has gone, lags behind `end`, or has deleted some meanwhile. */
-  async #readFrom(start: number, end: number): Promise<Stored[] | null> {
+  async #readFrom(start: number, end: number): Promise<{ found: Stored[]; position: number } | null> {
     const found: Stored[] = [];
     for (let fetchOffset = start; ; ) {
       const topics = [{ topic: this.#topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
@@ -161,7 +167,7 @@ export class Housekeeper {
         }
         fetchOffset = batch.nextOffsetOf(bytes, span.start);
       }
-      if (fetchOffset >= answer.highWatermark) return found;
+      if (fetchOffset >= answer.highWatermark) return { found, position: fetchOffset };
       if (fetchOffset === before) throw new Violation(`${this.#topic} gives nothing at ${before}, below ${answer.highWatermark}`);
     }
   }
