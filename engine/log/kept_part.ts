@@ -78,7 +78,8 @@ export function keptBelow(
       if (entryOffset(offsetEntries, known, baseOffset) !== scanner.lastOffset) return null;
       known++;
     }
-    if (scanner.maxTimestamp > largest.timestamp) {
+    // The time index covers the batches before its last entry: a larger timestamp there is a damaged header.
+    if (scanner.maxTimestamp > largest.timestamp && scanner.lastOffset >= largest.offset) {
       largest = { timestamp: scanner.maxTimestamp, offset: scanner.lastOffset };
     }
     nextOffset = (scanner.lastOffset + 1) as Offset;

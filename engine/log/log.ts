@@ -641,6 +641,11 @@ export class Log {
     });
   }
 
+  /** Of the producer snapshots, ascending. */
+  get snapshotOffsets(): readonly Offset[] {
+    return this.#segments.snapshotOffsets;
+  }
+
   /** A reader has failed at `offset`: the scrub verifies that segment ahead of its turn. */
   suspect(offset: Offset): void {
     const { all } = this.#segments;

@@ -24,7 +24,7 @@ export interface LogStorage extends Pick<
   | "dir" | "wasCleanlyClosed" | "lastStop" | "previousBrokerEpoch" | "hasCloseFailed" | "impairment"
   | "recall" | "noteRun" | "start" | "problems" | "figures" | "close" | "abandon"
   | "partitions" | "hasPartition" | "topicIdOnDisk" | "checkpointedHighWatermark"
-  | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
+  | "truncationNeedsRepair" | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
   | "configureScrub" | "isForgetting" | "persistDeletions" | "persistLogStarts"
 > {
   readonly cleaner: Pick<LogCleaner, "configure">;
@@ -289,6 +289,11 @@ export class LogDirectories implements LogStorage {
     if (home === null || home.id === named || home.directory.findLog(topic, partition) !== null) return;
     const found = home.directory.topicIdOnDisk(topic, partition);
     if (found !== null && found !== topicId) home.directory.setAside(topic, partition);
+  }
+
+  truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
+    if (!log.isOpen) return Promise.reject(isMoving(log));
+    return this.#homeOf(log.topic, log.partition).truncationNeedsRepair(log, offset, committed);
   }
 
   truncateLog(log: Log, offset: Offset): Promise<Log> {

@@ -350,6 +350,11 @@ export class LogDirectory {
     };
   }
 
+  /** See Scrubber.truncationNeedsRepair. */
+  truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
+    return this.#scrubber.truncationNeedsRepair(log, offset, committed);
+  }
+
   /**
    * Takes everything at and beyond `offset` off a log whose leader has something else there. Resolves to
    * the log that takes its place when the cut is on the device: nothing brings back what went. The old one

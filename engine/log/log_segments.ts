@@ -119,6 +119,10 @@ export class LogSegments {
   }
 
   /** With what is staged. */
+  get snapshotOffsets(): readonly Offset[] {
+    return this.#snapshots.offsets;
+  }
+
   get sizeBytes(): number {
     let bytes = this.#active?.sizeBytes ?? 0;
     for (const segment of this.#sealed) bytes += segment.readableBytes;

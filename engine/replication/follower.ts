@@ -12,6 +12,7 @@ import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 
 /** Who cuts logs: the data directory. */
 export interface LogCutter {
+  truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean>;
   truncateLog(log: Log, offset: Offset): Promise<Log>;
   restartLog(log: Log, offset: Offset): Promise<Log>;
   /** After one of these was rejected: the log as it is now. Throws DiskFault. */
@@ -26,6 +27,7 @@ export interface FollowerOptions {
   readonly isInSync: () => boolean;
   /** A replica that is not in sync goes no faster. */
   readonly rate: CopyRate;
+  readonly nowMs: () => number;
   readonly after: (ms: number) => Promise<void>;
   /** Resolves when it is time to try again what a disk had no room for. */
   readonly pause: () => Promise<void>;
@@ -33,6 +35,8 @@ export interface FollowerOptions {
 
 /** A rate that was changed is in force soon. */
 const HELD_BACK_MS_MAX = 1_000;
+/** Enough to verify a segment at the scrub's default limit. The leader may need this replica to commit. */
+const REPAIR_WAIT_MS_MAX = 60_000;
 
 /** A partition while one leader, in one epoch, is followed. */
 export class Follower implements FollowedPartition {
@@ -42,6 +46,7 @@ export class Follower implements FollowedPartition {
   readonly #partition: Partition;
   /** Up to where the leader has said that it is committed, in this epoch. */
   #leaderHighWatermark = -1 as Offset;
+  #repairDeadlineMs: number | null = null;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -140,11 +145,28 @@ export class Follower implements FollowedPartition {
     }
   }
 
-  cut(offset: Offset, leaderStart: Offset): Promise<void> {
+  async cut(offset: Offset, leaderStart: Offset): Promise<void> {
     const { log } = this.#partition;
-    if (offset >= log.logEndOffset) return Promise.resolve();
+    if (offset >= log.logEndOffset) return;
     if (offset < log.logStartOffset) return this.beginAnew(leaderStart);
+    await this.#requireIntact(log, offset);
     return this.#replace((cutter) => cutter.truncateLog(log, offset));
+  }
+
+  /**
+   * The recovery after a truncation ends the log at damage. This replica would stay electable without
+   * committed records, of which it may have the last good copy. The fetcher tries again after a rejection.
+   */
+  async #requireIntact(log: Log, offset: Offset): Promise<void> {
+    const { cutter, nowMs } = this.#options;
+    const needsRepair = await cutter.truncationNeedsRepair(log, offset, this.highWatermark);
+    const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
+    if (!isCurrent || offset < log.logStartOffset) {
+      throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition changed before its truncation");
+    }
+    if (!needsRepair || nowMs() >= (this.#repairDeadlineMs ??= nowMs() + REPAIR_WAIT_MS_MAX)) return;
+    const reason = "this replica is damaged: the truncation waits for the repair";
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, reason);
   }
 
   beginAnew(offset: Offset): Promise<void> {

@@ -69,7 +69,8 @@ export class Replication {
     const after = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
     const pause = () => after(backoffMs);
     const rate = this.#rate;
-    const follower = new Follower({ partition, leaderId, cutter, isInSync, rate, after, pause });
+    const nowMs = (): number => clock.monotonicMs();
+    const follower = new Follower({ partition, leaderId, cutter, isInSync, rate, nowMs, after, pause });
     this.#followed.set(partition, follower);
     this.#fetcherOf(leaderId).follow(follower);
   }

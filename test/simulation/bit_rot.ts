@@ -8,6 +8,9 @@ import type { Cluster, Machine } from "./machine.ts";
 
 export interface Rot {
   readonly partition: Partition;
+  /** The offsets of the batch. */
+  readonly first: number;
+  readonly last: number;
   readonly told: string;
   /** A client notices it by the checksum. Else it would take a wrong offset for true. */
   readonly isChecksummed: boolean;
@@ -46,7 +49,7 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
   rotten[at]! ^= mask;
   node.disk.flip(logPath, at, mask);
   return [{
-    partition,
+    partition, first, last,
     told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
     isChecksummed: at - start >= CRC_AT,
     isOver: () => {

@@ -4,6 +4,7 @@ import type { MetadataImage } from "../../engine/metadata/image.ts";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/model/record_batch.ts";
 import type { Partition } from "../../engine/partition/partition.ts";
+import type { Rot } from "./bit_rot.ts";
 import type { Cluster, Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
 
@@ -12,6 +13,13 @@ interface Past {
   /** By epoch. */
   readonly leaders: number[];
   committed: number;
+}
+
+/** The batch of a replica in which a bit has flipped. */
+interface Rotten extends Pick<Rot, "first" | "last"> {
+  /** A truncation replaces it. */
+  log: Log;
+  wasDropped: boolean;
 }
 
 /**
@@ -26,11 +34,24 @@ export class Invariants {
   readonly #pasts = new Map<Partition["topicId"], Past[]>();
   readonly #replicas = new Map<Partition, { readonly past: Past; committed: number }>();
 
-  /** With their logs as they were. A truncation scans the log, and ends it at damage that is not repaired yet. */
-  readonly #rotten = new Map<Partition, Log>();
+  readonly #rotten = new Map<Partition, Rotten>();
 
-  rotted(partition: Partition): void {
-    this.#rotten.set(partition, partition.log);
+  rotted({ first, last, partition }: Rot): void {
+    this.#rotten.set(partition, { first, last, log: partition.log, wasDropped: false });
+  }
+
+  /**
+   * A truncation ends a log at damage that no replica can repair for it: above its high watermark, or below its
+   * start offset.
+   */
+  #hasDroppedRot(partition: Partition, committed: number): boolean {
+    const rotten = this.#rotten.get(partition);
+    if (rotten === undefined) return false;
+    if (rotten.log !== partition.log) {
+      rotten.wasDropped ||= rotten.last >= committed || rotten.first < rotten.log.logStartOffset;
+      rotten.log = partition.log;
+    }
+    return rotten.wasDropped;
   }
 
   check(cluster: Cluster): void {
@@ -51,7 +72,7 @@ export class Invariants {
     const { highWatermark, leaderEpoch, log } = partition;
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
-    const isRefetching = partition.isFollowing && (this.#rotten.get(partition) ?? log) !== log;
+    const isRefetching = this.#hasDroppedRot(partition, replica.committed) && partition.isFollowing;
     if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed)) return null;
     // A replica that starts over has nothing in between, and is not electable: InSyncHasAll.
     if (highWatermark < replica.committed && log.sizeBytes > 0) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import type { Offset } from "../../engine/model/offsets.ts";
-import { BATCH_LENGTH_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
-import { DATA_DIR } from "../support/log_harness.ts";
+import { BATCH_LENGTH_AT, MAX_TIMESTAMP_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { findingsIn, giveUpReplica } from "./damage.ts";
 import { DiskHarness } from "./disk_harness.ts";
 
@@ -12,9 +12,9 @@ const DIR = `${DATA_DIR}/t-0`;
 const FILE = `${DIR}/00000000000000000000.log`;
 const VALUES = ["zero", "one", "two", "three", "four"];
 
-function filled(intervalMs = 5_000): DiskHarness {
+function filled(intervalMs = 5_000, replicas = [1, 2, 3]): DiskHarness {
   const harness = new DiskHarness({ "log.scrub.interval.ms": String(intervalMs) });
-  harness.createTopic("t", [1, 2, 3]);
+  harness.createTopic("t", replicas);
   for (const value of VALUES) harness.produce("t", value);
   return harness;
 }
@@ -65,6 +65,54 @@ test.each([RECORDS_AT + 7, BATCH_LENGTH_AT])("damage at byte %d that stops a new
   giveUpReplica(third.disk, DIR);
   harness.world.wait(third.start());
   untilWhole(harness, [1]);
+});
+
+/** Broker 2 has a record that the next leader lacks, and so has to truncate. */
+function diverge(harness: DiskHarness): void {
+  const { network } = harness.world;
+  harness.until(() => harness.node(2).store!.partitions.find("t", 0)!.highWatermark === VALUES.length);
+  network.cut("n1", "n3");
+  harness.produce("t", "uncommitted", 1);
+  harness.until(() => harness.logAt(2, "t").stableOffset > VALUES.length);
+}
+
+test.each([RECORDS_AT + 7, BATCH_LENGTH_AT + 3, MAX_TIMESTAMP_AT + 3])("a truncation drops nothing behind unknown damage at byte %d", (byte) => {
+  const harness = filled(86_400_000, [1, 3, 2]);
+  harness.until(() => harness.logged("n2 debug scrub pass completed") && harness.logged("n3 debug scrub pass completed"), 120_000);
+  diverge(harness);
+  flip(harness, 2, 1, byte);
+  flip(harness, 3, 3); // the only other good copy is at broker 1, which goes away
+  harness.node(1).kill();
+  harness.until(() => harness.logged("n2 info records that the leader does not have were cut off"));
+  expect(harness.valuesAt(2, "t")).toEqual(VALUES);
+});
+
+test("a truncation does not wait for ever for a repair", () => {
+  const harness = filled(86_400_000, [1, 3, 2]);
+  diverge(harness);
+  for (const id of [2, 3]) flip(harness, id, 1);
+  harness.node(1).kill();
+  harness.until(() => harness.logged("the truncation waits for the repair"));
+  expect(harness.logAt(2, "t").logEndOffset).toBe(VALUES.length + 1 as Offset);
+  harness.until(() => harness.logAt(2, "t").logEndOffset <= VALUES.length, 90_000);
+});
+
+test("a killed node starts although a timestamp below its producer snapshot has rotted", () => {
+  const harness = new DiskHarness();
+  harness.createTopic("t", [1, 2, 3]);
+  // The first record is large, because a short log gets no snapshot.
+  for (const [index, bytes] of [20_000, 1, 1, 1, 1].entries()) {
+    harness.produce("t", { value: new Uint8Array(bytes), timestamp: NOW + index });
+  }
+  const third = harness.node(3);
+  harness.world.wait(third.stop());
+  harness.world.wait(third.start());
+  harness.produce("t", "five");
+  harness.until(() => harness.logAt(3, "t").stableOffset === 6);
+  flip(harness, 3, 2, MAX_TIMESTAMP_AT + 1);
+  third.kill();
+  harness.world.wait(third.start());
+  expect(harness.logAt(3, "t").logEndOffset).toBe(6 as Offset);
 });
 
 test("a node stops cleanly while its repair waits for a frozen replica", () => {

@@ -271,9 +271,9 @@ class Story {
     this.#settle();
     this.#hasRotted = true;
     const flipped = rot(this.#cluster, this.#chance);
-    for (const { partition, told } of flipped) {
-      this.#invariants.rotted(partition);
-      this.#tell(told);
+    for (const each of flipped) {
+      this.#invariants.rotted(each);
+      this.#tell(each.told);
     }
     const caller = this.#caller("waiter");
     this.#waitFor("a flipped bit", (async () => {

@@ -75,7 +75,7 @@ export class Repairer {
 
   /** Has the segment verified soon. */
   suspect(place: LogPlace): void {
-    this.#suspects.push(place);
+    if (!this.#suspects.some((each) => Bun.deepEquals(each, place))) this.#suspects.push(place);
     this.wake();
   }
 

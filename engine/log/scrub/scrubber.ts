@@ -10,6 +10,7 @@ import type { LogEnvironment } from "../log_environment.ts";
 import { SlicedWork } from "../sliced_work.ts";
 import { Findings, placeOf } from "./findings.ts";
 import type { PartitionDamage } from "./findings.ts";
+import { damageInRecovery } from "./recovery_check.ts";
 import { Repairer } from "./repairer.ts";
 import { NO_SCRUB_NOTE, readScrubNote, writeScrubNote } from "./scrub_note.ts";
 import type { LogPlace, ScrubNote } from "./scrub_note.ts";
@@ -119,6 +120,24 @@ export class Scrubber {
       if (!this.#isPaused) this.#repairer!.suspect(place);
     };
     this.#running = Promise.all([this.#run(), this.#repairer.run()]);
+  }
+
+  /**
+   * Whether a truncation at `offset` would drop records below `committed`, because its recovery meets damage.
+   * Then the repair begins. Rejects with a DiskFault or a KafkaError.
+   */
+  async truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
+    const { dir, environment: { disk }, find } = this.#options;
+    const { partition, topic } = log;
+    const entry = find(topic, partition);
+    const target = entry?.log === log ? targetAt(disk, dir, entry, offset) : null;
+    if (target === null) return false;
+    const ranges = await damageInRecovery(disk, log, target, offset);
+    const keptUpTo = Math.min(offset, committed);
+    if (!ranges.some(({ from, to }) => from < keptUpTo && to > log.logStartOffset)) return false;
+    const isKnown = log.damage.some(({ file }) => file === target.file);
+    if (!isKnown) this.#repairer?.suspect({ topic, partition, offset: target.baseOffset });
+    return true;
   }
 
   /** Before the cleaner's stop, which aborts a repair. */
