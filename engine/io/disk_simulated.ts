@@ -45,7 +45,8 @@ import { PendingSyncs } from "./pending_syncs.ts";
  * settle in microtasks, syncs when `holdSyncs` allows.
  */
 export class SimulatedDisk implements Disk, SimulatedHost {
-  readonly pendingSyncs = new PendingSyncs();
+  /** Of one process: a machine that starts another on this disk replaces it. */
+  pendingSyncs = new PendingSyncs();
   readonly #options: SimulatedDiskOptions;
   readonly #latch: FaultLatch = new FaultLatch(false);
   #root = new SimulatedDirectory();
@@ -495,8 +496,9 @@ export class SimulatedDisk implements Disk, SimulatedHost {
       ? new Promise<void>((resolve) => this.#held.push(resolve))
       : this.#options.whileSyncing?.() ?? null;
     if (mayEnd === null) return Promise.resolve();
-    const cohort = this.pendingSyncs.begin();
-    void mayEnd.then(() => this.pendingSyncs.end(cohort));
+    const { pendingSyncs } = this;
+    const cohort = pendingSyncs.begin();
+    void mayEnd.then(() => pendingSyncs.end(cohort));
     return mayEnd;
   }
 

@@ -6,6 +6,7 @@ import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { NetError } from "../../engine/io/net.ts";
 import type { Net, SocketHandler } from "../../engine/io/net.ts";
+import { PendingSyncs } from "../../engine/io/pending_syncs.ts";
 import type { Dialer } from "../../engine/io/tcp.ts";
 import { SimulatedClock } from "../../engine/io/time_simulated.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/log/clean_shutdown.ts";
@@ -158,6 +159,8 @@ export abstract class Machine {
 
   protected begin(): Life {
     if (!this.disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) this.watch.forgetEnds();
+    // A process may stop while its fsyncs hang. They never end, and are not the next one's.
+    for (const disk of [this.disk, this.secondDisk]) if (disk !== null) disk.pendingSyncs = new PendingSyncs();
     const clock = this.#clock = new SimulatedClock(this.world.time, NOW);
     const random = this.world.random(`${this.name} ${this.#starts++}`);
     const logger = this.#options.logger?.(this.name) ?? SILENT_LOGGER;
