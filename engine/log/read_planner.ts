@@ -6,7 +6,7 @@ import { SMALL_READ_BYTES_MAX } from "./header_scanner.ts";
 import type { HeaderScanner } from "./header_scanner.ts";
 import type { FileRange, ReadPlan } from "./read_plan.ts";
 import type { ReadableSegment } from "./segment.ts";
-import { positionOf } from "./segment_lookup.ts";
+import { outOfOrder, positionOf } from "./segment_lookup.ts";
 
 /** A place in the log that is known without a lookup: offset `offset` starts at `position` of `file`. */
 export interface KnownPosition {
@@ -64,6 +64,8 @@ function findRanges(
     if (byteCount === 0) {
       start = positionOf(segment, from, scanner, request.maxBytes);
       if (start < 0) continue;
+      // The reader would wait for ever for the log to pass such a batch.
+      if (scanner.lastOffset >= segment.readableEnd) throw outOfOrder(segment, scanner);
       if (scanner.lastOffset >= upTo) break;
       startOffset = scanner.baseOffset;
       if (scanner.magic < MAGIC_V2 && startOffset > from) startOffset = from; // told by its last offset only

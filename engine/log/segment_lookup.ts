@@ -54,16 +54,18 @@ function requireTrueGap(segment: ReadableSegment, offset: Offset, position: numb
   const from = offset > baseOffset ? segment.positionBefore((offset - 1) as Offset) : 0;
   scanner.start(file, from, readableBytes);
   for (let least: number = baseOffset; scanner.next(); least = scanner.lastOffset + 1) {
-    if (scanner.baseOffset < least || scanner.lastOffset >= readableEnd) {
-      const text = `${file.path} is damaged near byte ${scanner.position}: offsets are out of order`;
-      throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
-    }
+    if (scanner.baseOffset < least || scanner.lastOffset >= readableEnd) throw outOfOrder(segment, scanner);
     if (scanner.position > position) return;
   }
 }
 
 function isAtOrBelow(segment: ReadableSegment, offset: Offset, { baseOffset }: HeaderScanner): boolean {
   return baseOffset >= segment.baseOffset && baseOffset <= offset;
+}
+
+export function outOfOrder({ file }: ReadableSegment, scanner: HeaderScanner): KafkaError {
+  const text = `${file.path} is damaged near byte ${scanner.position}: offsets are out of order`;
+  return new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
 }
 
 function damaged(segment: ReadableSegment, scanner: HeaderScanner): KafkaError {

@@ -461,8 +461,11 @@ export class Partition {
       };
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
-      if (error.errorCode === ErrorCode.CORRUPT_MESSAGE) log.suspect(from);
-      return this.#refusedPlan(error.errorCode);
+      if (error.errorCode !== ErrorCode.CORRUPT_MESSAGE) return this.#refusedPlan(error.errorCode);
+      log.suspect(from);
+      // Another replica will repair this one, and consumers retry after a storage error.
+      const mayRetry = this.#sharedHighWatermark !== null && isolation !== "written";
+      return this.#refusedPlan(mayRetry ? ErrorCode.KAFKA_STORAGE_ERROR : error.errorCode);
     }
   }
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { batchesIn } from "../../engine/model/batch_run.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import type { Offset } from "../../engine/model/offsets.ts";
-import { BATCH_LENGTH_AT, MAX_TIMESTAMP_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { BATCH_LENGTH_AT, LAST_OFFSET_DELTA_AT, MAX_TIMESTAMP_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { findingsIn, giveUpReplica } from "./damage.ts";
 import { DiskHarness } from "./disk_harness.ts";
@@ -64,6 +64,15 @@ test.each([RECORDS_AT + 7, BATCH_LENGTH_AT])("damage at byte %d that stops a new
   harness.world.wait(third.stop());
   giveUpReplica(third.disk, DIR);
   harness.world.wait(third.start());
+  untilWhole(harness, [1]);
+});
+
+test("a consumer is not left waiting at a batch whose last offset has rotted", () => {
+  const harness = filled(86_400_000);
+  harness.until(() => harness.logged("n1 debug scrub pass completed"), 120_000);
+  flip(harness, 1, 2, LAST_OFFSET_DELTA_AT + 1);
+  const plan = harness.node(1).store!.partitions.find("t", 0)!.planRead(2 as Offset, 1 << 20, "uncommitted", true);
+  expect(plan.errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
   untilWhole(harness, [1]);
 });
 
