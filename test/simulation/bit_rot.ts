@@ -42,11 +42,14 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
     .filter(({ from, last, to }) => last >= log.logStartOffset && hit.every((other) => to < other[0] || from > other[1]));
   if (batches.length === 0) return [];
   const { bytes, end, first, from, last, logPath, start, to } = chance.one(batches);
-  hit.push([from, to]);
   const at = start + chance.below(end - start);
   const mask = 1 << chance.below(8);
   const rotten = Buffer.from(bytes.subarray(0, end));
   rotten[at]! ^= mask;
+  // An offset that stays within a gap of a compacted log keeps the order, and nothing can tell that it is wrong.
+  const shift = baseOffsetOf(rotten, start) - first;
+  if (shift !== 0 && first + shift >= from && last + shift <= to) return [];
+  hit.push([from, to]);
   node.disk.flip(logPath, at, mask);
   return [{
     partition, first, last,

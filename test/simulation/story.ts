@@ -407,7 +407,8 @@ class Story {
   /** Empty: all replicas are in sync, and every transaction has ended. */
   #whatIsMissing(): string {
     const waiting = this.#busy.size === 0 ? "" : `${[...this.#busy].join(", ")} still waits`;
-    return (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack() || waiting;
+    const lacking = (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack();
+    return lacking !== "" && waiting !== "" ? `${lacking}; ${waiting}` : lacking || waiting;
   }
 
   #whatReplicasLack(): string {
