@@ -448,8 +448,11 @@ export class Faults {
 
   /** What it has in memory may be nowhere else. */
   #isAloneInSync({ id }: Machine): boolean {
+    // A fenced broker that was alone in the ISR is the only eligible one.
+    const isLast = ({ eligibleLeaderReplicas, isr, replicas }: PartitionImage) =>
+      replicas.length > 1 && (isr.length > 0 ? isr : eligibleLeaderReplicas).join() === String(id);
     for (const { partitions } of this.#options.cluster.image.topics()) {
-      if (partitions.some(({ isr, replicas }) => replicas.length > 1 && isr.length === 1 && isr[0] === id)) return true;
+      if (partitions.some(isLast)) return true;
     }
     return false;
   }
