@@ -25,8 +25,8 @@ const HISTORY_BATCHES = 65_536;
 const HISTORY_BATCH_BYTES = 16_384;
 const WARMUP_MS = 200;
 const SLICE_MS = 2_000;
-/** In MiB/s: off; what 1 TiB needs with the default interval; the default limit, which 18 TiB reach. */
-const SCRUB_RATES = [0, 3.5, 64];
+/** In MiB/s: off; the default limit of a pass; that of a repair. */
+const SCRUB_RATES = [0, 16, 64];
 const ALTER = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
 
 interface Slice extends Figures {

@@ -35,7 +35,7 @@ export interface FollowerOptions {
 
 /** A rate that was changed is in force soon. */
 const HELD_BACK_MS_MAX = 1_000;
-/** Enough to verify a segment at the scrub's default limit. The leader may need this replica to commit. */
+/** Enough to verify and repair a segment by default. The leader may need this replica to commit. */
 const REPAIR_WAIT_MS_MAX = 60_000;
 
 /** A partition while one leader, in one epoch, is followed. */

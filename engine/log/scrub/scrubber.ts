@@ -14,7 +14,7 @@ import { damageInRecovery } from "./recovery_check.ts";
 import { Repairer } from "./repairer.ts";
 import { NO_SCRUB_NOTE, readScrubNote, writeScrubNote } from "./scrub_note.ts";
 import type { LogPlace, ScrubNote } from "./scrub_note.ts";
-import { SEGMENT_COST_BYTES, fitsInterval, scrubRate } from "./scrub_settings.ts";
+import { SEGMENT_COST_BYTES, fitsInterval, repairRate, scrubRate } from "./scrub_settings.ts";
 import type { ScrubSettings } from "./scrub_settings.ts";
 import { isCurrent, segmentSizes, targetAt } from "./scrub_targets.ts";
 import type { ScrubEntry, ScrubTarget } from "./scrub_targets.ts";
@@ -112,7 +112,7 @@ export class Scrubber {
     this.#repairer = new Repairer({
       ...this.#options, source,
       findings: this.#findings,
-      bytesPerSecond: () => this.#settings.bytesPerSecondMax,
+      bytesPerSecond: () => repairRate(this.#settings),
       rescan: (place) => this.#rescan(place),
       changed: () => this.#saveNote(),
     });
@@ -224,7 +224,7 @@ export class Scrubber {
   /** At the highest rate: until it is done, known damage may be served. */
   async #rescan({ offset, partition, topic }: LogPlace): Promise<void> {
     const entry = this.#options.find(topic, partition);
-    const rate = (): number => this.#settings.bytesPerSecondMax;
+    const rate = (): number => repairRate(this.#settings);
     for (let log: Log | null | undefined; entry !== null && entry.log !== log && !this.#sleeper.isStopped;) {
       ({ log } = entry);
       await this.#scrubSegment(entry, offset, rate);
