@@ -271,17 +271,17 @@ export class DirectoryUpkeep {
     });
   }
 
-  /** One segment, if one is due. True: so is another one. */
+  /** One segment, if one is due. True: one is still due. */
   #deleteOldest(log: Log): boolean {
     const { clock, disk } = this.#options.environment;
     if (!log.isOnDisk || disk.fault !== null) return false;
     if (log.deletionSync !== null) return true;
-    let due = 0;
+    let isMoreDue = false;
     this.#guarded(log, "retention", () => {
       const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
-      due = enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1);
+      isMoreDue = enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1, false);
     });
-    return due > 1;
+    return isMoreDue;
   }
 
   /** A segment goes once the one before is gone for good; nobody waits for the sync that says so. */

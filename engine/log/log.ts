@@ -704,9 +704,10 @@ export class Log {
 
   /**
    * Deletes whole segments as retention.ms, retention.bytes and the log start say. Returns how many were due:
-   * more than `countMax` were not deleted. Each after the first waits for a sync of the directory.
+   * more than `countMax` were not deleted. Each after the first waits for a sync of the directory, and the
+   * first may. Unless it `mayWait`, none is deleted then, and the caller comes again after `deletionSync`.
    */
-  enforceRetention(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): number {
+  enforceRetention(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity, mayWait = true): number {
     if (this.#state !== "open" || this.#segments.active === null) return 0;
     if (this.#segments.isSwapping) {
       this.#segments.resumeSwap().catch(ignore);
@@ -721,6 +722,7 @@ export class Log {
     if (due === 0) return 0;
     const count = Math.min(due, countMax);
     if (count === this.#segments.all.length) this.#rollTo(this.logEndOffset);
+    if (!mayWait && this.#segments.prepareDeletion()) return due;
     this.#changes++;
     try {
       this.#segments.deleteOldest(count, this.#config.fileDeleteDelayMs);

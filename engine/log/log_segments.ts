@@ -92,6 +92,8 @@ export class LogSegments {
   readonly #releases = new Set<Promise<void>>();
   /** The last one that retention took: the device may not know yet that it is gone. */
   #lastDeleted: SealedSegment | null = null;
+  /** The second segment, whose name `prepareDeletion` has set out to sync. */
+  #successor: { readonly segment: ReadableSegment; isSynced: boolean } | null = null;
   #deletionSync: Promise<void> | null = null;
 
   constructor(options: LogSegmentsOptions) {
@@ -370,6 +372,7 @@ export class LogSegments {
     assert(count <= this.#sealed.length, "the active segment deleted", count);
     assert(!this.isSwapping, "segments deleted during a swap", this.#dir);
     const { disk } = this.#environment;
+    if (this.#mayLackSuccessor) disk.syncDirectory(this.#dir);
     this.#commit.touchDirectory(this.#dir);
     for (let gone = 0; gone < count; gone++) {
       if (this.#lastDeleted !== null) disk.syncDirectory(this.#dir);
@@ -382,16 +385,39 @@ export class LogSegments {
     }
     // The next one may be due long after, with no append between them. If this fails, it syncs first.
     const last = this.#lastDeleted;
-    const sync = disk.syncDirectoryLater(this.#dir).then(() => {
+    this.#syncForDeletion(() => {
       if (this.#lastDeleted === last) this.#lastDeleted = null;
-    }, ignore).then(() => {
+    });
+  }
+
+  /**
+   * Starts the sync for which `deleteOldest` would hold up the loop; see `deletionSync`. False: none is
+   * needed, or this has been tried.
+   */
+  prepareDeletion(): boolean {
+    const segment = this.#all[1]!;
+    if (!this.#mayLackSuccessor || this.#successor?.segment === segment) return false;
+    const successor = this.#successor = { segment, isSynced: false as boolean };
+    this.#syncForDeletion(() => (successor.isSynced = true));
+    return true;
+  }
+
+  /** A power cut that kept a segment's deletion, but not the next one's name, would reset the offsets. */
+  get #mayLackSuccessor(): boolean {
+    const segment = this.#all[1]!;
+    if (this.#successor?.segment === segment && this.#successor.isSynced) return false;
+    return segment.baseOffset >= this.#commit.syncedOffset && this.#commit.hasUnsyncedNames;
+  }
+
+  #syncForDeletion(onSynced: () => void): void {
+    const sync = this.#environment.disk.syncDirectoryLater(this.#dir).then(onSynced, ignore).then(() => {
       if (this.#deletionSync === sync) this.#deletionSync = null;
     });
     this.#deletionSync = sync;
     this.#goOnBeside(sync);
   }
 
-  /** While the device is told of the last deletion: another one would hold up the loop for that. */
+  /** While the device is told of what must precede the next deletion, which would hold up the loop. */
   get deletionSync(): Promise<void> | null {
     return this.#deletionSync;
   }

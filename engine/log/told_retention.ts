@@ -1,15 +1,16 @@
 import type { Logger } from "../io/logger.ts";
 import type { Log } from "./log.ts";
 
-/** Log.enforceRetention, with a line for whoever will ask where the records went. */
+/** Log.enforceRetention, with a line for whoever will ask where the records went. True: more is due. */
 export function enforceAndTell(
   log: Log,
   logger: Logger,
   ...bounds: Parameters<Log["enforceRetention"]>
-): number {
+): boolean {
   const { config: { retentionBytes, retentionMs }, logStartOffset: startBefore, sizeBytes: sizeBefore } = log;
+  const [oldest] = log.readableSegments;
   const due = log.enforceRetention(...bounds);
-  if (due === 0) return 0;
+  if (log.readableSegments[0]?.baseOffset === oldest?.baseOffset) return due > 0;
   const { logStartOffset, partition, sizeBytes, topic } = log;
   const limit = retentionBytes >= 0 && sizeBytes >= retentionBytes
     ? `retention.bytes is ${retentionBytes}`
@@ -17,5 +18,6 @@ export function enforceAndTell(
   const reason = logStartOffset === startBefore ? "their records were deleted" : limit;
   const bytes = sizeBefore - sizeBytes;
   logger.info("old segments deleted", { topic, partition, reason, bytes, logStartOffset });
-  return due;
+  const [, , countMax = Infinity] = bounds;
+  return due > countMax;
 }

@@ -525,6 +525,25 @@ describe("beside the requests", () => {
     expect(problems(disk)).toEqual([]);
   });
 
+  test.each(["upkeep", "a direct call"])("a power cut while all records expire by %s leaves the end offset", async (how) => {
+    const disk = formattedDisk();
+    const config = { retentionMs: 1 };
+    const opened = openDirectory({ disk });
+    const log = opened.log("a", 0, config);
+    await settledAppend(opened, "a", "one");
+    disk.holdSyncs = true;
+    if (how === "upkeep") opened.directory.start(source(config));
+    opened.clock.advance(30_000);
+    if (how !== "upkeep") log.enforceRetention(opened.clock.wallMs(), log.stableOffset);
+    for (let round = 0; round < 3; round++) {
+      await microtasks();
+      const after = openDirectory({ disk: disk.crash({ name: ({ kind }) => kind !== "create" }) });
+      expect(after.log("a").logEndOffset).toBe(1 as Offset);
+      disk.releaseSyncs();
+    }
+    expect(log.logStartOffset).toBe(1 as Offset);
+  });
+
   test("the cleaner gets to see a compacted log that nobody asks for, if there is something to compact", async () => {
     const disk = formattedDisk();
     const config = { cleanupPolicy: ["compact"] as const };

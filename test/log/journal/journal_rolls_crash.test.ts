@@ -11,7 +11,6 @@ import { LOG_CONFIG_DEFAULTS } from "../../../engine/model/log_config.ts";
 import type { LogConfig } from "../../../engine/model/log_config.ts";
 import type { Offset, TimestampMs } from "../../../engine/model/offsets.ts";
 import { crashVariants, enumerateCrashes, randomBits } from "../../support/crash_states.ts";
-import type { CrashVariant } from "../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../support/directory_harness.ts";
 import { EAGER_JOURNAL, NOW, appended, codecs, makeBatch, readValues } from "../../support/log_harness.ts";
@@ -108,19 +107,13 @@ test("a power cut at every point beside logs that roll", async () => {
       expect(await opened.directory.close()).toBe(true);
       expect(problemsOf(disk)).toEqual([]);
     },
-    variants: crashVariants(SEED, 8).map(withNamesInOrder),
+    variants: crashVariants(SEED, 8),
     variantsPerPoint: 2,
     againEvery: 17,
   });
   expect(report.points).toBeGreaterThan(200);
   expect(report.crashesDuringRecovery).toBeGreaterThan(100);
 }, 300_000);
-
-/** A segment that expires goes in the same breath as the next one comes: all of that is kept, or nothing. */
-function withNamesInOrder(variant: CrashVariant, index: number): CrashVariant {
-  if (!variant.name.startsWith("random")) return variant;
-  return { ...variant, choice: { ...variant.choice, name: () => index % 2 === 0 } };
-}
 
 function verifyLog(log: Log, model: Model): void {
   const { logStartOffset: start, topic } = log;
