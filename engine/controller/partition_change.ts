@@ -66,6 +66,8 @@ export function nextPartition(
   const hasLost = isNew && losesRecords;
   const startsAlone = hasLost || eligible.includes(leader);
   const isr = startsAlone ? [leader] : isrAfter(before, moved.isr, rules.hasElr);
+  // After a lowered min.insync.replicas an elected replica may commit at once, and the others fall behind.
+  const staysEligible = !hasLost && (leader === NO_LEADER || isr.length < rules.minIsr);
   const recovery = edit.leaderRecoveryState ?? before.leaderRecoveryState;
   const epochRises = isNew || edit.beginsEpoch === true || !containsAll(moved.replicas, before.replicas) ||
     rules.epochRisesOnShrink && !containsAll(isr, before.isr);
@@ -79,7 +81,7 @@ export function nextPartition(
     leaderRecoveryState: hasLost ? RecoveryState.RECOVERING : recovery,
     leaderEpoch: (before.leaderEpoch + (epochRises ? 1 : 0)) as LeaderEpoch,
     partitionEpoch: before.partitionEpoch,
-    eligibleLeaderReplicas: hasLost ? [] : eligible.filter((id) => id !== leader),
+    eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
     lastKnownElr: lastLeaderAfter(before, leader, epochRises, rules.hasElr),
   };
   return isSame(before, after) ? before : { ...after, partitionEpoch: before.partitionEpoch + 1 };

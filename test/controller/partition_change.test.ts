@@ -44,6 +44,12 @@ describe("a partition after a change", () => {
     expect(partitionChange(TOPIC, 0, BEFORE, BEFORE, LATEST)).toBeNull();
   });
 
+  test("has no eligible replicas left when an elected one may commit alone", () => {
+    const offline = { ...BEFORE, leader: -1, isr: [], eligibleLeaderReplicas: [2, 3], lastKnownElr: [2] };
+    expect(nextPartition(offline, {}, rules([3]))).toMatchObject({ leader: 3, isr: [3], eligibleLeaderReplicas: [2] });
+    expect(nextPartition(offline, {}, rules([3], { minIsr: 1 }))).toMatchObject({ leader: 3, isr: [3], eligibleLeaderReplicas: [] });
+  });
+
   test("has another leader and a new epoch when the leader dies", () => {
     const after = nextPartition(BEFORE, { isr: [2, 3] }, rules([2, 3]));
     expect(after).toMatchObject({ leader: 2, isr: [2, 3], leaderEpoch: 5, partitionEpoch: 10 });

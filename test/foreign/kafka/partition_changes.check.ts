@@ -60,9 +60,18 @@ function waitsForLeader(given: RandomCase): boolean {
   return completedReassignment(edited, () => true) !== edited && completedReassignment(edited, rulesOf(given).canLead) === edited;
 }
 
+/**
+ * With a minimum of 1, several are eligible only where our controller has given them back after a config change.
+ * An election must clear them then.
+ */
+function isOursAlone({ minIsr, partition: { eligibleLeaderReplicas, isr } }: RandomCase): boolean {
+  return minIsr === 1 && eligibleLeaderReplicas.length > 0 && eligibleLeaderReplicas.length + isr.length > 1;
+}
+
 test.skipIf(WHY_NOT !== null)("every change leads where Kafka's controller takes it", async () => {
   const chance = new Chance(seedFromEnvironment());
-  const cases = Array.from({ length: 2 * CASES }, () => randomCase(chance)).filter((given) => !waitsForLeader(given)).slice(0, CASES);
+  const cases = Array.from({ length: 2 * CASES }, () => randomCase(chance))
+    .filter((given) => !waitsForLeader(given) && !isOursAlone(given)).slice(0, CASES);
   const input = `${cases.map(question).join("\n")}\n`;
   const { stdout } = await kafkaTool(join(import.meta.dir, "PartitionChanges.java"), [], { input, timeoutMs: TIMEOUT_MS });
   const theirs = stdout.trimEnd().split("\n");
