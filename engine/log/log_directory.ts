@@ -104,6 +104,8 @@ export class LogDirectory {
   #source: PartitionSource | null = null;
   readonly #topics = new Map<string, Map<number, PartitionEntry>>();
   #partitionCount = 0;
+  /** Truncations under way. A log that is left in the middle of one would make the stop an unclean one. */
+  readonly #replacing = new Set<Promise<Log>>();
   #isClosed = false;
   #hasCloseFailed = false;
   /** The last run was killed, and the page cache has all that it wrote. */
@@ -384,7 +386,18 @@ export class LogDirectory {
     return this.openLog(topic, partition, topicId, config);
   }
 
-  async #replaceLog(
+  #replaceLog(
+    log: Log,
+    logStartOffset: Offset,
+    endOffset: Offset,
+    cut: (dir: string) => Promise<void>,
+  ): Promise<Log> {
+    const replacing = this.#cutAndReopen(log, logStartOffset, endOffset, cut);
+    this.#replacing.add(replacing);
+    return replacing.finally(() => this.#replacing.delete(replacing));
+  }
+
+  async #cutAndReopen(
     log: Log,
     logStartOffset: Offset,
     endOffset: Offset,
@@ -607,6 +620,7 @@ export class LogDirectory {
    * `othersClosed` false says that this failed. The lock is given up in any case.
    */
   async close(brokerEpoch = NO_BROKER_EPOCH, othersClosed = true): Promise<boolean> {
+    if (this.#replacing.size > 0) await Promise.allSettled(this.#replacing);
     assert(!this.#isClosed, "directory closed twice", this.dir);
     this.#isClosed = true;
     this.#hasCloseFailed = !othersClosed;

@@ -544,6 +544,16 @@ describe("beside the requests", () => {
     expect(log.logStartOffset).toBe(1 as Offset);
   });
 
+  test("a stop during a truncation is a clean one", async () => {
+    const disk = formattedDisk();
+    const opened = openDirectory({ disk });
+    for (const value of ["one", "two"]) await settledAppend(opened, "a", value);
+    const truncated = opened.directory.truncateLog(opened.log("a"), 1 as Offset).catch(() => null);
+    expect(await opened.directory.close()).toBe(true);
+    expect((await truncated)?.logEndOffset).toBe(1 as Offset);
+    expect(problems(disk)).toEqual([]);
+  });
+
   test("the cleaner gets to see a compacted log that nobody asks for, if there is something to compact", async () => {
     const disk = formattedDisk();
     const config = { cleanupPolicy: ["compact"] as const };
