@@ -149,6 +149,9 @@ export class Follower implements FollowedPartition {
     const { log } = this.#partition;
     if (offset >= log.logEndOffset) return;
     if (offset < log.logStartOffset) return this.beginAnew(leaderStart);
+    // What the leader has deleted needs no repair, and would get none.
+    const { highWatermark } = this;
+    this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
     await this.#requireIntact(log, offset);
     return this.#replace((cutter) => cutter.truncateLog(log, offset));
   }

@@ -96,6 +96,16 @@ test.each([RECORDS_AT + 7, BATCH_LENGTH_AT + 3, MAX_TIMESTAMP_AT + 3])("a trunca
   expect(harness.valuesAt(2, "t")).toEqual(VALUES);
 });
 
+test("a truncation does not wait for the repair of records that the leader has deleted", () => {
+  const harness = filled(86_400_000, [1, 3, 2]);
+  diverge(harness);
+  flip(harness, 2, 1);
+  harness.logAt(3, "t").deleteRecordsBefore(VALUES.length as Offset);
+  harness.node(1).kill();
+  harness.until(() => harness.logged("n2 info records that the leader does not have were cut off"), 10_000);
+  expect(harness.logAt(2, "t").logEndOffset).toBe(VALUES.length as Offset);
+});
+
 test("a truncation does not wait for ever for a repair", () => {
   const harness = filled(86_400_000, [1, 3, 2]);
   diverge(harness);
