@@ -20,6 +20,8 @@ export interface PartitionEdit {
   readonly leaderRecoveryState?: number;
   /** Came back without all that they had acknowledged. */
   readonly lostReplicas?: readonly number[];
+  /** Who may lead when nobody in sync or eligible is left. */
+  readonly lastKnownElr?: readonly number[];
   /** The leader epoch rises, even when the leader stays. */
   readonly beginsEpoch?: boolean;
   /** By replica. */
@@ -55,7 +57,7 @@ export function nextPartition(
   // Who left the partition has deleted its log, and has nothing of it when it comes back.
   const stays = (id: number) => before.replicas.includes(id) && moved.replicas.includes(id);
   const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, rules.minIsr).filter(stays) : [];
-  const [known = NO_LEADER, ...more] = before.lastKnownElr;
+  const [known = NO_LEADER, ...more] = moved.lastKnownElr;
   const lastLeader = rules.hasElr && more.length === 0 && stays(known) ? known : null;
   const { leader, losesRecords } = elect(
     { replicas: moved.replicas, isr: moved.isr, eligible, lastLeader, leader: before.leader },
@@ -82,7 +84,7 @@ export function nextPartition(
     leaderEpoch: (before.leaderEpoch + (epochRises ? 1 : 0)) as LeaderEpoch,
     partitionEpoch: before.partitionEpoch,
     eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
-    lastKnownElr: lastLeaderAfter(before, leader, epochRises, rules.hasElr),
+    lastKnownElr: lastLeaderAfter(moved, leader, epochRises, rules.hasElr),
   };
   return isSame(before, after) ? before : { ...after, partitionEpoch: before.partitionEpoch + 1 };
 }
@@ -140,7 +142,7 @@ function isrAfter(before: PartitionImage, isr: readonly number[], hasElr: boolea
 
 /** Kept from the moment at which nobody leads until somebody does. */
 function lastLeaderAfter(
-  before: PartitionImage,
+  before: Pick<PartitionImage, "lastKnownElr" | "leader">,
   leader: number,
   epochRises: boolean,
   hasElr: boolean,

@@ -6,7 +6,7 @@ import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import { LOST_DIRECTORY } from "./directories.ts";
+import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
 import { NO_LEADER } from "./election.ts";
 import { changes, fenceBroker } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
@@ -44,7 +44,11 @@ export function planDirectories(
     const partition = drafts.find(topic, partitionIndex);
     if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
     if (!partition.replicas.includes(brokerId)) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
-    drafts.change(view, topic, partitionIndex, { directories: new Map([[brokerId, directoryId]]) });
+    const directories = new Map([[brokerId, directoryId]]);
+    // The other replicas would truncate their logs to that of a last leader which starts empty.
+    const isEmptied = partition.replicas.length > 1 && hasLostDirectory(partition, brokerId, online);
+    const lastKnownElr = partition.lastKnownElr.filter((id) => id !== brokerId || !isEmptied);
+    drafts.change(view, topic, partitionIndex, { directories, lastKnownElr });
     // A broker that registered before metadata.version 3.7-IV2 has named no directories.
     if (directoryId === LOST_DIRECTORY || online.length > 0 && !online.includes(directoryId)) {
       const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
@@ -56,6 +60,11 @@ export function planDirectories(
     return ErrorCode.NONE;
   });
   return { records: drafts.records(), errorCodes };
+}
+
+function hasLostDirectory(partition: PartitionImage, brokerId: number, online: readonly Uuid[]): boolean {
+  const directory = partition.directories[partition.replicas.indexOf(brokerId)]!;
+  return online.length > 0 && !isUnsettledDirectory(directory) && !online.includes(directory);
 }
 
 /** The record in which a broker's cordoned directories stand. */

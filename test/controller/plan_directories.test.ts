@@ -55,3 +55,15 @@ test("a leaderless partition gets its leader as soon as the replica is assigned 
   const { records } = planDirectories(replaced, 1, [{ topicId: TOPIC_ID, partitionIndex: 0, directoryId: first }]);
   expect(partitionsAfter(replaced, records)[0]).toMatchObject({ leader: 1, isr: [1], directories: [first], leaderEpoch: 4 });
 });
+
+test("the last leader is not elected with an empty disk while another replica has records", () => {
+  const offline = { leader: -1, isr: [], lastKnownElr: [1] };
+  const assigned = (replicas: number[], directory: typeof first) => {
+    const directories = replicas.map((id) => (id === 1 ? directory : directoryOf(id)));
+    const before = clusterView({ brokers: [one, broker(2)], partitions: [partition(replicas, { ...offline, directories })] });
+    return partitionsAfter(before, planDirectories(before, 1, [replica(0, first)]).records)[0];
+  };
+  expect(assigned([1, 2], failed)).toMatchObject({ leader: -1, lastKnownElr: [] });
+  expect(assigned([1], failed)).toMatchObject({ leader: 1 });
+  expect(assigned([1, 2], second)).toMatchObject({ leader: 1 }); // moved between two disks that are there
+});
