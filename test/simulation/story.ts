@@ -235,7 +235,8 @@ class Story {
     this.#comeToRest();
     if (this.#endsInDamage) {
       this.#damage(this.#whole!);
-      this.#play(actors);
+      // A full disk ends a controller, and two deaths at once may leave a partition to an unclean election.
+      this.#play(actors.filter(({ name }) => name !== "filler"));
       this.#comeToRest();
     } else if (this.#endsInRot) {
       this.#rot(actors);
