@@ -54,7 +54,8 @@ function requireTrueGap(segment: ReadableSegment, offset: Offset, position: numb
   const from = offset > baseOffset ? segment.positionBefore((offset - 1) as Offset) : 0;
   scanner.start(file, from, readableBytes);
   for (let least: number = baseOffset; scanner.next(); least = scanner.lastOffset + 1) {
-    if (scanner.baseOffset < least || scanner.lastOffset >= readableEnd) throw outOfOrder(segment, scanner);
+    const { baseOffset: first, lastOffset: last } = scanner;
+    if (first < least || last < first || last >= readableEnd) throw outOfOrder(segment, scanner);
     if (scanner.position > position) return;
   }
 }

@@ -339,6 +339,8 @@ function* deliverableBatches(
   const aborted = plan.abortedTransactions === null ? null : new AbortedProducers(plan.abortedTransactions);
   let expected = from;
   for (const one of walkBatches(plan.ranges, from)) {
+    // A damaged header: the next read starts there, and reports it.
+    if (one.last < one.first || one.last >= plan.highWatermark) return;
     if (one.first > expected) {
       const gap: OffsetRange = { first: expected, last: (one.first - 1) as Offset };
       inFlight.archive(gap);

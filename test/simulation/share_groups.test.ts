@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
+import { LAST_OFFSET_DELTA_AT } from "../../engine/model/record_batch.ts";
 import { ShareMemberClient } from "../share/wire_shares.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
@@ -71,4 +72,24 @@ test("members wait while what is stored of their group moves to another broker",
   harness.node(before).kill();
   expect(harness.world.wait(member.acknowledge(topicId, { 0: [[0, 1, 1]] }))).toEqual([0]);
   expect(leader()).not.toBe(before);
+});
+
+test.each([0x01, 0x80])("a batch whose last offset has rotted by mask %d ends what a member acquires", (mask) => {
+  const harness = new ClusterHarness(63, 3, PROPERTIES);
+  harness.createTopic("t", [[1]]);
+  join(harness, "g");
+  const { id: topicId } = harness.cluster.image.topic("t")!;
+  const member = new ShareMemberClient(harness.world.connect("n1"), "g", "m");
+  const fetch = () => harness.world.wait(member.ask({ topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }], maxWaitMs: 100 }))
+    .responses[0]!.partitions[0]!;
+  fetch(); // begins at the end of the log
+  harness.produce("t", "one");
+  const log = harness.logAt(1, "t");
+  const second = log.sizeBytes;
+  for (const value of ["two", "three"]) harness.produce("t", value);
+  harness.node(1).disk.flip(log.segments[0]!.logPath, second + LAST_OFFSET_DELTA_AT, mask);
+  expect(fetch().acquiredRecords).toMatchObject([{ firstOffset: 0, lastOffset: 0 }]);
+  const { acquiredRecords, errorCode } = fetch();
+  expect(acquiredRecords).toEqual([]);
+  expect(errorCode).toBeOneOf([ErrorCode.CORRUPT_MESSAGE, ErrorCode.KAFKA_STORAGE_ERROR]); // before and after the scrub's report
 });
