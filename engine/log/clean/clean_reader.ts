@@ -166,7 +166,8 @@ export class CleanReader {
     const crc = this.#options.native.crc32c(bytes, at + batch.ATTRIBUTES_AT, at + size);
     if (batch.magicOf(bytes, at) !== batch.MAGIC_V2) throw this.#damaged("magic is not 2");
     if (crc !== batch.crcOf(bytes, at)) throw this.#damaged("CRC-32C does not match");
-    if (this.baseOffset < this.#nextOffset || this.lastOffset < this.baseOffset) {
+    const isBeyond = this.lastOffset >= this.#segment!.nextOffset;
+    if (this.baseOffset < this.#nextOffset || this.lastOffset < this.baseOffset || isBeyond) {
       throw this.#damaged(`offsets ${this.baseOffset} to ${this.lastOffset} after ${this.#nextOffset}`);
     }
     this.#nextOffset = (this.lastOffset + 1) as Offset;

@@ -10,6 +10,7 @@ import { isOutOfRange } from "../../../engine/log/read_plan.ts";
 import type { CleanerSettings } from "../../../engine/log/clean/log_cleaner.ts";
 import { CLEANER_SETTINGS_DEFAULTS } from "../../../engine/log/clean/log_cleaner.ts";
 import type { Log } from "../../../engine/log/log.ts";
+import { batchesIn } from "../../../engine/model/batch_run.ts";
 import type { LogConfig } from "../../../engine/model/log_config.ts";
 import { readSeen } from "../../support/clean_harness.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../support/directory_harness.ts";
@@ -282,6 +283,17 @@ describe("what is in the way of a cleaning", () => {
     ]);
     expect(disk.list(`${DATA}/bad-0`).filter((name) => !name.endsWith("index") && !name.endsWith(".snapshot")))
       .toEqual(files.filter((name) => !name.endsWith("index") && !name.endsWith(".snapshot")));
+    await directory.close();
+  });
+
+  test("an offset that has rotted beyond its segment is damage", async () => {
+    const { clock, directory, disk, log, logger } = open();
+    const damaged = log("bad", 0, COMPACTED);
+    await fill(clock, damaged);
+    const { logPath, sizeBytes } = damaged.segments[0]!;
+    disk.flip(logPath, [...batchesIn(disk.readAll(logPath)!, 0, sizeBytes)].at(-1)!.start + 2, 0x10);
+    await until(clock, () => logger.lines.some((line) => line.includes("cannot be compacted")), 1_000);
+    expect(directory.cleaner.cleanings).toBe(0);
     await directory.close();
   });
 
