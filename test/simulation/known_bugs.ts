@@ -173,6 +173,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/transaction/late_requests.ts",
     right: "if (transactionVersion >= EPOCH_BUMP_VERSION) return false;",
     wrong: "return false;",
+    isOfSequenceOnly: true,
   },
   "late-marker-after-move": {
     what: "the same at a leader that has not seen the retry, because another one led meanwhile",
@@ -200,6 +201,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: "return hasDeleted || isOtherSource;",
     wrong: "return hasDeleted;",
     also: { file: "engine/broker/handlers/fetch.ts", right: " || this.#mustReport(planned)", wrong: "" },
+    isOfSequenceOnly: true,
   },
   "silent-rejoin": {
     what: "a follower that fetches nothing is taken back into the ISR while the high watermark stands still",
