@@ -120,11 +120,11 @@ export class LogSegments {
     return this.#sealed;
   }
 
-  /** With what is staged. */
   get snapshotOffsets(): readonly Offset[] {
     return this.#snapshots.offsets;
   }
 
+  /** With what is staged. */
   get sizeBytes(): number {
     let bytes = this.#active?.sizeBytes ?? 0;
     for (const segment of this.#sealed) bytes += segment.readableBytes;
