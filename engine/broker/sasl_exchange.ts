@@ -89,7 +89,6 @@ export interface ScramCredential {
 /** `isToken`: the name is the id of a delegation token. */
 export type CredentialOf = (name: string, isToken: boolean) => ScramCredential | null;
 
-const OLD_CLIENT = ": the client repeats its nonce, as librdkafka did before 2.6.1";
 const NONCE_BYTES = 24;
 export const SALT_BYTES = 24;
 
@@ -128,16 +127,15 @@ export class ScramExchange implements SaslExchange {
     return { kind: "goesOn", token: Buffer.from(this.#serverFirst) };
   }
 
-  #end(token: Uint8Array, { bare, gs2Header, user }: ClientFirst): SaslStep {
+  #end(token: Uint8Array, { bare, gs2Header, nonce, user }: ClientFirst): SaslStep {
     const final = readClientFinal(token);
     const credential = this.#credential ?? this.#nobody(user);
     const { serverKey, storedKey } = credential;
-    const isOfThis = final !== null && final.nonce === this.#nonce && final.binding === gs2Header;
-    if (!isOfThis || final.proof.length !== storedKey.length) {
-      // Kafka refuses them, too, since CVE-2024-56128: this is all that tells their users.
-      const isOldClient = final?.nonce.endsWith(this.#nonce) === true && final.nonce !== this.#nonce;
-      return this.#failed(isOldClient ? OLD_CLIENT : "");
-    }
+    // librdkafka before 2.6.1 puts its own nonce before the combined one. Exactly that is accepted too: it
+    // holds the server's fresh nonce, and the proof covers it, so no message can be replayed.
+    const nonces = [this.#nonce, nonce + this.#nonce];
+    const isOfThis = final !== null && nonces.includes(final.nonce) && final.binding === gs2Header;
+    if (!isOfThis || final.proof.length !== storedKey.length) return this.#failed();
     const exchange = `${bare},${this.#serverFirst},${final.withoutProof}`;
     const clientKey = maskedKey(this.#hash, storedKey, exchange, final.proof);
     const isRight = isSameSecret(storedKeyOf(this.#hash, clientKey), storedKey);
@@ -153,9 +151,9 @@ export class ScramExchange implements SaslExchange {
     return { salt, storedKey, serverKey: storedKey, iterations: SCRAM_ITERATIONS_MIN };
   }
 
-  #failed(more = ""): SaslStep {
+  #failed(): SaslStep {
     const what = `due to invalid credentials with SASL mechanism ${this.#name}`;
-    return { kind: "failed", reason: `Authentication failed during authentication ${what}${more}` };
+    return { kind: "failed", reason: `Authentication failed during authentication ${what}` };
   }
 }
 

@@ -81,6 +81,24 @@ fuzz("SCRAM lets in a user of any name, and nobody after a change on the way", (
   else expect(isFirstRight && final.toString() === right).toBe(false);
 });
 
+test("SCRAM takes its nonce, also behind the client's as old librdkafka sends it, and no other", () => {
+  const salted = Buffer.alloc(32, 7);
+  const credential = { ...keptKeysOf("sha256", salted), salt: salted, iterations: 4096 };
+  const outcome = (nonceOf: (combined: string) => string, key = salted): string => {
+    const exchange = new ScramExchange("SCRAM-SHA-256", () => credential);
+    const challenge = Buffer.from((exchange.take(Buffer.from("n,,n=a,r=own")) as { token: Uint8Array }).token).toString();
+    const head = `c=biws,r=${nonceOf(challenge.split(",")[0]!.slice("r=".length))}`;
+    const proof = maskedKey("sha256", credential.storedKey, `n=a,r=own,${challenge},${head}`, clientKeyOf("sha256", key));
+    return exchange.take(Buffer.from(`${head},p=${Buffer.from(proof).toString("base64")}`)).kind;
+  };
+  let earlier = "";
+  expect(outcome((nonce) => (earlier = nonce))).toBe("done");
+  expect(outcome((nonce) => `own${nonce}`)).toBe("done");
+  expect(outcome((nonce) => `own${nonce}`, Buffer.alloc(32, 8))).toBe("failed");
+  expect(outcome((nonce) => `any${nonce}`)).toBe("failed");
+  expect(outcome(() => `own${earlier}`)).toBe("failed");
+});
+
 const provider = identityProvider(dir);
 const keys = new Jwks(provider.keysUrl, Infinity, () => {});
 const tokens = [provider.tokenOf("alice", "RS256"), provider.tokenOf("alice", "ES256")];

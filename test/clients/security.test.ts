@@ -131,8 +131,6 @@ describe.skipIf(Bun.which("kcat") === null)("kcat", () => {
     ];
     const topic = `kcat-${name.replaceAll(" ", "-")}`;
     const produced = await kcat(listener, settings, ["-P", "-t", topic], "one\ntwo\n");
-    // Kafka refuses this client, too.
-    if (produced.error.includes("as librdkafka did before 2.6.1")) return;
     expect(produced).toMatchObject({ code: 0 });
     const { out } = await kcat(listener, settings, ["-C", "-q", "-e", "-t", topic]);
     expect(out).toBe("one\ntwo\n");

@@ -84,7 +84,7 @@ async function kcat(way: Way, { tokenUrl }: Surroundings): Promise<string> {
     ...(way.mechanism === "OAUTHBEARER" ? oidc.map((setting) => `sasl.oauthbearer.${setting}`) : []),
   ];
   const command = ["kcat", "-m", "60", "-t", way.name, ...settings.flatMap((setting) => ["-X", setting])];
-  // The machine's librdkafka may lack OIDC, and before 2.6.1 its SCRAM is refused, as by Kafka.
+  // The machine's librdkafka may lack OIDC, and before 2.6.1 Apache Kafka refuses its SCRAM.
   const env = /SCRAM|OAUTH/.test(way.mechanism) ? { LD_PRELOAD: newLibrdkafka() } : {};
   await mustRun([...command, "-P"], { env, input: `${way.name}\n` });
   return (await mustRun([...command, "-C", "-q", "-c", "1"], { env })).stdout.trim();
