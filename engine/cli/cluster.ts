@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { SystemClock } from "../io/clock.ts";
@@ -7,11 +8,12 @@ import { metadataRequest, metadataResponse } from "../wire/api/03_metadata.ts";
 import { allBrokers } from "./brokers.ts";
 import { risksOf } from "../client/cluster_risks.ts";
 import type { PartitionState, Risk } from "../client/cluster_risks.ts";
-import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
+import { askQuorum, summaryOf } from "../client/cluster_summary.ts";
 import type { State } from "../client/cluster_summary.ts";
 import { removeNodes } from "./cluster_remove.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
+import { warningLine } from "./error_line.ts";
 import { tableText } from "./table.ts";
 import { configsOf } from "./topic_description.ts";
 
@@ -35,7 +37,10 @@ remove takes nodes out for good, whether they run or not: their replicas move to
 votes, and a broker that runs stops. After Ctrl-C the same command goes on.`,
   run(flags, [action, ...ids], terminal) {
     if (action === "remove") return removeNodes(flags, ids, terminal);
-    if (action !== undefined) throw new UsageError(`${action}: write \`millrace cluster [remove ID]\``);
+    if (action !== undefined) {
+      const hint = didYouMean(action, ["remove"]);
+      throw new UsageError(`${action}: write \`millrace cluster [remove ID]\`${hint}`);
+    }
     return tell(flags, terminal);
   },
 };
@@ -44,6 +49,9 @@ function tell(flags: Flags, terminal: Terminal): Promise<number> {
   return withCluster(flags, async (cluster) => {
     const state = await stateOf(cluster);
     const risks = risksOf(state);
+    if (state.isQuorumHidden === true) {
+      terminal.error(warningLine("this user may not describe the cluster: the controllers are not judged"));
+    }
     terminal.out(flags.switch("json")
       ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
       : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`);
@@ -88,7 +96,7 @@ async function stateOf(cluster: Cluster): Promise<State> {
       })),
     ].sort((one, other) => one.id - other.id),
     partitions,
-    quorum: await quorumOf(cluster),
+    ...await askQuorum(cluster),
   };
 }
 
@@ -126,11 +134,15 @@ function risksText(risks: readonly Risk[]): string {
 }
 
 /** For a node that cannot simply be started again. */
-function lossText(state: State): string {
+export function lossText(state: State): string {
+  // Both --replace and remove need an active controller.
+  if (state.quorum === null && state.isQuorumHidden !== true) {
+    return "\nIf most controllers are gone for good: see `millrace quorum rescue`\n";
+  }
   const away = summaryOf(state).nodes
     .filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
     .find((node) => node.isInService === false || node.controller === "silent");
-  const there = state.brokers.find(({ address }) => address !== null);
+  const there = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
   if (away === undefined || there === undefined) return "";
   return `\nIf node ${away.id} has lost its disk, add --join ${there.address} --replace ${away.id}\n` +
     `If it is gone for good: millrace cluster remove ${away.id}\n`;

@@ -13,6 +13,11 @@ export function errorLine(error: Error): string {
   return withoutControl(error.message);
 }
 
+/** A whole line for standard error, about something that does not end the command. */
+export function warningLine(text: string): string {
+  return `millrace: warning: ${withoutControl(text)}\n`;
+}
+
 /** What a file or a flag held must not colour or move what a terminal shows. */
 function withoutControl(text: string): string {
   const code = (char: string) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;

@@ -4,6 +4,8 @@ export interface ClusterState {
   readonly partitions: readonly PartitionState[];
   /** Null: the controllers do not answer, or nobody leads them. */
   readonly quorum: QuorumState | null;
+  /** The user may not ask the controllers, so a null `quorum` says nothing. Absent: false. */
+  readonly isQuorumHidden?: boolean;
 }
 
 export interface BrokerState {
@@ -28,6 +30,8 @@ export interface PartitionState {
 export interface QuorumState {
   readonly leaderId: number;
   readonly voters: readonly VoterState[];
+  /** The voters are in everybody's properties, and no other can be added. Absent: false. */
+  readonly isFixed?: boolean;
 }
 
 export interface VoterState {
@@ -52,7 +56,8 @@ export function risksOf(state: ClusterState): Risk[] {
     .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
 }
 
-function* quorumRisks({ brokers, quorum }: ClusterState): Generator<Risk> {
+function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Generator<Risk> {
+  if (isQuorumHidden === true) return;
   if (quorum === null) {
     const what = `nobody leads the controllers: ${WITHOUT_CONTROLLER}`;
     yield { kind: "down", what, advice: "start controllers until most of them run" };
@@ -72,32 +77,37 @@ function* quorumRisks({ brokers, quorum }: ClusterState): Generator<Risk> {
     const what = voters.length === 1
       ? `node ${ids[0]} is the only controller: when it stops, ${WITHOUT_CONTROLLER}`
       : `there are two controllers, ${ids.join(" and ")}: when one stops, ${WITHOUT_CONTROLLER}`;
-    const advice = "let nodes join until three are controllers: `millrace serve --join HOST:PORT`";
-    yield { kind: "at risk", what, advice };
+    yield { kind: "at risk", what, advice: moreControllers(quorum, brokers) };
   }
+}
+
+/** A node that joins becomes a controller only beside controllers that are brokers, and are not fixed. */
+function moreControllers(quorum: QuorumState, brokers: readonly BrokerState[]): string {
+  const { isFixed, leaderId, voters } = quorum;
+  const isCombined = brokers.some(({ id }) => id === leaderId);
+  const needsUpgrade = isFixed === true && (voters.length > 1 || !isCombined);
+  const add = isCombined
+    ? "let nodes join until three are controllers: `millrace serve --join HOST:PORT`"
+    : "start more controllers until there are three, and run `millrace quorum add-controller` for each";
+  return needsUpgrade ? `run \`millrace quorum upgrade\`, then ${add}` : add;
 }
 
 function* addressRisks({ brokers }: ClusterState): Generator<Risk> {
   for (const { id, unreachableAt } of brokers) {
     if (unreachableAt === undefined) continue;
     const what = `node ${id} is in service, but cannot be reached from here at ${unreachableAt}`;
-    yield { kind: "at risk", what, advice: "check its --host or advertised.listeners, and the network" };
+    const check = "check its --host or advertised.listeners, and the network";
+    yield { kind: "at risk", what, advice: `start it if it has stopped; else ${check}` };
   }
 }
 
-function* partitionRisks({ brokers, partitions }: ClusterState): Generator<Risk> {
+function* partitionRisks(state: ClusterState): Generator<Risk> {
+  const { brokers, partitions } = state;
   const inService = new Set(brokers.filter(({ isInService }) => isInService).map(({ id }) => id));
-  const missingOf = (some: readonly PartitionState[]) =>
-    [...new Set(some.flatMap(({ replicas }) => replicas.filter((id) => !inService.has(id))))].sort(ascending);
-  const advise = (some: readonly PartitionState[]) => {
-    const missing = missingOf(some);
-    if (missing.length > 0) return bringBack(missing, brokers);
-    return "replicas are catching up: look again in a while; if it lasts, see /health of their nodes";
-  };
   const leaderless = partitions.filter(({ leader }) => leader < 0);
   if (leaderless.length > 0) {
     const what = `${counted(leaderless)} no leader: nobody can read or write there`;
-    yield { kind: "down", what, advice: advise(leaderless) };
+    yield { kind: "down", what, advice: replicaAdvice(leaderless, state) };
   }
   const led = partitions.filter(({ leader }) => leader >= 0);
   const isShort = ({ isr, minInSync, replicas }: PartitionState) =>
@@ -105,12 +115,12 @@ function* partitionRisks({ brokers, partitions }: ClusterState): Generator<Risk>
   const short = led.filter(isShort);
   if (short.length > 0) {
     const what = `${counted(short)} fewer replicas in sync than min.insync.replicas: no acks=all there`;
-    yield { kind: "down", what, advice: advise(short) };
+    yield { kind: "down", what, advice: replicaAdvice(short, state) };
   }
   const lagging = led.filter((each) => !isShort(each) && each.isr.length < each.replicas.length);
   if (lagging.length > 0) {
     const what = `${counted(lagging)} replicas that are not in sync`;
-    yield { kind: "at risk", what, advice: advise(lagging) };
+    yield { kind: "at risk", what, advice: replicaAdvice(lagging, state) };
   }
   if (inService.size < 2) return;
   const single = led.filter(({ replicas }) => replicas.length === 1);
@@ -125,6 +135,35 @@ function* partitionRisks({ brokers, partitions }: ClusterState): Generator<Risk>
     const what = `${counted(tight)} no more replicas than min.insync.replicas: all must run for acks=all`;
     yield { kind: "at risk", what, advice: "give them more replicas, or lower min.insync.replicas" };
   }
+}
+
+/** For partitions that lack a leader, or replicas in sync: the first cause that can be seen. */
+function replicaAdvice(partitions: readonly PartitionState[], state: ClusterState): string {
+  const { brokers, isQuorumHidden, quorum } = state;
+  const brokerOf = (id: number): BrokerState | undefined => brokers.find((broker) => broker.id === id);
+  const ids = distinct(partitions.flatMap(({ replicas }) => replicas));
+  const away = ids.filter((id) => brokerOf(id)?.isInService !== true);
+  // A dead broker stays in service until a controller fences it.
+  const silent = ids.filter((id) => brokerOf(id)?.unreachableAt !== undefined);
+  const ifStopped = `if ${silent.length === 1 ? "it has" : "they have"} stopped`;
+  const toStart = [
+    ...away.length > 0 ? [bringBack(away, brokers)] : [],
+    ...silent.length > 0 ? [`${start(silent)} ${ifStopped}`] : [],
+  ];
+  if (toStart.length > 0) return toStart.join("; ");
+  if (quorum === null && isQuorumHidden !== true) {
+    return "bring back the controllers first: without them no leader is elected, and no replica gets in sync";
+  }
+  if (partitions.some(({ leader }) => leader < 0)) {
+    const look = `no replica can lead: see the log or /health of ${nodesText(ids)} for a failed disk`;
+    if (partitions.every(({ replicas }) => replicas.length === 1)) return look;
+    return `${look}. If the last leader's records are lost, stop it and run ` +
+      "`millrace elect-leaders --election-type unclean --all-topic-partitions`, which may lose records";
+  }
+  const behind = distinct(partitions.flatMap(({ isr, replicas }) =>
+    replicas.filter((id) => !isr.includes(id))));
+  return `${nodesText(behind)} ${behind.length === 1 ? "is" : "are"} in service, but behind. That passes ` +
+    "after a start or a reassignment; if it lasts, see the log or /health there, and replication throttles";
 }
 
 /** "partition a-0 has", "3 partitions (a-0, a-1, b-0) have" */
@@ -144,9 +183,13 @@ function bringBack(ids: readonly number[], brokers: readonly BrokerState[]): str
 }
 
 function start(ids: readonly number[]): string {
-  return `start node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
+  return `start ${nodesText(ids)}`;
 }
 
-function ascending(one: number, other: number): number {
-  return one - other;
+function nodesText(ids: readonly number[]): string {
+  return `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
+}
+
+function distinct(ids: readonly number[]): number[] {
+  return [...new Set(ids)].sort((one, other) => one - other);
 }

@@ -1,22 +1,26 @@
 import { SystemClock } from "../io/clock.ts";
+import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
 import type { Cluster } from "./cluster.ts";
-import type { BrokerState, PartitionState, QuorumState } from "./cluster_risks.ts";
+import type { BrokerState, ClusterState, QuorumState } from "./cluster_risks.ts";
 import { ConnectionLost } from "./connection_lost.ts";
-import { describeQuorum, isFollowing } from "./described_quorum.ts";
+import { describeQuorum, hasFixedVoters, isFollowing } from "./described_quorum.ts";
 
 /** Without a leader the controllers never answer. */
 const QUORUM_MS_MAX = 5_000;
 
-export interface State {
+export interface State extends ClusterState {
   readonly clusterId: string | null;
   readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
-  readonly partitions: readonly PartitionState[];
-  readonly quorum: QuorumState | null;
 }
 
 /** Null: the controllers do not answer in time. */
 export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
+  return (await askQuorum(cluster)).quorum;
+}
+
+/** The same, and whether the reason for a null is that this user may not ask. */
+export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
   const clock = new SystemClock();
   const late = Promise.withResolvers<null>();
   const cancel = clock.after(QUORUM_MS_MAX, () => late.resolve(null));
@@ -25,16 +29,18 @@ export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
     asked.catch(() => {}); // also when it comes late
     const quorum = await Promise.race([asked, late.promise]);
     const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
-    if (quorum === null || leader === undefined) return null;
+    if (quorum === null || leader === undefined) return { quorum: null };
     const voters = quorum.voters.map((voter) => ({
       id: voter.id,
       isFollowing: isFollowing(quorum, voter),
     }));
-    return { leaderId: leader.id, voters };
+    return { quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum) } };
   } catch (error) {
     const isNobodyThere = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
     if (!isNobodyThere) throw error;
-    return null;
+    const isDenied = error instanceof KafkaError &&
+      error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
+    return { quorum: null, isQuorumHidden: isDenied };
   } finally {
     cancel();
   }

@@ -1,5 +1,6 @@
 /** What `millrace cluster` makes of a cluster, and where more replicas go. */
 import { describe, expect, test } from "bun:test";
+import { lossText } from "../../engine/cli/cluster.ts";
 import { risksOf } from "../../engine/client/cluster_risks.ts";
 import type { ClusterState, PartitionState } from "../../engine/client/cluster_risks.ts";
 import { planFactor } from "../../engine/metadata/replication_factor.ts";
@@ -90,6 +91,35 @@ describe("another number of replicas", () => {
 
 test("a broker that is in service at an address where nothing answers is a risk", () => {
   expect(risks({ brokers: [BROKERS[0]!, { id: 2, isInService: true, unreachableAt: "old:9092" }] })).toEqual([
-    "at risk: node 2 is in service, but cannot be reached from here at old:9092 -> check its --host or advertised.listeners, and the network",
+    "at risk: node 2 is in service, but cannot be reached from here at old:9092 -> start it if it has stopped; else check its --host or advertised.listeners, and the network",
   ]);
+});
+
+describe("the advice", () => {
+  const lagging = [partition({ isr: [1, 2] })];
+  const dead = [...BROKERS.slice(0, 2), { id: 3, isInService: true, unreachableAt: "c:9092" }];
+
+  test("for a lost disk is to join a node that answers", () => {
+    const brokers = [
+      { id: 1, isInService: true, address: "a:9092", unreachableAt: "a:9092" },
+      { id: 2, isInService: true, address: "b:9092", isRunning: true },
+    ];
+    const quorum = { leaderId: 2, voters: [{ id: 1, isFollowing: false }, ...VOTERS.slice(1)] };
+    expect(lossText({ clusterId: "c", brokers, partitions: [], quorum })).toContain("--join b:9092 --replace 1");
+  });
+
+  const two = { leaderId: 1, voters: VOTERS.slice(0, 2) };
+
+  test.each<[string, Partial<ClusterState>, string | RegExp]>([
+    ["a replica on a dead node that is not fenced yet", { brokers: dead, partitions: lagging }, /-> start node 3 if it has stopped$/],
+    ["a replica out of sync while no controller leads", { quorum: null, partitions: lagging }, "-> bring back the controllers first"],
+    ["a replica out of sync on a node that runs", { partitions: lagging }, "-> node 3 is in service, but behind"],
+    ["no leader although all nodes run", { partitions: [partition({ leader: -1, isr: [] })] }, "--election-type unclean"],
+    ["no leader for a single replica", { partitions: [partition({ leader: -1, replicas: [1], isr: [1] })] }, /failed disk$/],
+    ["two fixed controllers", { quorum: { ...two, isFixed: true } }, "`millrace quorum upgrade`"],
+    ["a controller that is no broker", { quorum: { leaderId: 9, voters: [{ id: 9, isFollowing: true }] } }, "add-controller"],
+  ])("for %s", (_, state, advice) => {
+    expect(risks(state).at(-1)).toMatch(advice);
+    expect(risks(state).join()).not.toContain("are catching up");
+  });
 });
