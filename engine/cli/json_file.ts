@@ -5,8 +5,11 @@ import { readTextFile } from "./text_file.ts";
 export class JsonFile {
   readonly #flag: string;
   readonly #path: string;
+  readonly #jsonIn: (text: string) => string;
 
-  constructor(flag: string, path: string) {
+  /** `jsonIn` finds the JSON in a file that holds more; it throws an Error where there is none. */
+  constructor(flag: string, path: string, jsonIn: (text: string) => string = (text) => text) {
+    this.#jsonIn = jsonIn;
     this.#flag = flag;
     this.#path = path;
   }
@@ -15,7 +18,7 @@ export class JsonFile {
   items(list: string, example: string): readonly Readonly<Record<string, unknown>>[] {
     let value: unknown;
     try {
-      value = JSON.parse(readTextFile(this.#flag, this.#path));
+      value = JSON.parse(this.#jsonIn(readTextFile(this.#flag, this.#path)));
     } catch (error) {
       throw error instanceof UsageError ? error : this.error((error as Error).message);
     }

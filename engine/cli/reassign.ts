@@ -88,7 +88,7 @@ The files:
   ${TOPICS_EXAMPLE}
   ${REASSIGNMENT_EXAMPLE}
 The first of the replicas is preferred as leader. "log_dirs": ["any", "/disk2", "any"] beside them names a
-directory for each.
+directory for each. What --generate prints can be given as it is: its proposal counts.
 
 Example:
   millrace reassign --generate --topics-to-move-json-file topics.json --broker-list 1,2,3 --json > new.json

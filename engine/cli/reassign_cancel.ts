@@ -2,9 +2,9 @@ import type { Cluster } from "../client/cluster.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "./command.ts";
 import { DIRECTORY_TIMEOUT_MS } from "./reassign_execute.ts";
-import { clearThrottles } from "./reassign_verify.ts";
+import { clearThrottles, requirePartitions } from "./reassign_verify.ts";
 import { nameOf, readReassignment } from "./reassignment_file.ts";
-import { currentReassignments, reassign } from "./reassignments.ts";
+import { currentReassignments, reassign, replicasOf } from "./reassignments.ts";
 import { findDirectories, moveToDirectories, replicaKey, wantedDirectories } from "./replica_directories.ts";
 
 export async function cancelReassignment(
@@ -33,6 +33,7 @@ export async function cancelReassignment(
   });
   if (back.length === 0) say("None of the specified partition moves are active.\n");
   else await moveToDirectories(cluster, back, timeoutMs, say);
+  await requirePartitions(cluster, named, await replicasOf(cluster, named.map(({ topic }) => topic)));
   if (!flags.switch("preserve-throttles")) await clearThrottles(cluster, named, say);
   return 0;
 }

@@ -2,10 +2,18 @@ import type { Cluster } from "../client/cluster.ts";
 import { UsageError } from "../model/errors.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "./command.ts";
+import { warningLine } from "./error_line.ts";
+import { missingPartitionsText } from "./missing_partitions.ts";
 import { findBrokers, withDirectories } from "./reassign_generate.ts";
 import { clearThrottles } from "./reassign_verify.ts";
 import type { Assignment } from "./reassignment_file.ts";
-import { nameOf, readReassignment, reassignmentText } from "./reassignment_file.ts";
+import {
+  CURRENT_HEADING,
+  ROLLBACK_NOTE,
+  nameOf,
+  readReassignment,
+  reassignmentText,
+} from "./reassignment_file.ts";
 import type { Reassignment } from "./reassignments.ts";
 import { currentReassignments, reassign, replicasOf } from "./reassignments.ts";
 import { moveToDirectories, wantedDirectories } from "./replica_directories.ts";
@@ -36,8 +44,7 @@ export async function executeReassignment(
   findBrokers(brokers, [...new Set(wanted.flatMap(({ replicas }) => replicas))]);
   const before = await replicasBefore(cluster, wanted);
   const rollback = reassignmentText(await withDirectories(cluster, before, brokers));
-  say(`Current partition replica assignment\n\n${rollback}\n\n` +
-    "Save this to use as the --reassignment-json-file option during rollback\n");
+  say(`${CURRENT_HEADING}\n\n${rollback}\n\n${ROLLBACK_NOTE}\n`);
   if (flags.switch("json")) terminal.out(`${rollback}\n`);
 
   const directories = wantedDirectories(wanted);
@@ -45,7 +52,10 @@ export async function executeReassignment(
     say("Warning: run --verify until it tells that all is complete: only then the throttle is taken away.\n");
   }
   if (rate !== undefined) {
-    await throttleMoves(cluster, movesOf(underWay, before, wanted), rate);
+    const inService = brokers.map(({ id }) => id);
+    for (const id of await throttleMoves(cluster, movesOf(underWay, before, wanted), rate, inService)) {
+      terminal.error(warningLine(`broker ${id} is not in service: the throttle is set on the others`));
+    }
     say(`The inter-broker throttle limit was set to ${rate} B/s\n`);
   }
   if (directoryRate !== undefined) {
@@ -70,11 +80,10 @@ async function replicasBefore(
   wanted: readonly Assignment[],
 ): Promise<Omit<Assignment, "logDirs">[]> {
   const current = await replicasOf(cluster, wanted.map(({ topic }) => topic));
-  return wanted.map(({ partition, topic }) => {
-    const replicas = current.get(topic)?.[partition];
-    if (replicas === undefined) throw new UsageError(`there is no partition ${nameOf({ topic, partition })}`);
-    return { topic, partition, replicas };
-  });
+  const missing = await missingPartitionsText(cluster, wanted, current);
+  if (missing !== null) throw new UsageError(missing);
+  return wanted.map(({ partition, topic }) =>
+    ({ topic, partition, replicas: current.get(topic)![partition]! }));
 }
 
 /**

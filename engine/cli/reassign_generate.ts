@@ -6,7 +6,13 @@ import type { ListedBroker } from "./brokers.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "./command.ts";
 import type { Assignment } from "./reassignment_file.ts";
-import { brokerIds, readTopicsToMove, reassignmentText } from "./reassignment_file.ts";
+import {
+  CURRENT_HEADING,
+  PROPOSED_HEADING,
+  brokerIds,
+  readTopicsToMove,
+  reassignmentText,
+} from "./reassignment_file.ts";
 import { replicasOf } from "./reassignments.ts";
 import { findDirectories, replicaKey } from "./replica_directories.ts";
 
@@ -31,8 +37,8 @@ export async function generateReassignment(
     const before = [...current].flatMap(([topic, partitions]) =>
       partitions.map((replicas, partition) => ({ topic, partition, replicas })));
     const text = reassignmentText(await withDirectories(cluster, before, brokers));
-    terminal.out(`Current partition replica assignment\n${text}\n\n`);
-    terminal.out("Proposed partition reassignment configuration\n");
+    terminal.out(`${CURRENT_HEADING}\n${text}\n\n`);
+    terminal.out(`${PROPOSED_HEADING}\n`);
   }
   terminal.out(`${reassignmentText(proposed)}\n`);
   return 0;

@@ -1,6 +1,8 @@
 import type { Cluster } from "../client/cluster.ts";
+import { UsageError } from "../model/errors.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "./command.ts";
+import { missingPartitionsText } from "./missing_partitions.ts";
 import type { Assignment } from "./reassignment_file.ts";
 import { nameOf, readReassignment } from "./reassignment_file.ts";
 import { currentReassignments, replicasOf } from "./reassignments.ts";
@@ -51,6 +53,7 @@ export async function verifyReassignment(
     terminal.out(`Status of partition reassignment:\n${partitions.map(partitionText).join("")}`);
     terminal.out(moves.map(moveText).join(""));
   }
+  await requirePartitions(cluster, wanted, current);
   const isAllDone = underWay.length === 0 && moves.every(({ future }) => (future ?? null) === null);
   if (isAllDone && !flags.switch("preserve-throttles")) {
     await clearThrottles(cluster, wanted, (text) => {
@@ -60,6 +63,18 @@ export async function verifyReassignment(
   return 0;
 }
 
+/** Before throttles are cleared: the partition that a misspelt name stands for may still be moving. */
+export async function requirePartitions(
+  cluster: Cluster,
+  named: readonly Assignment[],
+  current: ReadonlyMap<string, readonly unknown[]>,
+): Promise<void> {
+  const missing = await missingPartitionsText(cluster, named, current);
+  if (missing === null) return;
+  const advice = "correct the file; if the topic was deleted, name an existing partition in its place";
+  throw new UsageError(`${missing}: throttles stay as they are: ${advice}`);
+}
+
 interface PartitionState extends Pick<Assignment, "topic" | "partition" | "replicas"> {
   readonly wanted: readonly number[];
   readonly isDone: boolean;
@@ -67,6 +82,7 @@ interface PartitionState extends Pick<Assignment, "topic" | "partition" | "repli
 
 function partitionText({ isDone, partition, replicas, topic, wanted }: PartitionState): string {
   const name = nameOf({ topic, partition });
+  if (replicas.length === 0) return `Partition ${name} does not exist.\n`;
   if (!isDone) return `Reassignment of partition ${name} is still in progress.\n`;
   if (replicas.join() === wanted.join()) return `Reassignment of partition ${name} is completed.\n`;
   return `There is no active reassignment of partition ${name}, but replica set is ${replicas.join()} ` +

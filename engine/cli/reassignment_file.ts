@@ -15,13 +15,17 @@ export interface Assignment extends PartitionName {
 
 const ANY = "any";
 
+export const CURRENT_HEADING = "Current partition replica assignment";
+export const PROPOSED_HEADING = "Proposed partition reassignment configuration";
+export const ROLLBACK_NOTE = "Save this to use as the --reassignment-json-file option during rollback";
+
 export const REASSIGNMENT_EXAMPLE =
   '{"version": 1, "partitions": [{"topic": "events", "partition": 0, "replicas": [1, 2, 3]}]}';
 export const TOPICS_EXAMPLE = '{"version": 1, "topics": [{"topic": "events"}]}';
 
 /** The partitions of a file as `--generate` prints it. */
 export function readReassignment(path: string): Assignment[] {
-  const file = new JsonFile("reassignment-json-file", path);
+  const file = new JsonFile("reassignment-json-file", path, assignmentIn);
   const assignments = file.items("partitions", REASSIGNMENT_EXAMPLE).map((item): Assignment => {
     const { log_dirs: logDirs, partition, replicas, topic } = item;
     const isList = Array.isArray(replicas) && replicas.every(isWhole);
@@ -38,6 +42,18 @@ export function readReassignment(path: string): Assignment[] {
   const [twice] = repeated(assignments.map(nameOf));
   if (twice !== undefined) throw file.error(`${twice} is named twice`);
   return assignments.sort(byName);
+}
+
+/** Of the text that `--generate` prints, the proposal; of that of `--execute`, the way back. */
+function assignmentIn(text: string): string {
+  const proposed = text.split(PROPOSED_HEADING);
+  if (proposed.length > 2) throw new Error("it holds several proposals: keep one");
+  if (proposed.length === 2) return proposed[1]!;
+  const [, current, ...more] = text.split(CURRENT_HEADING);
+  if (current === undefined) return text;
+  if (more.length > 0) throw new Error("it holds several assignments: keep one");
+  if (current.includes(ROLLBACK_NOTE)) return current.slice(0, current.indexOf(ROLLBACK_NOTE));
+  throw new Error("it holds only the current assignment: add the proposed one, or keep only the JSON");
 }
 
 function logDirsOf(value: unknown, count: number, name: string, file: JsonFile): (string | null)[] {

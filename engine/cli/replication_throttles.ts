@@ -24,15 +24,24 @@ const MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second";
 const LEADER_REPLICAS = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS = "follower.replication.throttled.replicas";
 
-/** So many bytes a second between brokers, for the replicas that these moves copy. */
-export async function throttleMoves(cluster: Cluster, moves: readonly Move[], rate: number): Promise<void> {
+/**
+ * So many bytes a second between brokers, for the replicas that these moves copy. Returns the brokers that
+ * were left out because they are not in service.
+ */
+export async function throttleMoves(
+  cluster: Cluster,
+  moves: readonly Move[],
+  rate: number,
+  inService: readonly number[],
+): Promise<number[]> {
   for (const [topic, some] of Map.groupBy(moves, (move) => move.topic)) {
     await alter(cluster, "topics", topic, throttledReplicas(some));
   }
   const brokers = new Set(moves.flatMap(({ destinations, sources }) => [...sources, ...destinations]));
-  for (const broker of brokers) {
+  for (const broker of inService.filter((id) => brokers.has(id))) {
     await alter(cluster, "brokers", broker, { [LEADER_RATE]: String(rate), [FOLLOWER_RATE]: String(rate) });
   }
+  return [...brokers].filter((id) => !inService.includes(id));
 }
 
 /** The topic configs which say that these replicas are held back: PARTITION:BROKER,... */

@@ -62,6 +62,37 @@ describe("reassign", () => {
     expect(out).toContain("Reassignment of replica moved-0-1 completed successfully.\n");
   });
 
+  test("takes what --generate and --execute print as the file", async () => {
+    const plan = (replicas: readonly number[]) => JSON.stringify({ version: 1, partitions: [partition(0, replicas)] });
+    const wantedBy = async (text: string) => {
+      const out = await reassign("--verify", "--json", "--reassignment-json-file", file("printed.txt", text));
+      return (JSON.parse(out) as { partitions: { wanted: number[] }[] }).partitions.map(({ wanted }) => wanted);
+    };
+    const current = `Current partition replica assignment\r\n${plan([2])}\r\n\r\n`;
+    expect(await wantedBy(`${current}Proposed partition reassignment configuration\r\n${plan([3])}\r\n`)).toEqual([[3]]);
+    await expect(wantedBy(current)).rejects.toThrow("only the current assignment");
+    const topics = file("topics.json", { version: 1, topics: [{ topic: "moved" }] });
+    const generated = await reassign("--generate", "--topics-to-move-json-file", topics, "--broker-list", "1");
+    const executed = await reassign("--execute", "--reassignment-json-file", file("generated.txt", generated));
+    expect(await wantedBy(executed)).toEqual([[1], [1]]);
+  });
+
+  test("names a topic or partition that does not exist, and leaves the throttles", async () => {
+    const plan = (...partitions: unknown[]) => ["--reassignment-json-file", file("typo.json", { partitions })];
+    await reassign("--execute", ...plan(partition(0, [1])), "--throttle", "5000000");
+    const typo = plan(partition(0, [1]), partition(1, [1], { topic: "movde" }), partition(7, [1]));
+    for (const action of [["--verify"], ["--verify", "--json"], ["--cancel"], ["--execute"]]) {
+      const { code, error } = await millrace(["reassign", ...world.at, ...action, ...typo]);
+      expect(error).toContain("there is no topic movde (did you mean moved?)");
+      expect(error).toContain("there is no partition moved-7");
+      expect(code).toBe(1);
+    }
+    for (const entity of [["--topic", "moved"], ["--broker", "1"]]) {
+      expect(await printed(["configs", ...world.at, "--describe", ...entity])).toContain("leader.replication.throttled");
+    }
+    await reassign("--verify", ...plan(partition(0, [1])));
+  });
+
   const execute = (value: unknown) => ["--execute", "--reassignment-json-file", file("bad.json", value)];
   const partitions = (...list: unknown[]) => () => execute({ version: 1, partitions: list });
   test.each([

@@ -1,11 +1,14 @@
 /** `millrace cluster`, and the advice that it gives, on a cluster that loses a broker. */
 import { afterAll, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { millrace, printed } from "../cli/harness.ts";
 import { Nodes, eventually } from "./nodes.ts";
 
 const TIMEOUT_MS = 300_000;
 const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"]);
-afterAll(() => nodes.remove());
+const apart = new Nodes(["broker", "broker,controller", "broker"]);
+afterAll(() => Promise.all([nodes.remove(), apart.remove()]));
 
 test("tells who leads, what is at risk, and what to do", async () => {
   await nodes.startAll();
@@ -32,4 +35,27 @@ test("tells who leads, what is at risk, and what to do", async () => {
   await nodes.node(2).kill();
   const down = await eventually(() => cluster(), ({ code }) => code === 1);
   expect(down.out).toContain("down: nobody leads the controllers");
+  expect(down.out).not.toMatch(/catching up|--replace|cluster remove/);
+  expect(down.out).toContain("millrace quorum rescue");
+  await nodes.node(1).kill();
+}, TIMEOUT_MS);
+
+test("a throttled reassignment moves replicas away from a dead broker", async () => {
+  await apart.startAll();
+  const at = ["--bootstrap-server", `127.0.0.1:${apart.node(2).port}`];
+  await printed(["topics", ...at, "--create", "--topic", "away", "--replica-assignment", "2:1"]);
+  await apart.node(1).kill();
+  const { out } = await eventually(() => millrace(["cluster", ...at]), (told) => told.out.includes("not there"));
+  expect(out).toContain(`--join 127.0.0.1:${apart.node(2).port} --replace 1`);
+
+  const plan = join(apart.root, "plan.json");
+  writeFileSync(plan, JSON.stringify({ partitions: [{ topic: "away", partition: 0, replicas: [2, 3] }] }));
+  const reassign = ["reassign", ...at, "--reassignment-json-file", plan];
+  const executed = await millrace([...reassign, "--execute", "--throttle", "5000000"]);
+  expect(executed.error).toContain("broker 1 is not in service");
+  expect(executed.code).toBe(0);
+  const rates = () => printed(["configs", ...at, "--describe", "--broker", "3"]);
+  await eventually(rates, (text) => text.includes("follower.replication.throttled.rate=5000000"));
+  await eventually(() => printed([...reassign, "--verify"]), (text) => text.includes("away-0 is completed"));
+  await eventually(rates, (text) => !text.includes("throttled"));
 }, TIMEOUT_MS);
