@@ -1,4 +1,4 @@
-import { parseServers } from "../client/cluster.ts";
+import { parseServers } from "../client/server_address.ts";
 import { UsageError } from "../model/errors.ts";
 import { startKafka } from "./kafka_side.ts";
 import { startKfake } from "./kfake_side.ts";
@@ -21,10 +21,13 @@ export const SIDES_ADVICE =
 /** Throws UsageError for a text that is neither a name nor an address. */
 export function checkSide(text: string): void {
   if (Object.hasOwn(STARTS, text)) return;
+  const reason = `${text}: ${SIDES_ADVICE}; the floor takes part by itself`;
+  // Without a port it is more likely a mistyped name than a host.
+  if (!text.includes(":")) throw new UsageError(reason);
   try {
     parseServers(text);
   } catch (error) {
-    throw new UsageError(`${text}: ${SIDES_ADVICE}; the floor takes part by itself`, { cause: error });
+    throw new UsageError(reason, { cause: error });
   }
 }
 

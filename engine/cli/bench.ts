@@ -12,7 +12,7 @@ import { COMPARE_FLAGS, compare } from "./bench_compare.ts";
 import { PLAN_FLAGS, kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
-import { CONNECTION_FLAGS } from "./connection_flags.ts";
+import { CONNECTION_FLAGS, connectionOf } from "./connection_flags.ts";
 
 const LOADS = LOAD_KINDS.join(", ");
 
@@ -69,8 +69,6 @@ function workloadLines(): string {
   return rows.join(",\n  ");
 }
 
-const DEFAULT_SERVER = "127.0.0.1:9092";
-
 async function bench(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   const [what, ...rest] = positionals;
   if (what === "compare") return compare(flags, rest, terminal);
@@ -87,9 +85,9 @@ async function load(plan: LoadPlan, flags: Flags, terminal: Terminal): Promise<n
   const live = new LiveLine(plan, terminal);
   const facts = runFacts();
   const onSample = (sample: Live): void => live.draw(sample);
-  const address = flags.text("bootstrap-server") ?? DEFAULT_SERVER;
-  const options = { ...benchWorld(flags), onSample, topicConfigs: {} };
-  const session = await BenchSession.open(plan, address, options);
+  const { security, servers } = connectionOf(flags);
+  const options = { ...benchWorld(flags, security), onSample, topicConfigs: {} };
+  const session = await BenchSession.open(plan, servers, options);
   const result = await session.measure().finally(() => live.end()).catch(async (error: unknown) => {
     await session.close().catch(() => {}); // fails for the same reason, and says less
     throw error;

@@ -18,6 +18,7 @@ import { UsageError } from "../model/errors.ts";
 import { kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
 import type { Flag, Flags, Terminal } from "./command.ts";
+import { securityOf } from "./connection_flags.ts";
 import { isOneFile } from "./version.ts";
 
 export const COMPARE_FLAGS: Record<string, Flag> = {
@@ -63,7 +64,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
   const facts = runFacts();
   const host = new SystemProcessHost();
   process.once("exit", () => host.abandon()); // leaves nothing behind, whatever ends this process
-  const world = { ...benchWorld(flags), onSample: null };
+  const world = { ...benchWorld(flags, securityOf(flags)), onSample: null };
   // What is started here is reached in the clear.
   const inTheClear = { ...world, connect: connectLoad, security: {} };
   const progress = (line: string): void => void (terminal.interactive && terminal.error(`${line}\n`));

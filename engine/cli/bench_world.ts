@@ -3,6 +3,7 @@ import { closeSync, existsSync, openSync, unlinkSync, writeFileSync } from "node
 import type { SessionOptions } from "../bench/bench_session.ts";
 import type { RunFacts } from "../bench/load_result.ts";
 import { securedLoad } from "../bench/secured_load.ts";
+import type { ClientSecurity } from "../client/client_security.ts";
 import { SystemClock } from "../io/clock.ts";
 import type { Clock } from "../io/clock.ts";
 import { NativeCodecs } from "../io/compression.ts";
@@ -13,14 +14,15 @@ import { SystemRandom } from "../io/random.ts";
 import { UsageError } from "../model/errors.ts";
 import { crc32c } from "../../native/crc32c.ts";
 import type { Flags } from "./command.ts";
-import { securityOf } from "./connection_flags.ts";
 import { Signals } from "./signals.ts";
 import { systemReason } from "./system_reason.ts";
 import { releaseVersion } from "./version.ts";
 
-export function benchWorld(flags: Flags): Omit<SessionOptions, "onSample" | "topicConfigs"> {
+export function benchWorld(
+  flags: Flags,
+  security: ClientSecurity,
+): Omit<SessionOptions, "onSample" | "topicConfigs"> {
   const clock = new SystemClock();
-  const security = securityOf(flags);
   return {
     clock,
     random: new SystemRandom(),

@@ -2,12 +2,15 @@ import { readClientSecurity } from "../client/client_security.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { Cluster } from "../client/cluster.ts";
 import type { TopicPlace } from "../client/cluster.ts";
+import { protocolOfServers } from "../client/server_address.ts";
 import { SystemClock } from "../io/clock.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
+import { readClientFile } from "./client_file.ts";
 import type { Flag, Flags } from "./command.ts";
-import { readPropertiesFile } from "./properties_file.ts";
+import { warningLine } from "./error_line.ts";
 import { securedSettings } from "./secure_folder.ts";
+import { ProcessTerminal } from "./terminal.ts";
 
 const DEFAULT_SERVER = "127.0.0.1:9092";
 
@@ -22,20 +25,22 @@ export const CONNECTION_FLAGS: Record<string, Flag> = {
   "command-config": {
     kind: "text",
     value: "FILE",
-    help: "a client.properties, with Kafka's names: how to log in, whom to trust",
+    help: "a client.properties, with Java's or librdkafka's names: how to log in, whom to trust",
   },
 };
+
+export interface Connection {
+  readonly servers: string;
+  readonly security: ClientSecurity;
+}
 
 /** Connects, calls `work`, and closes whatever happened. */
 export async function withCluster<Result>(
   flags: Flags,
   work: (cluster: Cluster) => Promise<Result>,
 ): Promise<Result> {
-  const named = flags.text("bootstrap-server");
-  // The administrator's password goes to no other broker than the one that it was made for.
-  const path = flags.text("command-config") ?? (named === undefined ? securedSettings("client") : undefined);
-  const { security, servers = DEFAULT_SERVER } = readClientFile(path);
-  const cluster = await Cluster.connect(named ?? servers, "millrace-cli", new SystemClock(), security);
+  const { security, servers } = connectionOf(flags);
+  const cluster = await Cluster.connect(servers, "millrace-cli", new SystemClock(), security);
   try {
     return await work(cluster);
   } finally {
@@ -43,26 +48,30 @@ export async function withCluster<Result>(
   }
 }
 
+/** Where the flags lead, and how to get in there. Throws UsageError. */
+export function connectionOf(flags: Flags): Connection {
+  const named = flags.text("bootstrap-server");
+  // The administrator's password goes to no other broker than the one that it was made for.
+  const path = flags.text("command-config") ?? (named === undefined ? securedSettings("client") : undefined);
+  if (path !== undefined) {
+    const { security, servers = DEFAULT_SERVER } = readClientFile(path, named, warn);
+    return { security, servers };
+  }
+  const servers = named ?? DEFAULT_SERVER;
+  // Of the secure protocols only SSL can do without a file: it trusts the system's CAs.
+  const protocol = protocolOfServers(servers) === "SSL" ? "SSL" : null;
+  const security = readClientSecurity((name) => (name === "security.protocol" ? protocol : null));
+  return { servers, security };
+}
+
 /** What `--command-config` says of the way to a broker. */
 export function securityOf(flags: Flags): ClientSecurity {
-  return readClientFile(flags.text("command-config")).security;
+  const path = flags.text("command-config");
+  return path === undefined ? {} : readClientFile(path, undefined, warn).security;
 }
 
-interface ClientFile {
-  readonly security: ClientSecurity;
-  readonly servers?: string | undefined;
-}
-
-function readClientFile(path: string | undefined): ClientFile {
-  if (path === undefined) return { security: {} };
-  const { properties } = readPropertiesFile("command-config", path);
-  try {
-    const security = readClientSecurity((name) => properties.get(name) ?? null);
-    return { security, servers: properties.get("bootstrap.servers")?.trim() };
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`--command-config ${path}: ${error.message}`, { cause: error });
-  }
+function warn(text: string): void {
+  new ProcessTerminal().error(warningLine(text));
 }
 
 /** A topic that must be there. */

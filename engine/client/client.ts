@@ -15,7 +15,13 @@ import type { Fields, InputOfFields, Message, ValueOfFields } from "../wire/sche
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import type { VersionRange } from "../wire/version_range.ts";
-import { ConnectionLost, HostUnknown } from "./connection_lost.ts";
+import {
+  ConnectionClosed,
+  ConnectionLost,
+  HandshakeFailed,
+  HostUnknown,
+  NoKafkaAnswer,
+} from "./connection_lost.ts";
 import { RESPONSE_HEAP_BYTES_MAX } from "./client_limits.ts";
 import { logIn } from "./sasl_login.ts";
 import type { Credentials } from "./sasl_login.ts";
@@ -104,7 +110,7 @@ export class Client {
     const cancel = options.clock?.after(CONNECT_MS_MAX, () => {
       const what = `${options.host}:${options.port} does not answer as a Kafka broker would`;
       client.#abort(null);
-      late.reject(new ConnectionLost(what));
+      late.reject(new NoKafkaAnswer(what));
     });
     try {
       await Promise.race([client.#greet(), late.promise]);
@@ -128,7 +134,7 @@ export class Client {
       const isUnknown = (error as { syscall?: string }).syscall === "getaddrinfo";
       if (isUnknown) throw new HostUnknown(`the name ${this.host} cannot be resolved`, { cause: error });
       const isRefused = (error as Error).name === "TlsRefused";
-      if (isRefused) throw new ConnectionLost(`${address}: ${(error as Error).message}`, { cause: error });
+      if (isRefused) throw new HandshakeFailed(`${address}: ${(error as Error).message}`, { cause: error });
       throw new ConnectionLost(`no broker answers at ${address}`, { cause: error });
     }
     if (this.#lost !== null) this.#stream.reset(); // given up meanwhile
@@ -326,7 +332,7 @@ export class Client {
   #ended(error: Error | null): void {
     if (this.#lost !== null) return;
     const address = `${this.host}:${this.port}`;
-    this.#lost = new ConnectionLost(`the connection to ${address} is closed`, { cause: error });
+    this.#lost = new ConnectionClosed(`the connection to ${address} is closed`, { cause: error });
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const one of waiting) one.failed(this.#lost);

@@ -1,8 +1,11 @@
 import { Client } from "./client.ts";
 import type { Call, ClientOptions } from "./client.ts";
 import type { ClientSecurity } from "./client_security.ts";
-import { ConnectionLost, HostUnknown } from "./connection_lost.ts";
+import { LOGIN_ADVICE, connectFailureText } from "./connect_advice.ts";
+import { ConnectionClosed, ConnectionLost } from "./connection_lost.ts";
 import { findErrorMessage } from "./error_message.ts";
+import { checkSchemes, parseServers } from "./server_address.ts";
+import type { ServerAddress } from "./server_address.ts";
 import type { Clock } from "../io/clock.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
@@ -17,25 +20,8 @@ export interface TopicPlace {
   readonly leaders: readonly number[];
 }
 
-interface ServerAddress {
-  readonly host: string;
-  readonly port: number;
-}
-
 function isSame(one: ServerAddress, other: ServerAddress): boolean {
   return one.host === other.host && one.port === other.port;
-}
-
-/** A broker's address from `HOST:PORT[,HOST:PORT ...]`; an IPv6 host stands in brackets. */
-export function parseServers(text: string): ServerAddress[] {
-  return text.split(",").map((item) => {
-    const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(item.trim());
-    const port = Number(match?.[3] ?? 0);
-    if (match === null || port < 1 || port > 65_535) {
-      throw new UsageError(`--bootstrap-server ${item}: write it as HOST:PORT`);
-    }
-    return { host: match[1] ?? match[2]!, port };
-  });
 }
 
 /** Connections to the brokers of one cluster, made as they are needed, and again when they are lost. */
@@ -45,6 +31,8 @@ export class Cluster {
   /** Those that one may begin with. */
   readonly #servers: readonly ServerAddress[];
   #first: Client;
+  /** A SASL listener tells anybody its versions, and closes the connection at the next request. */
+  #mayNeedLogin: boolean;
   readonly #addresses = new Map<number, ServerAddress>();
   readonly #clients = new Map<number, Client>();
   /** Who asks for a broker that is being connected to gets that connection: `close` must know them all. */
@@ -58,6 +46,7 @@ export class Cluster {
     this.#options = options;
     this.#servers = servers;
     this.#first = first;
+    this.#mayNeedLogin = options.login === undefined;
   }
 
   /** Uses the first of `servers` that answers. */
@@ -68,23 +57,18 @@ export class Cluster {
     security: ClientSecurity = {},
   ): Promise<Cluster> {
     const options = { clientId, ...(clock === undefined ? {} : { clock }), ...security };
-    let last: unknown = null;
+    const failures: ConnectionLost[] = [];
     const addresses = parseServers(servers);
+    checkSchemes(servers, security);
     for (const address of addresses) {
       try {
         return new Cluster(options, addresses, await Client.connect({ ...options, ...address }));
       } catch (error) {
         if (!(error instanceof ConnectionLost)) throw error;
-        last = error;
+        failures.push(error);
       }
     }
-    const { message } = last as Error;
-    if (message.endsWith("is closed")) { // somebody is there, and does not talk with strangers
-      const file = "name a client.properties for them with --command-config";
-      throw new UsageError(`${message}: its listener may want TLS or a login: ${file}`);
-    }
-    const start = last instanceof HostUnknown ? "" : "start one with `millrace serve`, or ";
-    throw new UsageError(`${message}: ${start}name another with --bootstrap-server`);
+    throw new UsageError(connectFailureText(failures, security));
   }
 
   /** Then others lead when one dies. */
@@ -99,7 +83,14 @@ export class Cluster {
     version?: number,
   ): Promise<ValueOfFields<S>> {
     if (this.#first.isLost) this.#first = await this.#connectToAny();
-    return this.#first.call(call, value, version);
+    try {
+      const answer = await this.#first.call(call, value, version);
+      this.#mayNeedLogin = false;
+      return answer;
+    } catch (error) {
+      if (!this.#mayNeedLogin || !(error instanceof ConnectionClosed)) throw error;
+      throw new ConnectionClosed(`${error.message}: ${LOGIN_ADVICE}`, { cause: error });
+    }
   }
 
   /** Throws what the first one says, when none answers. */

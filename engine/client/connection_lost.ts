@@ -6,3 +6,12 @@ export class ConnectionLost extends Error {
 
 /** It never came to be, because the host's name has no address. */
 export class HostUnknown extends ConnectionLost {}
+
+/** It never came to be: something accepted it, and the TLS handshake failed. */
+export class HandshakeFailed extends ConnectionLost {}
+
+/** It never came to be, because nothing answered in time. */
+export class NoKafkaAnswer extends ConnectionLost {}
+
+/** It was there, and has ended. */
+export class ConnectionClosed extends ConnectionLost {}

@@ -9,6 +9,8 @@ import {
   serverKeyOf,
   storedKeyOf,
 } from "../io/scram_keys.ts";
+import { ErrorCode } from "../model/error_code.ts";
+import { KafkaError } from "../model/errors.ts";
 import type { MechanismName } from "../model/listener_security.ts";
 import { escapedName, readServerFinal, readServerFirst } from "../model/scram_message.ts";
 import type { TokenSource } from "./token_source.ts";
@@ -47,7 +49,7 @@ export async function logIn(credentials: Credentials, send: SendToken): Promise<
   const first = readServerFirst(serverFirst);
   const isGood = first !== null && first.nonce.startsWith(nonce) && first.nonce.length > nonce.length &&
     first.iterations >= SCRAM_ITERATIONS_MIN && first.iterations <= ITERATIONS_MAX;
-  if (!isGood) throw new Error("the broker's answer to the login is not one of SCRAM");
+  if (!isGood) throw loginFailed("the broker's answer to the login is not one of SCRAM");
   const salted = saltedPassword(hash, password, first.salt, first.iterations);
   const clientKey = clientKeyOf(hash, salted);
   const withoutProof = `c=biws,r=${first.nonce}`;
@@ -57,8 +59,12 @@ export async function logIn(credentials: Credentials, send: SendToken): Promise<
   const final = readServerFinal(await send(Buffer.from(clientFinal)));
   const expected = hmac(hash, serverKeyOf(hash, salted), exchange);
   if (final === null || !isSameSecret(final, expected)) {
-    throw new Error("the broker does not know this user's password: it is not the one that it says it is");
+    throw loginFailed("the broker does not know this user's password: it is not the one that it says it is");
   }
+}
+
+function loginFailed(reason: string): KafkaError {
+  return new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, reason);
 }
 
 /** RFC 7628: who is refused is told so in JSON, and hears the error once he has answered with a byte. */

@@ -103,7 +103,7 @@ describe("refused in one line:", () => {
       const line = await lineOf([...command.split(" "), "--bootstrap-server", "127.0.0.1:1"]);
       expect(line).toContain("no broker answers at 127.0.0.1:1: start one with `millrace serve`");
     }
-    expect(await lineOf(["consume", "-t", "t", "-b", "nowhere"])).toContain("write it as HOST:PORT");
+    expect(await lineOf(["consume", "-t", "t", "-b", "nowhere:port"])).toContain("write it as HOST:PORT");
     expect(await lineOf(["topics", "--list", "-b", "no-such-host.invalid:9092"]))
       .toBe("millrace: the name no-such-host.invalid cannot be resolved: name another with --bootstrap-server\n");
   });

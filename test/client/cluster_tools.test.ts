@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BatchSender } from "../../engine/client/batch_sender.ts";
-import { Cluster, parseServers } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/cluster.ts";
+import { parseServers } from "../../engine/client/server_address.ts";
 import type { TopicPlace } from "../../engine/client/cluster.ts";
 import { ConnectionLost } from "../../engine/client/connection_lost.ts";
 import { FetchLoop } from "../../engine/client/fetch_loop.ts";
@@ -23,6 +24,7 @@ import { BASE_SEQUENCE_AT } from "../../engine/model/record_batch.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
 import { crc32c } from "../../native/crc32c.ts";
 import { ManualClock } from "../support/manual_clock.ts";
+import { freePort } from "../foreign/support/process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-client-"));
 const dir = join(root, "data");
@@ -31,7 +33,7 @@ let cluster: Cluster;
 
 beforeAll(async () => {
   broker = await startBroker({ dir, port: 0, flush: "os" });
-  cluster = await Cluster.connect(`127.0.0.1:1,127.0.0.1:${broker.port}`, "test");
+  cluster = await Cluster.connect(`127.0.0.1:${freePort()},127.0.0.1:${broker.port}`, "test");
 });
 afterAll(async () => {
   cluster.close();
@@ -259,9 +261,11 @@ describe("addresses", () => {
     ["localhost:9092", [{ host: "localhost", port: 9092 }]],
     ["a:1, b:2", [{ host: "a", port: 1 }, { host: "b", port: 2 }]],
     ["[::1]:65535", [{ host: "::1", port: 65535 }]],
+    ["localhost,[::1]", [{ host: "localhost", port: 9092 }, { host: "::1", port: 9092 }]],
+    ["PLAINTEXT://a:1/, sasl_ssl://b", [{ host: "a", port: 1 }, { host: "b", port: 9092 }]],
   ])("%p", (text, expected) => expect(parseServers(text)).toEqual(expected));
 
-  test.each(["", "host", "host:", ":1", "host:0", "host:65536", "::1:9092", "a:1,,b:2"])("%p is none", (text) => {
+  test.each(["", "9092", "a b", "SSL://", "SSL://a:1/b", "host:", ":1", "host:0", "host:65536", "::1:9092", "a:1,,b:2"])("%p is none", (text) => {
     expect(() => parseServers(text)).toThrow("HOST:PORT");
   });
 });
