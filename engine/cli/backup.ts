@@ -26,7 +26,7 @@ export const backupCommand: Command = {
     json: { kind: "switch", help: "one JSON object a backup" },
   },
   notes: `
-TARGET is a folder for all backups of one node. Each run copies what is new since the last one.
+TARGET is a local folder for all backups of one node. Each run copies what is new since the last one.
 
   millrace backup data /mnt/backups --keep 14
   millrace backup --verify /mnt/backups

@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import { UsageError } from "../model/errors.ts";
 import { PORT_MAX } from "../model/listener.ts";
 import { plainNumber } from "../model/typed_quantity.ts";
@@ -10,7 +11,7 @@ export interface Command {
   readonly name: string;
   /** One line for the list of commands. */
   readonly summary: string;
-  /** What stands after the flags, for example "DIR". Empty: nothing may. */
+  /** What stands after the flags, for example "DIR". Empty: nothing may. With DIR or FILE: local paths. */
   readonly positionals: string;
   readonly flags: Record<string, Flag>;
   /** Lines below the flags: examples, what the output means. */
@@ -23,7 +24,7 @@ export interface Flag {
   /** "switch" takes no value, "optional" may go without one; "list" may be given several times. */
   readonly kind: "text" | "number" | "switch" | "list" | "optional";
   readonly short?: string;
-  /** How help names the value: "HOST:PORT". */
+  /** How help names the value: "HOST:PORT". FILE and DIR are checked as local paths. */
   readonly value?: string;
   readonly help: string;
 }
@@ -123,8 +124,8 @@ export interface ParsedCommand {
 export function parseCommand(command: Command, args: readonly string[]): ParsedCommand {
   const values: Record<string, string | boolean | string[]> = {};
   const positionals: string[] = [];
-  const refuse = (reason: string): never => {
-    throw new UsageError(`${reason}: see \`millrace ${command.name} --help\``);
+  const refuse = (reason: string, hint = ""): never => {
+    throw new UsageError(`${reason}: see \`millrace ${command.name} --help\`${hint}`);
   };
   for (let at = 0; at < args.length; at++) {
     const arg = args[at]!;
@@ -138,7 +139,10 @@ export function parseCommand(command: Command, args: readonly string[]): ParsedC
     }
     const { name, text } = splitFlag(command, arg);
     const kind = name === "help" ? "switch" : command.flags[name ?? ""]?.kind;
-    if (name === null || kind === undefined) return refuse(`unknown flag ${arg.split("=")[0]}`);
+    if (name === null || kind === undefined) {
+      const typed = arg.split("=")[0]!;
+      return refuse(`unknown flag ${typed}`, flagHint(command, typed));
+    }
     if (kind === "switch") {
       if (text !== null) refuse(`--${name} takes no value`);
       values[name] = true;
@@ -156,6 +160,19 @@ export function parseCommand(command: Command, args: readonly string[]): ParsedC
   }
   if (command.positionals === "" && positionals.length > 0) refuse(`unexpected "${positionals[0]}"`);
   return { flags: new Flags(values), positionals, help: values["help"] === true };
+}
+
+/** Flags of Kafka's scripts that have another name here. */
+const KAFKA_FLAGS: ReadonlyMap<string, string> = new Map([
+  ["--producer.config", "command-config"],
+  ["--consumer.config", "command-config"],
+  ["--admin.config", "command-config"],
+  ["--broker-list", "bootstrap-server"],
+  ["--zookeeper", "bootstrap-server"],
+]);
+
+function flagHint(command: Command, typed: string): string {
+  return didYouMean(KAFKA_FLAGS.get(typed) ?? typed, [...Object.keys(command.flags), "help"], "--");
 }
 
 /** The flag that an argument names, null when there is none, and the value that it carries itself. */

@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import { UsageError } from "../model/errors.ts";
 import type { Flag, Flags } from "./command.ts";
 
@@ -80,8 +81,8 @@ export function entitiesOf(flags: Flags): Entity[] {
   }
   for (const { type } of entities) {
     if (CONFIG_RESOURCES.has(type) || QUOTA_ENTITIES.has(type)) continue;
-    const kinds = [...CONFIG_RESOURCES.keys(), ...QUOTA_ENTITIES.keys()].join(", ");
-    throw new UsageError(`--entity-type ${type}: give one of ${kinds}`);
+    const kinds = [...CONFIG_RESOURCES.keys(), ...QUOTA_ENTITIES.keys()];
+    throw new UsageError(`--entity-type ${type}: give one of ${kinds.join(", ")}${didYouMean(type, kinds)}`);
   }
   if (entities.length > 1 && entities.some(({ type }) => CONFIG_RESOURCES.has(type))) {
     throw new UsageError("only users and clients can be named together");

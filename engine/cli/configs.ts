@@ -16,7 +16,9 @@ import type { Command, Flags, Terminal } from "./command.ts";
 import { changesOf } from "./config_changes.ts";
 import { CONFIG_RESOURCES, ENTITY_FLAGS, QUOTA_ENTITIES, entitiesOf } from "./config_entities.ts";
 import type { Entity } from "./config_entities.ts";
+import { configHint, unknownConfigs, withConfigHint } from "./config_names.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
+import { warningLine } from "./error_line.ts";
 import { alterQuotas, describeQuotas } from "./quotas.ts";
 import { allTopics } from "./topic_names.ts";
 
@@ -113,7 +115,11 @@ async function alterConfigs(
     },
   );
   const result = answer.responses[0]!;
-  refuseError(result.errorCode, describeEntity(type, name), result.errorMessage);
+  const refusal = withConfigHint(result.errorMessage, type, [...changes.set.keys(), ...changes.remove]);
+  refuseError(result.errorCode, describeEntity(type, name), refusal);
+  for (const key of unknownConfigs(type, changes.remove)) {
+    terminal.error(warningLine(`--delete-config ${key}: no such config is known${configHint(type, key)}`));
+  }
   terminal.out(
     `Completed updating ${entity.name === null ? "default " : ""}config for ${describeEntity(type, name)}.\n`,
   );

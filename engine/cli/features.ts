@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
 import { UpgradeType } from "../metadata/plan_features.ts";
@@ -32,7 +33,8 @@ Example:
     const action = positionals.join(" ");
     if (action === "describe") return withCluster(flags, (cluster) => describe(cluster, flags, terminal));
     if (action !== "upgrade" && action !== "downgrade") {
-      throw new UsageError("write `millrace features describe`, or upgrade, or downgrade");
+      const hint = didYouMean(action, ["describe", "upgrade", "downgrade"]);
+      throw new UsageError(`write \`millrace features describe\`, or upgrade, or downgrade${hint}`);
     }
     const updates = updatesOf(flags, action === "upgrade" ? UpgradeType.UPGRADE : UpgradeType.SAFE_DOWNGRADE);
     const isDry = flags.switch("dry-run");

@@ -1,10 +1,12 @@
+import { didYouMean } from "../base/spelling.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { SystemClock } from "../io/clock.ts";
 import { hasPendingDials } from "../io/dial.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../model/errors.ts";
 import { helpText, parseCommand } from "./command.ts";
-import type { Command } from "./command.ts";
-import { errorLine } from "./error_line.ts";
+import type { Command, Flags } from "./command.ts";
+import { errorLine, warningLine } from "./error_line.ts";
+import { checkLocalPath } from "./local_path.ts";
 import { OutputClosed, OutputFailed, ProcessTerminal } from "./terminal.ts";
 import { releaseVersion } from "./version.ts";
 
@@ -40,14 +42,45 @@ async function run(table: Commands, args: readonly string[]): Promise<number> {
     return 0;
   }
   const load = Object.hasOwn(table, name) ? table[name] : undefined;
-  if (load === undefined) throw new UsageError(`no command "${name}": see \`millrace --help\``);
+  if (load === undefined) {
+    throw new UsageError(`no command "${name}": see \`millrace --help\`${commandHint(table, name)}`);
+  }
   const command = await load();
   const { flags, positionals, help } = parseCommand(command, rest);
   if (help) {
     terminal.out(helpText(command));
     return 0;
   }
+  checkPaths(command, flags, positionals);
   return command.run(flags, positionals, terminal);
+}
+
+/** Kafka's scripts, without "kafka-" and ".sh", that have another name here. */
+const KAFKA_SCRIPTS: ReadonlyMap<string, string> = new Map([
+  ["console-producer", "produce"],
+  ["console-consumer", "consume"],
+  ["consumer-groups", "groups"],
+  ["reassign-partitions", "reassign"],
+  ["leader-election", "elect-leaders"],
+  ["metadata-quorum", "quorum"],
+  ["dump-log", "dump"],
+  ["storage", "format"],
+  ["server-start", "serve"],
+]);
+
+function commandHint(table: Commands, typed: string): string {
+  const script = typed.replace(/^kafka-|\.sh$/g, "");
+  return didYouMean(KAFKA_SCRIPTS.get(script) ?? script, Object.keys(table));
+}
+
+function checkPaths(command: Command, flags: Flags, positionals: readonly string[]): void {
+  const warn = (text: string): void => terminal.error(warningLine(text));
+  for (const [name, { value }] of Object.entries(command.flags)) {
+    const path = value === "FILE" || value === "DIR" ? flags.text(name) : undefined;
+    if (path !== undefined) checkLocalPath(`--${name} `, path, warn);
+  }
+  if (!/\b(FILE|DIR)\b/.test(command.positionals)) return;
+  for (const path of positionals) checkLocalPath("", path, warn);
 }
 
 /** What the world did, or the user: a line is all that helps. Anything else is a mistake of ours. */

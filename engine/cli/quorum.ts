@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import { ZERO_UUID } from "../base/uuid.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { SystemClock } from "../io/clock.ts";
@@ -54,7 +55,8 @@ Examples:
       });
     }
     if (positionals.length !== 1 || positionals[0] !== "describe") {
-      throw new UsageError("write `millrace quorum describe --status`, or --replication");
+      const hint = didYouMean(positionals.join(" "), ["describe", "rescue", ...Object.keys(CHANGES)]);
+      throw new UsageError(`write \`millrace quorum describe --status\`, or --replication${hint}`);
     }
     const isStatus = flags.switch("status");
     if (isStatus === flags.switch("replication")) {

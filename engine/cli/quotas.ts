@@ -14,6 +14,7 @@ import type { Flags, Terminal } from "./command.ts";
 import { changesOf } from "./config_changes.ts";
 import { QUOTA_ENTITIES } from "./config_entities.ts";
 import type { Entity } from "./config_entities.ts";
+import { withConfigHint } from "./config_names.ts";
 import { alterLogins, describeLogins } from "./scram_users.ts";
 
 /** How DescribeClientQuotas matches a component. */
@@ -43,7 +44,8 @@ export async function alterQuotas(
   );
   const result = answer.entries[0]!;
   const what = describeQuotaEntity(entity);
-  refuseError(result.errorCode, what, result.errorMessage);
+  const refusal = withConfigHint(result.errorMessage, entities[0]!.type, ops.map(({ key }) => key));
+  refuseError(result.errorCode, what, refusal);
   terminal.out(`Completed updating config for ${what}.\n`);
   return 0;
 }

@@ -9,7 +9,9 @@ import { DATE_TIME_FORM, parseTimestamp } from "../model/time_text.ts";
 import { isInternalTopic } from "../model/topic_name.ts";
 import { nodeDirectories, requireWritable, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
-import { DIRECTORIES_FLAG } from "./data_directories.ts";
+import { DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
+import { warningLine } from "./error_line.ts";
+import { checkLocalPath } from "./local_path.ts";
 import { tableText } from "./table.ts";
 
 /** `millrace restore`: new data directories from a backup. */
@@ -43,6 +45,9 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     throw new UsageError("restore: name the folder with the backups, then a new data directory");
   }
   const point = pointOf(flags);
+  for (const dir of flags.has("config") ? namedDirectories("restore", flags, named) : []) {
+    checkLocalPath(`--config ${flags.text("config")}: `, dir, (text) => terminal.error(warningLine(text)));
+  }
   const dirs = nodeDirectories("restore", flags, named, folder);
   dirs.forEach(requireWritable);
   const places = dirs.map((dir) => ({ dir, disk: systemDisk({ readOnly: false }) }));

@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import type { ConfigDefinition, ConfigValue, ValueCheck } from "./config_definition.ts";
 import {
   LONG_MAX_TEXT,
@@ -239,7 +240,9 @@ export function topicConfigsInvalidReason(
   const parsed = new Map<string, ConfigValue>();
   for (const [name, text] of values) {
     const definition = TOPIC_CONFIGS.get(name);
-    if (definition === undefined) return `Unknown topic config name: ${name}`;
+    if (definition === undefined) {
+      return `Unknown topic config name: ${name}${didYouMean(name, TOPIC_CONFIGS.keys())}`;
+    }
     const result = parseConfigValue(definition, text);
     if (!result.ok) return result.reason;
     parsed.set(name, result.value);
