@@ -3,20 +3,20 @@ import type { Cluster, TopicPlace } from "../client/cluster.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { FetchLoop } from "../client/fetch_loop.ts";
 import type { WaitForBroker } from "../client/fetch_loop.ts";
-import { EARLIEST, LATEST, listOffset } from "../client/offsets.ts";
 import { topicToCome } from "../client/topic_wait.ts";
 import { SystemClock, pause } from "../io/clock.ts";
 import { NativeCodecs } from "../io/compression.ts";
 import { UsageError } from "../model/errors.ts";
 import type { Offset } from "../model/offsets.ts";
-import { DATE_TIME_FORM, parseTimestamp } from "../model/time_text.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "./connection_flags.ts";
 import { GroupReading } from "./consume_group.ts";
+import { offsetRange, wantedRange } from "./consume_range.ts";
 import { keySeparator } from "./key_separator.ts";
 import { RecordsOutput, jsonFormat, plainFormat } from "./records_output.ts";
 import type { RecordFormat } from "./records_output.ts";
 import { Signals } from "./signals.ts";
+import { TIME_HELP } from "./time_flag.ts";
 
 /** `millrace consume`: records to standard output, alone or as one of a group. */
 export const consumeCommand: Command = {
@@ -35,7 +35,7 @@ export const consumeCommand: Command = {
     },
     "from-beginning": { kind: "switch", help: "start at the oldest record (default: only new ones)" },
     offset: {
-      kind: "text",
+      kind: "list",
       short: "o",
       value: "WHERE",
       help: "start at an offset, at earliest or latest, N before the end (-N), or at a time (@TIME)",
@@ -74,7 +74,10 @@ To take a few records only, use --max-messages: \`| head\` does not tell how man
 A broker that goes away is waited for, except with --exit-at-end and --timeout-ms, which then end with 1.
 So is a topic that does not exist yet, except with --exit-at-end: it is then read from its first record.
 
-A TIME is milliseconds since 1970, or ${DATE_TIME_FORM}.
+--offset also takes kcat's words: beginning, end, stored (with --group), s@TIME to start at, and e@TIME to
+stop at, or at the present end. Give it twice for both; e@TIME alone starts at the beginning.
+
+${TIME_HELP}
 
 Values are written as they are, each followed by a newline; null is the word null. In JSON, bytes that
 are no UTF-8 stand as {"base64": "..."}. Records of one partition keep their order.
@@ -92,23 +95,13 @@ async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Prom
   const idleMs = flags.number("timeout-ms", 1) ?? Number.POSITIVE_INFINITY;
   let left = flags.number("max-messages", 0) ?? Number.POSITIVE_INFINITY;
   const name = flags.required("topic", "name the topic to read");
-  if (flags.has("group") && (flags.has("partition") || flags.has("offset"))) {
-    throw new UsageError("--partition and --offset do not go with --group: the group decides both");
-  }
-  if (flags.switch("from-beginning") && flags.has("offset")) {
-    throw new UsageError("--from-beginning and --offset both say where to start: give one of them");
-  }
+  const range = wantedRange(flags);
   const found = await topicToRead(cluster, name, flags, terminal);
   const { isNew, topic } = found;
   const groupId = flags.text("group");
   if (groupId !== undefined) return consumeAsMember(cluster, found, groupId, flags, terminal);
-  const starts = new Map<number, Offset>();
-  const ends = new Map<number, Offset>();
-  for (const partition of wantedPartitions(topic, flags)) {
-    const end = await listOffset(cluster, topic, partition, LATEST);
-    starts.set(partition, await startOffset({ cluster, topic, isNew, partition, end }, flags));
-    ends.set(partition, end);
-  }
+  const partitions = wantedPartitions(topic, flags);
+  const { ends, starts } = await offsetRange({ cluster, topic, isNew, partitions }, range, terminal);
   if (left === 0) return 0;
   const print = recordFormat(topic.name, flags);
   const output = new RecordsOutput(terminal);
@@ -117,7 +110,7 @@ async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Prom
     crc32c,
     committedOnly,
     idleMs,
-    ends: flags.switch("exit-at-end") ? ends : null,
+    ends: hasEnd(flags) ? ends : null,
     ...patience(flags, terminal),
   });
   for await (const { partition, records } of loop.records()) {
@@ -150,7 +143,7 @@ async function topicToRead(
   try {
     return { topic: await existingTopic(cluster, name), isNew: false };
   } catch (error) {
-    if (flags.has("exit-at-end") || !(error instanceof UsageError)) throw error; // a bad name, say
+    if (hasEnd(flags) || !(error instanceof UsageError)) throw error; // a bad name, say
     missing = error;
   }
   terminal.error(`millrace: there is no topic ${name} yet: waiting for it\n`);
@@ -212,7 +205,7 @@ const OUTAGE_MS = 5_000;
 
 /** Who follows waits for a broker that went away, as Kafka's consumers do; who wants an end does not. */
 function patience(flags: Flags, terminal: Terminal): { onLost?: WaitForBroker } {
-  if (flags.has("exit-at-end") || flags.has("timeout-ms")) return {};
+  if (hasEnd(flags) || flags.has("timeout-ms")) return {};
   const clock = new SystemClock();
   let lostAt = Number.NEGATIVE_INFINITY;
   return {
@@ -225,6 +218,10 @@ function patience(flags: Flags, terminal: Terminal): { onLost?: WaitForBroker } 
   };
 }
 
+function hasEnd(flags: Flags): boolean {
+  return flags.switch("exit-at-end") || wantedRange(flags).stop !== null;
+}
+
 function wantedPartitions(topic: TopicPlace, flags: Flags): number[] {
   const one = flags.number("partition", 0);
   if (one === undefined) return topic.leaders.map((_leader, index) => index);
@@ -232,42 +229,6 @@ function wantedPartitions(topic: TopicPlace, flags: Flags): number[] {
     throw new UsageError(`--partition ${one}: ${topic.name} has ${topic.leaders.length}, numbered from 0`);
   }
   return [one];
-}
-
-interface Place extends TopicToRead {
-  readonly cluster: Cluster;
-  readonly partition: number;
-  readonly end: Offset;
-}
-
-async function startOffset(place: Place, flags: Flags): Promise<Offset> {
-  const { cluster, end, isNew, partition, topic } = place;
-  const where = flags.text("offset") ?? (flags.switch("from-beginning") ? "earliest" : "latest");
-  if (where === "latest" && !isNew) return end;
-  const start = await listOffset(cluster, topic, partition, EARLIEST);
-  if (where === "earliest" || where === "latest") return start;
-  if (where.startsWith("@")) {
-    const time = parseTimestamp(where.slice(1));
-    if (time === null) {
-      const forms = `milliseconds since 1970, or ${DATE_TIME_FORM}`;
-      throw new UsageError(`--offset ${where}: give a time that exists after the @: ${forms}`);
-    }
-    const found = await listOffset(cluster, topic, partition, time);
-    return found < 0 ? end : found;
-  }
-  const match = /^(-?)(\d+)$/.exec(where);
-  const number = Number(match?.[2]);
-  if (match === null || !Number.isSafeInteger(number)) {
-    throw new UsageError(`--offset ${where}: give a number, -N, earliest, latest or @MS`);
-  }
-  if (match[1] === "-") return Math.max(start, end - number) as Offset;
-  if (topic.leaders.length > 1 && !flags.has("partition")) {
-    throw new UsageError(`--offset ${where}: say of which --partition, ${topic.name} has several`);
-  }
-  if (number < start || number > end) {
-    throw new UsageError(`--offset ${where}: ${topic.name} ${partition} holds ${start} to ${end}`);
-  }
-  return number as Offset;
 }
 
 function isolation(flags: Flags): boolean {

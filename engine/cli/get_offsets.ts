@@ -1,17 +1,21 @@
+import { didYouMean } from "../base/spelling.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { listOffset } from "../client/offsets.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
-import { DATE_TIME_FORM, parseTimestamp } from "../model/time_text.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, withCluster } from "./connection_flags.ts";
+import { TIME_FORMS, TIME_HELP, timestampIn, typedTime } from "./time_flag.ts";
+import type { TypedTime } from "./time_flag.ts";
 import { allTopics, wholeName } from "./topic_names.ts";
 import type { ListedTopic } from "./topic_names.ts";
 
 /** Words for the special timestamps of ListOffsets. */
 const TIMES: ReadonlyMap<string, number> = new Map([
   ["latest", -1],
+  ["end", -1],
   ["-1", -1],
   ["earliest", -2],
+  ["beginning", -2],
   ["-2", -2],
   ["max-timestamp", -3],
   ["-3", -3],
@@ -38,14 +42,15 @@ export const getOffsetsCommand: Command = {
     time: {
       kind: "text",
       value: "WHEN",
-      help: "latest (default), earliest, max-timestamp, earliest-local, latest-tiered, or a time (below)",
+      help: "latest (default), earliest, max-timestamp, earliest-local, latest-tiered, or a TIME (below)",
     },
     "exclude-internal-topics": { kind: "switch", help: "leave out the broker's own topics" },
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `
 One line a partition: TOPIC:PARTITION:OFFSET; the offset is missing where there is none.
-A time is milliseconds since 1970, or ${DATE_TIME_FORM}.
+
+${TIME_HELP}
 
 Examples:
   millrace get-offsets --topic events --time earliest
@@ -58,14 +63,16 @@ Examples:
 type Wanted = (topic: ListedTopic, partition: number) => boolean;
 
 async function print(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
-  const timestamp = timestampOf(flags.text("time") ?? "latest");
+  const time = timeOf(flags.text("time") ?? "latest");
   const wanted = filterOf(flags);
+  const topics = (await allTopics(cluster))
+    .filter(({ isInternal }) => !isInternal || !flags.switch("exclude-internal-topics"))
+    .map((topic) => ({ topic, partitions: [...topic.leaders.keys()].filter((one) => wanted(topic, one)) }));
+  const timestamp = typeof time === "number" ? time : await timestampIn(cluster, topics, time, terminal);
   const found: { topic: string; partition: number; offset: number | null }[] = [];
   let failures = 0;
-  for (const topic of await allTopics(cluster)) {
-    if (topic.isInternal && flags.switch("exclude-internal-topics")) continue;
-    for (const partition of topic.leaders.keys()) {
-      if (!wanted(topic, partition)) continue;
+  for (const { partitions, topic } of topics) {
+    for (const partition of partitions) {
       try {
         const offset = await listOffset(cluster, topic, partition, timestamp);
         found.push({ topic: topic.name, partition, offset: offset < 0 ? null : offset });
@@ -87,13 +94,10 @@ async function print(cluster: Cluster, flags: Flags, terminal: Terminal): Promis
   return failures === 0 ? 0 : 1;
 }
 
-function timestampOf(text: string): number {
-  const word = TIMES.get(text.toLowerCase());
-  if (word !== undefined) return word;
-  const time = parseTimestamp(text);
-  if (time !== null) return time;
-  const forms = `milliseconds since 1970, or ${DATE_TIME_FORM}`;
-  throw new UsageError(`--time ${text}: give latest, earliest, max-timestamp, ${forms}`);
+/** One of TIMES, or a time. Throws UsageError. */
+function timeOf(text: string): number | TypedTime {
+  const forms = `latest, earliest, max-timestamp, ${TIME_FORMS}${didYouMean(text, TIMES.keys())}`;
+  return TIMES.get(text.toLowerCase()) ?? typedTime(`--time ${text}`, text, forms);
 }
 
 function filterOf(flags: Flags): Wanted {

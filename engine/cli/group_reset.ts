@@ -4,7 +4,13 @@ import { byTopicPartition, committedOffsets, describeGroup } from "../client/gro
 import type { TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST, listOffset } from "../client/offsets.ts";
 import { UsageError } from "../model/errors.ts";
-import { DATE_TIME_FORM, durationText, parseDateTime, parseDuration } from "../model/time_text.ts";
+import {
+  DATE_TIME_FORM,
+  durationText,
+  parseDateTime,
+  parseDuration,
+  parseTimestamp,
+} from "../model/time_text.ts";
 import { typedMs } from "../model/typed_quantity.ts";
 import { existingTopic } from "./connection_flags.ts";
 import { namedPartitions } from "./group_offsets.ts";
@@ -12,6 +18,7 @@ import type { GroupWork } from "./group_work.ts";
 import { offsetLine, readOffsetsFile } from "./offsets_file.ts";
 import type { OffsetLine } from "./offsets_file.ts";
 import { tableText } from "./table.ts";
+import { timestampOf } from "./time_flag.ts";
 
 /** Where to: the way, and what it says for all groups. */
 interface Target {
@@ -42,7 +49,7 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
   const isOfSeveral = groupIds.length > 1;
   const target: Target = {
     way,
-    timestamp: timestampOf(work, way),
+    timestamp: targetTimestamp(work, way),
     lines: way === "from-file" ? readOffsetsFile(way, flags.text(way)!, isOfSeveral) : [],
   };
   const plans = new Map<string, readonly NewOffset[]>();
@@ -157,16 +164,21 @@ async function newOffset(
 }
 
 /** Of the ways that name a time; null for the others. */
-function timestampOf({ clock, flags }: GroupWork, way: string): number | null {
+function targetTimestamp({ clock, flags, terminal }: GroupWork, way: string): number | null {
   // No timestamp is negative: such numbers mean the beginning or the end.
-  if (way === "to-datetime") return Math.max(0, timeOf(flags.text(way)!));
   if (way === "by-duration") return Math.max(0, clock.wallMs() - durationMs(flags.text(way)!));
-  return null;
+  if (way !== "to-datetime") return null;
+  const text = flags.text(way)!;
+  return Math.max(0, timestampOf({ label: `--${way} ${text}`, text, ms: timeOf(text) }, terminal));
 }
 
-/** Throws UsageError. */
+/**
+ * A number needs a unit, or the length of today's seconds or milliseconds: 20260301 must not send a group
+ * back to 1970. Throws UsageError.
+ */
 export function timeOf(text: string): number {
-  const time = parseDateTime(text);
+  const isClearNumber = /^(?:[1-9]\d{9}(?:\d{3}|\.\d+)?|\d+m?s)$/.test(text.trim());
+  const time = isClearNumber ? parseTimestamp(text) : parseDateTime(text);
   if (time !== null) return time;
   throw new UsageError(`--to-datetime ${text}: write a time that exists as ${DATE_TIME_FORM}`);
 }

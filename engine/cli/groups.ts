@@ -3,7 +3,6 @@ import { listGroups } from "../client/groups.ts";
 import type { ListedGroup } from "../client/groups.ts";
 import { SystemClock } from "../io/clock.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
-import { DATE_TIME_FORM } from "../model/time_text.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../wire/api/42_delete_groups.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Command, Flags } from "./command.ts";
@@ -13,6 +12,7 @@ import { deleteOffsets } from "./group_offsets.ts";
 import { resetOffsets } from "./group_reset.ts";
 import type { GroupWork } from "./group_work.ts";
 import { tableText } from "./table.ts";
+import { TIME_HELP } from "./time_flag.ts";
 
 /** `millrace groups`: the flags of kafka-consumer-groups and kafka-groups. */
 export const groupsCommand: Command = {
@@ -56,7 +56,7 @@ export const groupsCommand: Command = {
     "to-current": { kind: "switch", help: "reset to what is committed now" },
     "to-offset": { kind: "text", value: "N", help: "reset to an offset (the nearest that exists)" },
     "shift-by": { kind: "text", value: "N", help: "reset by so many records, back when negative" },
-    "to-datetime": { kind: "text", value: "TIME", help: `reset to a time: ${DATE_TIME_FORM}` },
+    "to-datetime": { kind: "text", value: "TIME", help: "reset to a time (below)" },
     "by-duration": { kind: "text", value: "PnDTnHnMnS", help: "reset to so long ago" },
     "from-file": {
       kind: "text",
@@ -77,6 +77,8 @@ export const groupsCommand: Command = {
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `
+${TIME_HELP}
+
 Examples:
   millrace groups --list
   millrace groups --describe --group billing

@@ -1,12 +1,12 @@
 import { SystemClock } from "../io/clock.ts";
 import { UsageError } from "../model/errors.ts";
-import { DATE_TIME_FORM, parseTimestamp } from "../model/time_text.ts";
 import type { TestBrokerOptions, TestTopics } from "../testing/api.ts";
 import { controlApi, jsonObject } from "../testing/control_api.ts";
 import { testBroker } from "../testing/test_broker.ts";
 import { HOST } from "../testing/test_nodes.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { Signals } from "./signals.ts";
+import { millisecondsOf, typedTime } from "./time_flag.ts";
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -34,7 +34,7 @@ async function run(flags: Flags, _positionals: readonly string[], terminal: Term
   const controlPort = flags.port("control-port") ?? 0;
   const signals = new Signals(new SystemClock());
   const stop = Promise.withResolvers<void>();
-  await using broker = await testBroker(optionsOf(flags));
+  await using broker = await testBroker(optionsOf(flags, terminal));
   const server = listen(controlPort, controlApi(broker, stop.resolve));
   const input = flags.switch("until-eof") ? process.stdin.on("end", stop.resolve).resume() : null;
   const control = `http://${HOST}:${server.port}`;
@@ -46,10 +46,9 @@ async function run(flags: Flags, _positionals: readonly string[], terminal: Term
   return 0;
 }
 
-function optionsOf(flags: Flags): TestBrokerOptions {
+function optionsOf(flags: Flags, terminal: Terminal): TestBrokerOptions {
   const time = flags.text("now");
-  const now = time === undefined ? undefined : parseTimestamp(time);
-  if (now === null) throw new UsageError(`--now ${time}: give milliseconds since 1970, or ${DATE_TIME_FORM}`);
+  const now = time === undefined ? undefined : millisecondsOf(typedTime(`--now ${time}`, time), terminal);
   return {
     topics: jsonObject("--topics", flags.text("topics") ?? "{}") as TestTopics,
     brokers: flags.number("brokers", 1) ?? 1,

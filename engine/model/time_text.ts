@@ -1,39 +1,92 @@
-const DATE_TIME =
-  /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d)(?::(\d\d)(?:\.(\d+))?)?(?:Z|([+-])(\d\d)(?::?(\d\d))?)?$/;
+import { parseZone } from "./time_zone_text.ts";
+
+const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+
+const YEAR = String.raw`(?<year>\d{4})`;
+const MONTH = `(?<month>${MONTHS.join("|")})`;
+const DAY = String.raw`(?<day>\d\d?)`;
+const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? )?";
+const CLOCK = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?` +
+  String.raw`(?: ?(?<half>[ap]m))?(?: ?(?<zone>[a-z]{1,4}|(?:utc|gmt)?[+-][\d:]+))?`;
+
+const DATE_TIME_FORMS: readonly string[] = [
+  String.raw`${YEAR}-(?<month>\d\d)-(?<day>\d\d)(?:[T ]${CLOCK})?`, // ISO 8601, RFC 3339, the web UI
+  `${WEEKDAY}${MONTH} ${DAY} ${CLOCK} ${YEAR}`, // date
+  `${WEEKDAY}${DAY} ${MONTH} ${CLOCK} ${YEAR}`, // date in en_GB
+  `${WEEKDAY}${DAY} ${MONTH} ${YEAR} ${CLOCK}`, // date -R, and date in en_US
+];
+
+export interface DateTime {
+  /** Since 1970. */
+  readonly ms: number;
+  /** False: it was read as UTC. */
+  readonly hasZone: boolean;
+}
 
 /** How `parseDateTime` wants it, for messages and help. */
 export const DATE_TIME_FORM = "YYYY-MM-DDTHH:mm:SS.sss, in UTC unless a zone such as +02:00 follows";
 
 /**
- * Milliseconds since 1970 of a date and time as in ISO 8601, in UTC unless it names a zone. Null for any
- * other text, and for a time that no calendar or clock shows: 30 February, 24:00.
+ * A date and time as in ISO 8601 or as `date` prints it in English, in UTC unless it names a zone. Null for
+ * any other text, and for a time that no calendar or clock shows: 30 February, 24:00.
  */
-export function parseDateTime(text: string): number | null {
-  const match = DATE_TIME.exec(text);
-  if (match === null) return null;
-  const fields = match.slice(1, 7).map((field) => Number(field ?? 0)) as [
-    number, number, number, number, number, number,
-  ];
-  const [year, month, day, hour, minute, second] = fields;
-  const date = new Date(Date.UTC(year, month - 1, day, hour, minute, second));
+export function readDateTime(text: string): DateTime | null {
+  const tidy = text.trim().replace(/\s+/g, " ");
+  const parts: Partial<Record<string, string>> | undefined = DATE_TIME_FORMS
+    .map((form) => new RegExp(`^${form}$`, "i").exec(tidy)?.groups)
+    .find((groups) => groups !== undefined);
+  if (parts === undefined) return null;
+  const numberOf = (name: string): number => Number(parts[name] ?? 0);
+  const month = MONTHS.indexOf(parts["month"]!.toLowerCase()) + 1 || numberOf("month");
+  const hour = hourOfDay(numberOf("hour"), parts["half"]);
+  const fields = [numberOf("year"), month, numberOf("day"), hour, numberOf("minute"), numberOf("second")];
+  const date = new Date(Date.UTC(numberOf("year"), month - 1, ...fields.slice(2)));
   // What does not exist came out as another time.
   const shown = [
     date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate(),
     date.getUTCHours(), date.getUTCMinutes(), date.getUTCSeconds(),
   ];
   if (fields.some((field, index) => field !== shown[index])) return null;
-  const [zoneHours, zoneMinutes] = [Number(match[9] ?? 0), Number(match[10] ?? 0)];
-  if (zoneHours >= HOURS_PER_DAY || zoneMinutes >= MINUTES_PER_HOUR) return null;
-  const ms = msOfFraction(match[7]);
-  const ahead = (zoneHours * MINUTES_PER_HOUR + zoneMinutes) * MS_PER_MINUTE;
-  return date.getTime() + ms - (match[8] === "-" ? -ahead : ahead);
+  const zone = parts["zone"];
+  const minutesAhead = zone === undefined ? 0 : parseZone(zone, -date.getTimezoneOffset());
+  if (minutesAhead === null) return null;
+  const ms = date.getTime() + msOfFraction(parts["fraction"]) - minutesAhead * MS_PER_MINUTE;
+  return { ms, hasZone: zone !== undefined };
 }
 
-/** A time of a record: milliseconds since 1970 in digits, or a date and time. Null: neither. */
+/** Milliseconds since 1970 of what `readDateTime` reads. */
+export function parseDateTime(text: string): number | null {
+  return readDateTime(text)?.ms ?? null;
+}
+
+/** NaN for an hour that a 12-hour clock does not show. */
+function hourOfDay(hour: number, half: string | undefined): number {
+  if (half === undefined) return hour;
+  if (hour < 1 || hour > 12) return Number.NaN;
+  return hour % 12 + (half.toLowerCase() === "pm" ? 12 : 0);
+}
+
+/** Ten digits, as `date +%s` prints from 2001 to 2286. As milliseconds they would be in early 1970. */
+export function isUnixSeconds(text: string): boolean {
+  return /^[1-9]\d{9}$/.test(text.trim());
+}
+
+/**
+ * A time of a record in milliseconds since 1970, from a date and time or a number. The number is milliseconds
+ * unless it has ten digits before any point, or the unit `s`. Null: neither.
+ */
 export function parseTimestamp(text: string): number | null {
-  const ms = text.trim() === "" ? Number.NaN : Number(text);
-  const time = Number.isNaN(ms) ? parseDateTime(text) : ms;
+  const time = timeOfNumber(text.trim()) ?? parseDateTime(text);
   return time !== null && Number.isSafeInteger(time) && time >= 0 ? time : null;
+}
+
+function timeOfNumber(text: string): number | null {
+  const [, whole, fraction, unit] = /^(\d+)(?:\.(\d+))?(s)?$/.exec(text) ?? [];
+  if (whole !== undefined && (unit !== undefined || isUnixSeconds(whole))) {
+    return Number(whole) * MS_PER_SECOND + msOfFraction(fraction);
+  }
+  const ms = Number(text.replace(/(?<=\d)ms$/, ""));
+  return text === "" || Number.isNaN(ms) ? null : ms;
 }
 
 const MS_PER_SECOND = 1000;

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { parseConfigValue } from "../../engine/model/config_definition.ts";
 import { durationText, parseDateTime, parseDuration, parseTimestamp } from "../../engine/model/time_text.ts";
+import { parseZone } from "../../engine/model/time_zone_text.ts";
 import { TOPIC_CONFIGS } from "../../engine/model/topic_config.ts";
 import { plainNumber, typedMs } from "../../engine/model/typed_quantity.ts";
 
@@ -15,6 +16,17 @@ describe("a date and time", () => {
     ["2026-03-01T00:00:00.000-0530", Date.UTC(2026, 2, 1, 5, 30)],
     ["2026-03-01T00:00:00.000+08", Date.UTC(2026, 1, 28, 16)],
     ["1969-12-31T23:59:59.999Z", -1],
+    ["2026-03-01", Date.UTC(2026, 2, 1)],
+    ["2026-03-01 10:20:30.456", Date.UTC(2026, 2, 1, 10, 20, 30, 456)],
+    ["2026-03-01 19:20:30.456 +09:00", Date.UTC(2026, 2, 1, 10, 20, 30, 456)],
+    ["2026-03-01 10:20:30.456 UTC", Date.UTC(2026, 2, 1, 10, 20, 30, 456)],
+    ["2026-03-01T10:20:30,456789123+00:00", Date.UTC(2026, 2, 1, 10, 20, 30, 456)],
+    ["Sun Mar  1 10:20:30 UTC 2026\n", Date.UTC(2026, 2, 1, 10, 20, 30)],
+    ["Sun Mar  1 12:20:30 AM CET 2026", Date.UTC(2026, 1, 28, 23, 20, 30)],
+    ["Sun Mar  1 10:20:30 -03 2026", Date.UTC(2026, 2, 1, 13, 20, 30)],
+    ["Sun  1 Mar 10:20:30 GMT 2026", Date.UTC(2026, 2, 1, 10, 20, 30)],
+    ["Sun 01 Mar 2026 01:20:30 PM EST", Date.UTC(2026, 2, 1, 18, 20, 30)],
+    ["Sun, 01 Mar 2026 10:20:30 +0545", Date.UTC(2026, 2, 1, 4, 35, 30)],
   ])("is read: %s", (text, expected) => {
     expect(parseDateTime(text)).toBe(expected);
   });
@@ -22,7 +34,8 @@ describe("a date and time", () => {
   test.each([
     "2026-02-30T00:00:00.000", "2026-11-31T00:00:00.000Z", "2026-02-29T00:00:00.000", "2026-00-10T00:00:00.000",
     "2026-13-01T00:00:00.000", "2026-01-01T24:00:00.000", "2026-01-01T10:60:00.000", "2026-01-01T10:00:60.000",
-    "2026-01-01T00:00:00.000+24:00", "2026-01-01", "2026-01-01 10:00:00", "01.02.2026T00:00", "yesterday", "",
+    "2026-01-01T00:00:00.000+24:00", "01.02.2026T00:00", "yesterday", "",
+    "01/02/2026 10:00", "Mon Feb 30 10:00:00 UTC 2026", "Sun Mar 1 13:00:00 PM UTC 2026", "2026-03-01 10:00 XYZ",
   ])("is none: %s", (text) => {
     expect(parseDateTime(text)).toBeNull();
   });
@@ -31,6 +44,15 @@ describe("a date and time", () => {
     expect(["1700000000000", "0", "1970-01-01T00:00:01Z"].map(parseTimestamp)).toEqual([1700000000000, 0, 1000]);
     expect(["", "-1", "1.5", "1969-12-31T23:59:59.999Z", "2026-02-30T00:00Z"].map(parseTimestamp))
       .toEqual([null, null, null, null, null]);
+  });
+
+  test("ten digits are Unix seconds, unless a unit says otherwise", () => {
+    expect(["1700000000", "1700000000.123456789", "5s", "1700000000ms", "999999999", "1e3"].map(parseTimestamp))
+      .toEqual([1700000000000, 1700000000123, 5000, 1700000000, 999999999, 1000]);
+  });
+
+  test("an abbreviation of several zones is known only in one of them", () => {
+    expect([480, -360, 0].map((local) => parseZone("CST", local))).toEqual([480, -360, null]);
   });
 });
 
