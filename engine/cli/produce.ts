@@ -5,28 +5,28 @@ import { counted } from "../bench/units.ts";
 import { BatchSender, RecordTooLarge } from "../client/batch_sender.ts";
 import type { Cluster, TopicPlace } from "../client/cluster.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import { partitionOfKey } from "../client/partitioner.ts";
 import { topicConfigs } from "../client/topic_configs.ts";
 import { topicToWrite } from "../client/topic_wait.ts";
 import { SystemClock } from "../io/clock.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import { NativeCodecs } from "../io/compression.ts";
-import { SystemRandom } from "../io/random.ts";
 import { Codec, parseCodec } from "../model/compression.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
-import type { RecordInput } from "../model/records.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { CONNECTION_FLAGS, missingTopic, withCluster } from "./connection_flags.ts";
+import { JsonToRecords } from "./json_to_records.ts";
 import { LineSplitter } from "./lines.ts";
 import { LinesToRecords } from "./lines_to_records.ts";
+import type { LineReader } from "./lines_to_records.ts";
+import { partitionChooser } from "./partition_choice.ts";
+import type { PartitionChooser } from "./partition_choice.ts";
 import { Progress } from "./progress.ts";
 import { Signals } from "./signals.ts";
 
 /** What topics take by default: the larger, the less often a partition is waited for. */
 const BATCH_BYTES_DEFAULT = 1024 * 1024;
 const READ_BYTES = 1024 * 1024;
-/** Records without a key change partition after so many, so that batches stay large. */
-const STICKY_RECORDS = 1_000;
+const TOPIC_CONFIGS = ["max.message.bytes", "message.timestamp.type", "retention.ms", "cleanup.policy"];
 
 /** How long a line from a pipe or a terminal waits for others to share its batch. */
 const LINGER_MS = 100;
@@ -84,7 +84,9 @@ export const produceCommand: Command = {
       value: "BYTES",
       help: `bytes of a batch before compression (default ${BATCH_BYTES_DEFAULT})`,
     },
-    json: { kind: "switch", help: "print what was written as JSON" },
+    "from-json": { kind: "switch", help: "each line is a record as `consume --json` prints it" },
+    "keep-partitions": { kind: "switch", help: "with --from-json: write to the partition that a line names" },
+    json: { kind: "switch", help: "print how many records were written as JSON (for input: --from-json)" },
   },
   notes: `
 A line ends at a newline, which is not part of it; nothing else is changed. Without FILE, or with -,
@@ -94,9 +96,13 @@ starts again has not acknowledged is sent again for two minutes, and is there on
 before an error stays. A line that is too long for the topic (max.message.bytes) is such an error: the lines
 before it are written, those after it are not.
 
+With --from-json a line gives key, value, headers and timestamp; only "value" is required. A record goes to
+the partition of its key; those without a key that shared a partition share one again.
+
 Examples:
   echo hello | millrace produce --topic events
-  millrace produce --topic events --compression zstd --key-separator : lines.txt`,
+  millrace produce --topic events --compression zstd --key-separator : lines.txt
+  millrace consume -t events --from-beginning -e --json | millrace produce -t copy --from-json`,
   run: (flags, positionals, terminal) =>
     withCluster(flags, (cluster) => produce(cluster, flags, positionals, terminal)),
 };
@@ -115,7 +121,7 @@ async function produce(
     progress.end(); // else it would stand behind the bar
     terminal.error(`millrace: ${text}\n`);
   };
-  const records = new LinesToRecords(flags);
+  const records = readerOf(flags);
   const wantedBytes = flags.number("batch-size", 1) ?? BATCH_BYTES_DEFAULT;
   const options = {
     codecs: new NativeCodecs(),
@@ -127,17 +133,19 @@ async function produce(
   };
   const input = await openInput(positionals[0]);
   const topic = await createdTopic(cluster, name, clock);
-  const batchBytes = Math.min(wantedBytes, await maxBatchBytes(cluster, name));
+  const configs = await topicConfigs(cluster, name, TOPIC_CONFIGS);
+  // Who may not ask what the topic takes sends batches that are refused again, in parts.
+  const batchBytes = Math.min(wantedBytes, Number(configs.get("max.message.bytes") ?? wantedBytes));
   const sender = new BatchSender(cluster, topic, { ...options, batchBytes });
   const choose = partitionChooser(topic, flags);
   const lines = new LineSplitter();
-  const stop = stopOf({ clock, lines, sender, say });
+  const stop = stopOf({ clock, lines, records, sender, say });
   const sending = { input, sender, progress, lines, records, choose, clock, stop };
   const { count, isWhole } = await send(sending);
-  for (const remark of records.remarks()) say(remark);
+  for (const remark of records.remarks({ name, configs, nowMs: clock.wallMs() })) say(remark);
   const isPart = !isWhole && input.bytes > 0;
   if (isPart) {
-    say(`stopped: only the first ${counted(count, "line")} of ${positionals[0]} went to ${name}`);
+    say(`stopped: only the first ${counted(lines.count, "line")} of ${positionals[0]} went to ${name}`);
   } else if (!isWhole && lines.isWithinLine) {
     say("stopped within a line: it was left out");
   }
@@ -148,15 +156,19 @@ async function produce(
   return isPart ? 1 : 0;
 }
 
-type Stopping = Pick<Sending, "clock" | "lines" | "sender"> & { readonly say: (text: string) => void };
+type Stopping = Pick<Sending, "clock" | "lines" | "records" | "sender"> & {
+  readonly say: (text: string) => void;
+};
 
 /** A first Ctrl-C ends the input, not the program: what was read is sent. Who has to wait for it is told. */
-function stopOf({ clock, lines, sender, say }: Stopping): Promise<unknown> {
-  const unsent = (): string => `not written yet: ${counted(lines.count - sender.acknowledged, "line")}`;
+function stopOf({ clock, lines, records, sender, say }: Stopping): Promise<unknown> {
+  // Lines that held no record are not waited for.
+  const left = (): number => lines.count - (records.lineOf(sender.acknowledged) - 1);
+  const unsent = (): string => `not written yet: ${counted(left(), "line")}`;
   const leaving = (): void => say(`left, ${unsent()} (${acknowledgedBy(sender)})`);
   const stop = new Signals(clock, leaving).first;
   const tell = (): void => {
-    if (lines.count > sender.acknowledged) say(`${unsent()}: sending; press Ctrl-C again to leave without`);
+    if (left() > 0) say(`${unsent()}: sending; press Ctrl-C again to leave without`);
   };
   void stop.then(() => clock.after(TELL_OF_WAIT_MS, tell));
   return stop;
@@ -167,23 +179,24 @@ interface Sending {
   readonly sender: BatchSender;
   readonly progress: Progress;
   readonly lines: LineSplitter;
-  readonly records: LinesToRecords;
-  readonly choose: (record: RecordInput) => number;
+  readonly records: LineReader;
+  readonly choose: PartitionChooser;
   readonly clock: Clock;
   /** Resolves when no more input is wanted. */
   readonly stop: Promise<unknown>;
 }
 
 /**
- * Sends every line; returns how many, and whether the input came to its end. An error says how many need
- * not be sent again.
+ * Sends every line; returns how many records, and whether the input came to its end. An error says how many
+ * need not be sent again.
  */
 async function send(sending: Sending): Promise<{ count: number; isWhole: boolean }> {
   const { input, sender, progress, lines, records, choose } = sending;
   let [bytes, isWhole] = [0, false];
+  const lastLine = (): number => records.lineOf(records.count - 1);
   const add = (line: Uint8Array): Promise<void> | null => {
     const record = records.recordOf(line);
-    return sender.add(choose(record), record);
+    return record === null ? null : sender.add(choose(record, lastLine), record);
   };
   try {
     for await (const chunk of chunksInTime(sending)) {
@@ -202,11 +215,11 @@ async function send(sending: Sending): Promise<{ count: number; isWhole: boolean
     const last = isWhole ? lines.end() : null; // of a line that was cut off a part would be stored
     if (last !== null) await add(last);
     await sender.flush();
-    return { count: lines.count, isWhole };
+    return { count: records.count, isWhole };
   } catch (error) {
     if (!isForPeople(error)) throw error;
     await sender.flush().catch(() => {}); // what was read before an error of the input; else nothing more
-    const line = error instanceof RecordTooLarge ? `line ${error.place + 1} is too long: ` : "";
+    const line = error instanceof RecordTooLarge ? `line ${records.lineOf(error.place)} is too long: ` : "";
     throw new UsageError(`${line}${error.message} (${acknowledgedBy(sender)})`, { cause: error });
   } finally {
     progress.end();
@@ -280,12 +293,6 @@ async function createdTopic(cluster: Cluster, name: string, clock: Clock): Promi
   }
 }
 
-/** What the topic takes. Who may not ask for it sends batches that are refused again, in parts. */
-async function maxBatchBytes(cluster: Cluster, topic: string): Promise<number> {
-  const name = "max.message.bytes";
-  return Number((await topicConfigs(cluster, topic, [name])).get(name) ?? Number.POSITIVE_INFINITY);
-}
-
 interface Input {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** 0: nobody knows. */
@@ -322,16 +329,12 @@ function acksOf(flags: Flags): 0 | 1 | -1 {
   throw new UsageError(`--acks ${text}: give all, 1 or 0`);
 }
 
-function partitionChooser(topic: TopicPlace, flags: Flags): (record: RecordInput) => number {
-  const count = topic.leaders.length;
-  const fixed = flags.number("partition", 0);
-  if (fixed !== undefined) {
-    if (fixed >= count) throw new UsageError(`--partition ${fixed}: ${topic.name} has ${count}, from 0`);
-    return () => fixed;
+/** Throws UsageError. */
+function readerOf(flags: Flags): LineReader {
+  const isJson = flags.switch("from-json");
+  if (flags.switch("keep-partitions")) {
+    if (!isJson) throw new UsageError("--keep-partitions needs --from-json: other lines name no partition");
+    if (flags.has("partition")) throw new UsageError("--keep-partitions or --partition: give one of them");
   }
-  // From anywhere: many short runs should not all write to the first.
-  let without = new SystemRandom().below(count) * STICKY_RECORDS;
-  return (record) => record.key == null
-    ? Math.floor(without++ / STICKY_RECORDS) % count
-    : partitionOfKey(record.key, count);
+  return isJson ? new JsonToRecords(flags) : new LinesToRecords(flags);
 }

@@ -1,5 +1,6 @@
 import type { StoredRecord } from "../model/records.ts";
 import type { Terminal } from "./command.ts";
+import { recordJson } from "./record_json.ts";
 
 /** Handed to standard output at once: enough for a system call to be worth it. */
 const PIECE_BYTES = 256 * 1024;
@@ -44,7 +45,6 @@ export class RecordsOutput {
 export type RecordFormat = (record: StoredRecord, partition: number, output: RecordsOutput) => void;
 
 const utf8 = new TextEncoder();
-const fromUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const NEWLINE = utf8.encode("\n");
 const NULL = utf8.encode("null");
 
@@ -61,27 +61,7 @@ export function plainFormat(keySeparator: string | null): RecordFormat {
   };
 }
 
-/** An object a line. Bytes that are no UTF-8 come as `{"base64": "..."}`, so that none is lost. */
+/** An object a line. */
 export function jsonFormat(topic: string): RecordFormat {
-  return ({ headers, key, offset, timestamp, value }, partition, output) => {
-    const line = {
-      topic,
-      partition,
-      offset,
-      timestamp,
-      key: jsonBytes(key),
-      value: jsonBytes(value),
-      headers: headers.map((header) => [header.key, jsonBytes(header.value)]),
-    };
-    output.add(utf8.encode(`${JSON.stringify(line)}\n`));
-  };
-}
-
-function jsonBytes(bytes: Uint8Array | null): string | { base64: string } | null {
-  if (bytes === null) return null;
-  try {
-    return fromUtf8.decode(bytes);
-  } catch {
-    return { base64: bytes.toBase64() };
-  }
+  return (record, partition, output) => output.add(utf8.encode(`${recordJson(topic, partition, record)}\n`));
 }
