@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { printable } from "../base/printable.ts";
 import { SystemClock } from "../io/clock.ts";
 import { NativeCodecs } from "../io/compression.ts";
 import type { Disk } from "../io/disk.ts";
@@ -80,7 +81,7 @@ function checkOne(
 
 function lineOf({ severity, path, position, message }: Problem): string {
   const where = position === undefined ? "" : ` at byte ${position.start}`;
-  return `${severity}: ${path}${where}: ${message}`;
+  return printable(`${severity}: ${path}${where}: ${message}`);
 }
 
 function summary(dir: string, errors: number, warnings: number): string {

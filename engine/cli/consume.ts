@@ -79,8 +79,9 @@ stop at, or at the present end. Give it twice for both; e@TIME alone starts at t
 
 ${TIME_HELP}
 
-Values are written as they are, each followed by a newline; null is the word null. In JSON, bytes that
-are no UTF-8 stand as {"base64": "..."}. Records of one partition keep their order.
+Values are written as they are, each followed by a newline; null is the word null. Only on a terminal are
+control characters escaped. In JSON, bytes that are no UTF-8 stand as {"base64": "..."}, and
+\`millrace produce --from-json\` writes the records again. Records of one partition keep their order.
 
 Examples:
   millrace consume --topic events --from-beginning --exit-at-end

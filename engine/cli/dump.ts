@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { printable } from "../base/printable.ts";
 import { NativeCodecs } from "../io/compression.ts";
 import { systemDisk } from "../io/disk_system.ts";
 import { dumpFile } from "../log/dump/dump.ts";
@@ -32,6 +33,7 @@ export const dumpCommand: Command = {
   notes: `
 Files: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint, the *-offset-checkpoint files and
 leader-epoch-checkpoint. Reads without a lock and changes nothing. To verify indexes: \`millrace check\`.
+Line breaks and other control characters are escaped (\\n, \\u001b): \`millrace consume\` gives the exact bytes.
 In JSON, hashes and other integers beyond 2^53 lose their last digits.
 
 Examples:
@@ -81,7 +83,7 @@ function decoderOf(flags: Flags): Partial<DumpOptions> {
 
 async function print(lines: readonly string[], terminal: Terminal): Promise<void> {
   if (lines.length === 0) return;
-  terminal.out(`${lines.join("\n")}\n`);
+  terminal.out(`${lines.map(printable).join("\n")}\n`);
   await terminal.drained();
 }
 

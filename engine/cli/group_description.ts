@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
 import { byTopicPartition, committedOffsets, describeGroup } from "../client/groups.ts";
@@ -27,14 +28,15 @@ export async function describeGroups(work: GroupWork, groupIds: readonly string[
   const views: unknown[] = [];
   for (const groupId of groupIds) {
     const group = await describeGroup(cluster, clock, groupId);
+    const name = printable(groupId);
     if (group === null) {
       failures++;
       terminal.error(
-        `millrace: there is no group ${groupId}: \`millrace groups --list\` names those that exist\n`,
+        `millrace: there is no group ${name}: \`millrace groups --list\` names those that exist\n`,
       );
       continue;
     }
-    if (isRebalancing(group)) terminal.error(`Warning: Consumer group '${groupId}' is rebalancing.\n`);
+    if (isRebalancing(group)) terminal.error(`Warning: Consumer group '${name}' is rebalancing.\n`);
     const { rows, text } = await viewOf(work, group);
     if (flags.switch("json")) views.push({ ...group, offsets: rows });
     else terminal.out(`\n${text}`);
@@ -57,8 +59,7 @@ async function viewOf(
   if (flags.switch("members")) return { text: membersText(group, flags.switch("verbose")), rows: [] };
   if (group.type === "share") return shareView(work, group);
   const rows = await offsetRows(work, group);
-  const note =
-    group.members.length === 0 ? `Consumer group '${group.groupId}' has no active members.\n\n` : "";
+  const note = group.members.length === 0 ? `${noMembersText(group)}\n` : "";
   return { text: note + offsetsText(rows, flags.switch("verbose")), rows };
 }
 
@@ -158,8 +159,12 @@ function offsetsText(rows: readonly OffsetRow[], verbose: boolean): string {
   );
 }
 
+function noMembersText({ groupId }: DescribedGroup): string {
+  return `Consumer group '${printable(groupId)}' has no active members.\n`;
+}
+
 function membersText(group: DescribedGroup, verbose: boolean): string {
-  if (group.members.length === 0) return `Consumer group '${group.groupId}' has no active members.\n`;
+  if (group.members.length === 0) return noMembersText(group);
   const head = ["GROUP", "CONSUMER-ID", "INSTANCE-ID", "HOST", "CLIENT-ID", "#PARTITIONS"];
   if (verbose) head.push("CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT");
   const rows = group.members.map((member) => {

@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import { commit } from "../client/group_commit.ts";
 import type { NewOffset } from "../client/group_commit.ts";
 import { byTopicPartition, committedOffsets, describeGroup } from "../client/groups.ts";
@@ -50,7 +51,7 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
   const target: Target = {
     way,
     timestamp: targetTimestamp(work, way),
-    lines: way === "from-file" ? readOffsetsFile(way, flags.text(way)!, isOfSeveral) : [],
+    lines: way === "from-file" ? readOffsetsFile(way, flags.text(way)!, groupIds) : [],
   };
   const plans = new Map<string, readonly NewOffset[]>();
   for (const groupId of groupIds) {
@@ -83,7 +84,8 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
 async function requireNoMembers({ clock, cluster }: GroupWork, groupId: string): Promise<void> {
   const group = await describeGroup(cluster, clock, groupId);
   if (group === null || group.members.length === 0) return;
-  throw new UsageError(`group ${groupId} is ${group.state} and has members: stop its consumers first`);
+  const name = printable(groupId);
+  throw new UsageError(`group ${name} is ${group.state} and has members: stop its consumers first`);
 }
 
 async function plan(work: GroupWork, groupId: string, target: Target): Promise<NewOffset[]> {
@@ -94,7 +96,7 @@ async function plan(work: GroupWork, groupId: string, target: Target): Promise<N
   if (named.length === 0) {
     throw new UsageError(
       flags.switch("all-topics")
-        ? `group ${groupId} has committed no offsets: name the topics with --topic`
+        ? `group ${printable(groupId)} has committed no offsets: name the topics with --topic`
         : "say of which topics: --topic NAME[:PARTITION,...] or --all-topics",
     );
   }
@@ -117,7 +119,7 @@ async function offsetsOfFile(
   const own = lines.filter(({ group }) => group === null || group === groupId);
   const file = flags.text("from-file")!;
   if (own.length === 0) {
-    terminal.error(`millrace: ${file} has no line of group ${groupId}: it stays as it is\n`);
+    terminal.error(`millrace: ${file} has no line of group ${printable(groupId)}: it stays as it is\n`);
   }
   const planned: NewOffset[] = [];
   for (const { offset, partition, topic } of own) {

@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import { GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing } from "../client/coordinators.ts";
 import { listGroups } from "../client/groups.ts";
 import type { ListedGroup } from "../client/groups.ts";
@@ -120,7 +121,7 @@ async function list(work: GroupWork): Promise<number> {
       ),
     );
   } else {
-    terminal.out(groups.map(({ groupId }) => `${groupId}\n`).join(""));
+    terminal.out(groups.map(({ groupId }) => `${printable(groupId)}\n`).join(""));
   }
   return 0;
 }
@@ -207,7 +208,7 @@ async function deleteGroups(work: GroupWork): Promise<number> {
     }
   }
   if (deleted.length > 0) {
-    const names = deleted.map((id) => `'${id}'`).join(", ");
+    const names = deleted.map((id) => `'${printable(id)}'`).join(", ");
     terminal.out(`Deletion of requested consumer groups (${names}) was successful.\n`);
   }
   return failures === 0 ? 0 : 1;

@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
 import { SCRAM_NUMBERS } from "../io/scram_keys.ts";
@@ -45,7 +46,7 @@ export async function alterLogins(
     );
     refuseError(results[0]!.errorCode, `user ${name}`, results[0]!.errorMessage);
   }
-  terminal.out(`Completed updating the passwords of user ${name}.\n`);
+  terminal.out(`Completed updating the passwords of user ${printable(name)}.\n`);
   return others;
 }
 
@@ -68,6 +69,7 @@ export async function describeLogins(
     if (errorCode === ErrorCode.RESOURCE_NOT_FOUND) continue; // he may have quotas alone
     refuseError(errorCode, `user ${name}`, errorMessage);
     const each = credentialInfos.map((info) => `${names.get(info.mechanism)}=iterations=${info.iterations}`);
-    terminal.out(`SCRAM credential configs for user-principal '${name}' are ${each.join(", ")}\n`);
+    const principal = `user-principal '${printable(name)}'`;
+    terminal.out(`SCRAM credential configs for ${principal} are ${each.join(", ")}\n`);
   }
 }

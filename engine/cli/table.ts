@@ -1,5 +1,8 @@
+import { printable } from "../base/printable.ts";
+
 /** Rows below a head, every column as wide as its widest cell. The last column is not padded. */
-export function tableText(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function tableText(head: readonly string[], given: readonly (readonly string[])[]): string {
+  const rows = given.map((row) => row.map(printable));
   const widths = head.map((title, column) =>
     Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
   );

@@ -1,4 +1,5 @@
 import { writeSync } from "node:fs";
+import { printableLines } from "../base/printable.ts";
 import type { Terminal } from "./command.ts";
 import { systemReason } from "./system_reason.ts";
 
@@ -23,7 +24,13 @@ const STANDARD_ERROR = 2;
 /** A pipe takes so much as a whole or not at all (PIPE_BUF). */
 const WRITTEN_AT_ONCE_BYTES_MAX = 4096;
 
-/** Standard output and standard error of this process. */
+/** How a progress line starts: back to the first column, and perhaps erasing the line. */
+const REDRAW = /^\r(?:\x1b\[K)?/;
+
+/**
+ * Standard output and standard error of this process. Text is written with its control characters escaped,
+ * except line feeds and tabs. Bytes are written as they are, unless a terminal would interpret them.
+ */
 export class ProcessTerminal implements Terminal {
   #failure: Error | null = null;
   #mayContinue: PromiseWithResolvers<void> | null = null;
@@ -31,6 +38,8 @@ export class ProcessTerminal implements Terminal {
   #newestWrite: PromiseWithResolvers<void> | null = null;
   #isWatched = false;
   #isErrorWatched = false;
+  /** Keeps a character that is split between two writes. */
+  #screenDecoder: TextDecoder | null = null;
   /** Of standard error. When they are used up, or one was not taken, all goes to the runtime's stream. */
   #firstBytesLeft = WRITTEN_AT_ONCE_BYTES_MAX;
 
@@ -39,9 +48,9 @@ export class ProcessTerminal implements Terminal {
   }
 
   out(text: string | Uint8Array): void {
-    let rest = text;
+    let rest = this.#shown(text);
     if (!this.#isWatched) {
-      rest = restOfWriteAtOnce(STANDARD_OUTPUT, text);
+      rest = restOfWriteAtOnce(STANDARD_OUTPUT, rest);
       if (rest.length === 0) return;
       this.#watch();
     }
@@ -55,7 +64,9 @@ export class ProcessTerminal implements Terminal {
     if (!mayContinue) this.#mayContinue ??= Promise.withResolvers();
   }
 
-  error(text: string): void {
+  error(given: string): void {
+    const redraw = REDRAW.exec(given)?.[0] ?? "";
+    const text = redraw + printableLines(given.slice(redraw.length));
     // Not more: a broker must not hang on a pipe that nobody reads.
     this.#firstBytesLeft -= Buffer.byteLength(text);
     const rest = this.#firstBytesLeft < 0 ? text : restOfWriteAtOnce(STANDARD_ERROR, text);
@@ -74,6 +85,13 @@ export class ProcessTerminal implements Terminal {
   async finished(): Promise<void> {
     await this.#newestWrite?.promise;
     if (this.#failure !== null) throw this.#failure;
+  }
+
+  #shown(output: string | Uint8Array): string | Uint8Array {
+    if (typeof output === "string") return printableLines(output);
+    if (!process.stdout.isTTY) return output;
+    this.#screenDecoder ??= new TextDecoder();
+    return printableLines(this.#screenDecoder.decode(output, { stream: true }));
   }
 
   /**

@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
 import { UsageError } from "../model/errors.ts";
@@ -126,7 +127,7 @@ function topicText(
 ): string {
   const { configs, name, partitions, topicId } = topic;
   const adding = underWay.get(nameOf({ topic: name, partition: 0 }))?.addingReplicas.length ?? 0;
-  const own = Object.entries(configs).map(([key, value]) => `${key}=${value}`);
+  const own = Object.entries(configs).map(([key, value]) => printable(`${key}=${value}`));
   return `Topic: ${name}\tTopicId: ${topicId}\tPartitionCount: ${partitions.length}\t` +
     `ReplicationFactor: ${(partitions[0]?.replicaNodes.length ?? 0) - adding}\tConfigs: ${own.join(",")}\n`;
 }

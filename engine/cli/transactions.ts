@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Client } from "../client/client.ts";
 import type { Cluster } from "../client/cluster.ts";
 import {
@@ -361,7 +362,8 @@ async function forceTerminate(cluster: Cluster, flags: Flags, terminal: Terminal
     );
     refuseError(answer.errorCode, `transactional id ${id}`);
   });
-  terminal.out(`Fenced every producer of transactional id ${id}; an open transaction is aborted.\n`);
+  const name = printable(id);
+  terminal.out(`Fenced every producer of transactional id ${name}; an open transaction is aborted.\n`);
   return 0;
 }
 

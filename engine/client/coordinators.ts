@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Clock } from "../io/clock.ts";
 import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError } from "../model/errors.ts";
@@ -74,5 +75,5 @@ export function isAbsentGroup(code: number): boolean {
 /** Throws KafkaError for any code but NONE. */
 export function refuseError(code: number, what: string, message: string | null = null): void {
   if (code === ErrorCode.NONE) return;
-  throw new KafkaError(code as ErrorCode, `${what}: ${message || findErrorMessage(code)}`);
+  throw new KafkaError(code as ErrorCode, printable(`${what}: ${message || findErrorMessage(code)}`));
 }
