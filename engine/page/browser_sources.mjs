@@ -7,6 +7,7 @@ import dom from "./browser/dom.ts" with { type: "text" };
 import format from "./browser/format.ts" with { type: "text" };
 import group from "./browser/group.ts" with { type: "text" };
 import groups from "./browser/groups.ts" with { type: "text" };
+import headers_text from "./browser/headers_text.ts" with { type: "text" };
 import login from "./browser/login.ts" with { type: "text" };
 import main from "./browser/main.ts" with { type: "text" };
 import message from "./browser/message.ts" with { type: "text" };
@@ -14,6 +15,7 @@ import messages from "./browser/messages.ts" with { type: "text" };
 import overview from "./browser/overview.ts" with { type: "text" };
 import parts from "./browser/parts.ts" with { type: "text" };
 import place from "./browser/place.ts" with { type: "text" };
+import produce from "./browser/produce.ts" with { type: "text" };
 import reset from "./browser/reset.ts" with { type: "text" };
 import server from "./browser/server.ts" with { type: "text" };
 import settings from "./browser/settings.ts" with { type: "text" };
@@ -24,8 +26,8 @@ import index from "./browser/index.html" with { type: "text" };
 import style from "./browser/page.css" with { type: "text" };
 
 export const SCRIPTS = {
-  charts, cluster, dialogs, dom, format, group, groups, login, main, message, messages, overview, parts,
-  place, reset, server, settings, topic, topics,
+  charts, cluster, dialogs, dom, format, group, groups, headers_text, login, main, message, messages,
+  overview, parts, place, produce, reset, server, settings, topic, topics,
 };
 
 export const FILES = new Map([

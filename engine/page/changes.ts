@@ -64,8 +64,9 @@ export async function deleteGroup(visit: Visit, { group }: Ask<"deleteGroup">): 
 
 export async function produce(visit: Visit, ask: Ask<"produce">): Promise<Answer<"produce">> {
   const { id, name, partitions } = topicFor(visit, WRITE_TOPIC, ask.topic, ask.partition);
-  const [key, value] = [ask.key, ask.value].map((text) => text === null ? null : Buffer.from(text));
-  const headers = ask.headers.map((header) => ({ key: header.key, value: Buffer.from(header.value) }));
+  const bytesOf = (text: string | null): Buffer | null => text === null ? null : Buffer.from(text);
+  const [key, value] = [ask.key, ask.value].map(bytesOf);
+  const headers = ask.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
   const index = ask.partition ??
     (key === null ? visit.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
   const records = plainBatch([{ key, value, headers }], visit.clock.wallMs(), crc32cOf(visit));

@@ -29,8 +29,6 @@ export function overview(visit: Visit, { since }: Ask<"overview">): Overview {
     pulse,
   } = visit;
   const brokers = brokersOf(store);
-  const isSeen = (topic: string | null) => topic === null || may(visit, DESCRIBE_TOPIC, topic);
-  const { problems } = store.problems.list(ROWS_MAX);
   const free = store.directories.map(({ dir, disk }) => (disk.fault === null ? disk.freeBytes(dir) : 0));
   return {
     topics: image.topicCount,
@@ -40,20 +38,28 @@ export function overview(visit: Visit, { since }: Ask<"overview">): Overview {
     upMs: pulse.use().upMs,
     freeBytes: Math.min(...free),
     problems: [
-      ...(store.disk.fault === null ? [] : [store.disk.fault.message]),
+      ...ownProblems(visit),
       ...brokers.filter(({ isInService }) => !isInService).map(({ id }) => `node ${id} is not in service`),
       ...ailmentsOf(image),
-      ...problems
-        .filter(({ topic }) => isSeen(topic))
-        .map(({ reason, topic }) => (topic === null ? reason : `${topic}: ${reason}`)),
     ],
     samples: pulse.samples.filter(({ time }) => time > since),
     busiest: pulse.busy
       .values()
-      .filter(({ name }) => isSeen(name))
+      .filter(({ name }) => may(visit, DESCRIBE_TOPIC, name))
       .take(ROWS_MAX)
       .toArray(),
   };
+}
+
+/** Of this node's disk and logs, which the cluster's metadata does not show. */
+function ownProblems(visit: Visit): string[] {
+  const { disk, problems } = visit.broker.store;
+  return [
+    ...(disk.fault === null ? [] : [disk.fault.message]),
+    ...problems.list(ROWS_MAX).problems
+      .filter(({ topic }) => topic === null || may(visit, DESCRIBE_TOPIC, topic))
+      .map(({ reason, topic }) => (topic === null ? reason : `${topic}: ${reason}`)),
+  ];
 }
 
 function ailmentsOf(image: MetadataImage): readonly string[] {
@@ -96,5 +102,5 @@ export async function describeCluster(visit: Visit): Promise<ClusterView> {
     };
   });
   const state = { clusterId: store.clusterId, brokers, partitions, quorum };
-  return { ...summaryOf(state), risks: risksOf(state) };
+  return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(visit) };
 }

@@ -7,7 +7,6 @@ import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Cancel } from "../io/clock.ts";
 import { authorizerSettings } from "../model/authorizer_settings.ts";
 import { CompressionError } from "../model/compression.ts";
-import { ErrorCode } from "../model/error_code.ts";
 import { KafkaError, UsageError } from "../model/errors.ts";
 import { ANONYMOUS, USER } from "../model/principal.ts";
 import { RecordsError } from "../model/records.ts";
@@ -23,7 +22,7 @@ import type { Kind, Route } from "./routes.ts";
 import { SAFE_HEADERS, checkCall, checkHost } from "./same_site.ts";
 import { record } from "./shapes.ts";
 import { may } from "./visit.ts";
-import { Visitors } from "./visitors.ts";
+import { Visitors, isWrongPassword } from "./visitors.ts";
 import type { Visitor } from "./visitors.ts";
 
 export interface PageOptions {
@@ -181,10 +180,6 @@ export class Page {
     this.#options.broker.logger.error(`the page failed: ${describeError(error)}`);
     return { status: "500 Internal Server Error", message: "the page failed: the broker's log says why" };
   }
-}
-
-function isWrongPassword(error: unknown): boolean {
-  return error instanceof KafkaError && error.errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED;
 }
 
 function parsed(body: Uint8Array): unknown {

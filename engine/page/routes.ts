@@ -93,7 +93,7 @@ export const ROUTES: Routes = {
       partition: orNull(partition),
       key: orNull(content),
       value: orNull(content),
-      headers: listOf(record({ key: name, value: content }), 1_000),
+      headers: listOf(record({ key: name, value: orNull(content) }), 1_000),
     },
   },
   createTopic: {

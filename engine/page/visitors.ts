@@ -1,6 +1,9 @@
 import { isSameSecret } from "../base/constant_time.ts";
 import type { Broker } from "../broker/broker.ts";
 import { secretBytes } from "../io/hmac.ts";
+import { ErrorCode } from "../model/error_code.ts";
+import { KafkaError } from "../model/errors.ts";
+import type { MechanismName } from "../model/listener_security.ts";
 import type { Ask } from "./browser/api.ts";
 import type { Entrance } from "./entrance.ts";
 import { Link } from "./link.ts";
@@ -49,12 +52,16 @@ export class Visitors {
 
   /** The broker judges the password. Resolves with the token of the login. */
   async logIn({ mechanism: name, password, user }: Ask<"login">): Promise<string> {
-    const mechanism = this.#entrance.mechanisms.find((each) => each === name);
-    if (mechanism === undefined) throw new Refusal("bad", `this broker takes no password by ${name}`);
+    // SCRAM first: it does not hand the password over.
+    const mechanisms = this.#entrance.mechanisms
+      .filter((each) => name === "" || each === name)
+      .sort((one, other) => Number(one === "PLAIN") - Number(other === "PLAIN"));
+    if (mechanisms.length === 0) {
+      throw new Refusal("bad", `this broker takes no password${name === "" ? "" : ` by ${name}`}`);
+    }
     // PLAIN parts its fields by this character: the broker must read the same name as we do.
     if (`${user}${password}`.includes("\0")) throw new Refusal("bad", "no name or password holds a NUL");
-    const link = new Link(this.#broker, this.#entrance, { mechanism, password, user });
-    await link.cluster();
+    const link = await this.#linkOf(user, password, mechanisms);
     if (this.#logins.size >= LOGINS_MAX) {
       const all = [...this.#logins];
       this.logOut((all.find(([, other]) => other.user === user) ?? all[0]!)[0]);
@@ -79,8 +86,25 @@ export class Visitors {
     }
   }
 
+  /** Each mechanism has users and passwords of its own, and people seldom know which one has theirs. */
+  async #linkOf(user: string, password: string, mechanisms: readonly MechanismName[]): Promise<Link> {
+    const [mechanism, ...others] = mechanisms;
+    const link = new Link(this.#broker, this.#entrance, { mechanism, password, user });
+    try {
+      await link.cluster();
+      return link;
+    } catch (error) {
+      if (others.length === 0 || !isWrongPassword(error)) throw error;
+      return this.#linkOf(user, password, others);
+    }
+  }
+
   #visitor(user: string | null, mayChange: boolean, link: Link): Visitor {
     const nowMs = this.#broker.clock.monotonicMs();
     return { user, mayChange, link, cameAt: nowMs, seenAt: nowMs };
   }
+}
+
+export function isWrongPassword(error: unknown): boolean {
+  return error instanceof KafkaError && error.errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED;
 }

@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { TRUST, USERS } from "../broker/secured.ts";
+import { addScramUser } from "../page/scram_user.ts";
 import { Nodes, eventually } from "../node/nodes.ts";
 import { CHROMIUM, startChromium } from "../page/chromium.ts";
 import { LAUNCHED, QUICK_GROUPS, Site, WAIT_MS, startSite } from "../page/site.ts";
@@ -162,6 +163,32 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await look("search");
   });
 
+  test("JSON is found as it is displayed", async () => {
+    await go("topics/orders");
+    await search('"sku": "A-7"', /^1 message · 300 of 300/);
+    await see('"sku":"A-7"', "mark");
+  });
+
+  test("times name their zone", async () => {
+    const inSeoul = `${new Date(BEGAN + 299_000 + 9 * 3_600_000).toISOString().slice(0, -1).replace("T", " ")} +09:00`;
+    await go("topics/orders");
+    await see(inSeoul, "table");
+    await field("From").selectOption("time");
+    await see("Asia/Seoul", "form");
+    await field("Local time").fill("");
+    expect(await page.locator("form :invalid").count()).toBe(1);
+    await go("topics/orders?open=5-49");
+    await see(inSeoul, "dialog");
+  });
+
+  test("the overview tells what the cluster view tells", async () => {
+    await go("cluster");
+    await see("node 1 is the only controller");
+    await go("overview");
+    await see("node 1 is the only controller");
+    await see("at risk", ".badge");
+  });
+
   test("markup stays text, bytes are hex, a megabyte is there whole", async () => {
     await go("topics/documents");
     await see("00 ff 01");
@@ -227,6 +254,25 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see("notes is deleted");
   });
 
+  test("headers are taken as name=value and as JSON, and shown before they are sent", async () => {
+    await site.create("headed");
+    await page.goto(`${site.url}#token=${site.token}`);
+    await see("Lock changes");
+    await go("topics/headed");
+    for (const [offset, typed] of ["url=http://x\nid: 7", '{"url": "http://x", "id": 7}'].entries()) {
+      await press("Produce");
+      await field("Headers").fill('{"url": ');
+      await see("not valid JSON", "dialog");
+      await field("Headers").fill(typed);
+      await see(/^http:\/\/x$/, "dialog table");
+      await look("headers");
+      await press("Send");
+      await see(`at offset ${offset}.`);
+      const { headers } = await site.call("message", { topic: "headed", partition: 0, offset });
+      expect(headers).toEqual([{ key: "url", value: btoa("http://x") }, { key: "id", value: btoa("7") }]);
+    }
+  });
+
   test("partitions, settings of another node, and the cluster when a node is gone", async () => {
     await go("settings/2");
     await see(nodes.node(2).dir);
@@ -253,7 +299,8 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
       "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
       "ssl.keystore.type": "PEM",
       "ssl.keystore.location": certificatePath("server"),
-      "sasl.enabled.mechanisms": "PLAIN",
+      "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+      "listener.name.plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
       "sasl.mechanism.inter.broker.protocol": "PLAIN",
       "listener.name.plaintext.plain.sasl.jaas.config": USERS,
     });
@@ -273,6 +320,11 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await press("Sign in");
     await see("2 messages");
     await press("Sign out alice");
-    await field("Password").waitFor();
+    await addScramUser(alice.broker, "carol", "salted");
+    await eventually(() => alice.refusal("login", { user: "carol", password: "salted", mechanism: "SCRAM-SHA-256" }), (told) => told.endsWith("not refused"));
+    await field("User").fill("carol");
+    await field("Password").fill("salted");
+    await press("Sign in");
+    await see("Sign out carol");
   });
 });

@@ -57,6 +57,17 @@ describe("messages", () => {
     expect(Buffer.from(value!, "base64").toString()).toBe(large(5)[0]!.value);
   });
 
+  test("JSON is found however its writer spaced and escaped it", async () => {
+    await site.create("spelt");
+    const values = ['{"status":"paid","to":"a/<b>"}', '{ "status" : "paid",\n\t"to" : "a\\/\\u003cb\\u003e" }', '{"status":"open"}', "a,b"];
+    await site.write("spelt", [values.map((value, key) => ({ key: String(key), value, headers: { n: `${key}` } }))]);
+    const found = (text: string) => keys("spelt", { start: "oldest", text });
+    for (const text of ['"status": "paid"', '"STATUS":"paid"', '{   "status": "paid",   "to"', "a/<b>"]) expect(await found(text), text).toEqual([0, 1]);
+    expect([await found("a, b"), await found('"sta tus"'), await found("n: 2"), await found("n=3")]).toEqual([[], [], [2], [3]]);
+    await site.write("spelt", [[{ key: "4", value: `${"x".repeat(65_530)}"status"${" ".repeat(60)}:"late"` }]]);
+    expect(await found('"status": "late"')).toEqual([4]);
+  });
+
   test("a batch that unpacks to too much is named and passed", async () => {
     await site.create("packed");
     const values = ["a", Buffer.alloc(33 << 20), "b"];

@@ -11,6 +11,7 @@ import { Program, freePort, hasProgram, mustRun } from "../foreign/support/proce
 import { Operation, PatternType, Permission, ResourceType } from "../../engine/model/acl.ts";
 import { createAclsRequest, createAclsResponse } from "../../engine/wire/api/30_create_acls.ts";
 import { ask } from "../node/nodes.ts";
+import { addScramUser } from "./scram_user.ts";
 import { LIST, QUERY, QUICK_GROUPS, WAIT_MS, settings, startSite } from "./site.ts";
 import type { Site } from "./site.ts";
 
@@ -51,6 +52,15 @@ test("a stranger gets nothing; beyond this machine it is encrypted", async () =>
   for (const name of Object.keys(ROUTES)) expect((await site.post(name, "{}")).status, name).toBe(401);
   expect((await site.call("session", {})).node).toBeNull();
   expect(await site.refusal("login", { user: "alice", password: "no", mechanism: "PLAIN" })).toStartWith("401");
+});
+
+test("a login without a mechanism finds the one that knows the password", async () => {
+  await addScramUser(site.broker, "carol", "salted", false);
+  const userOf = async (user: string, password: string) =>
+    (await site.with((await site.call("login", { user, password, mechanism: "" })).token).call("session", {})).user;
+  expect([await userOf("carol", "salted"), await userOf("alice", "wonder land")]).toEqual(["carol", "alice"]);
+  expect(await site.refusal("login", { user: "carol", password: "no", mechanism: "" })).toStartWith("401");
+  expect(await site.refusal("login", { user: "carol", password: "salted", mechanism: "PLAIN" })).toStartWith("401");
 });
 
 test("a user sees and does what his ACLs allow", async () => {

@@ -1,6 +1,7 @@
 /** What the browser asks by `POST api/NAME`, and what it is answered. Types alone: both sides import them. */
 export interface Api {
   session(ask: Nothing): Session;
+  /** An empty mechanism: each that the listener offers is tried. */
   login(ask: { user: string; password: string; mechanism: string }): { token: string };
   logout(ask: Nothing): Nothing;
   overview(ask: { since: number }): Overview;
@@ -87,6 +88,8 @@ export interface BusyTopic extends Pick<Sample, "messagesIn" | "bytesIn" | "byte
 
 export interface ClusterView {
   readonly clusterId: string | null;
+  /** Of the node that answers: its disk and its logs. */
+  readonly problems: readonly string[];
   readonly risks: readonly { readonly kind: string; readonly what: string; readonly advice: string }[];
   readonly nodes: readonly {
     readonly id: number;
@@ -177,6 +180,8 @@ export interface MessageRow {
 export interface Excerpt {
   readonly text: string;
   readonly isHex: boolean;
+  /** What the search matched: [from, to) of `text`. */
+  readonly hit?: { readonly from: number; readonly to: number };
 }
 
 /** Bytes in base64. */
@@ -193,7 +198,7 @@ export interface NewMessage {
   readonly partition: number | null;
   readonly key: string | null;
   readonly value: string | null;
-  readonly headers: readonly { readonly key: string; readonly value: string }[];
+  readonly headers: readonly { readonly key: string; readonly value: string | null }[];
 }
 
 export interface GroupFigures {

@@ -1,6 +1,6 @@
 import { h, show, svg } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { UNKNOWN, duration, moment } from "./format.ts";
+import { UNKNOWN, duration, timeOfDay } from "./format.ts";
 
 const SPAN_MS_MIN = 10_000;
 const SPAN_MS_MAX = 15 * 60_000;
@@ -57,7 +57,7 @@ export class Chart {
     const peak = Math.max(0, ...points.map(({ value }) => value));
     const picked = pointer === null ? undefined : points.find(({ time }) => xOf(time) >= pointer * 100);
     const told = picked ?? points.at(-1);
-    const aside = picked === undefined ? `peak ${this.#format(peak)}` : moment(picked.time).slice(11, 19);
+    const aside = picked === undefined ? `peak ${this.#format(peak)}` : timeOfDay(picked.time);
     show(
       this.element,
       h("figcaption", {}, h("span", {}, this.#title), h("span", {}, aside)),

@@ -1,4 +1,4 @@
-import type { Placement } from "./api.ts";
+import type { ClusterView, Placement } from "./api.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { UNKNOWN, count } from "./format.ts";
@@ -39,21 +39,19 @@ function service(isInService: boolean | null): Child {
       : badge("bad", "not there");
 }
 
+export function riskNotice({ advice, kind, what }: ClusterView["risks"][number]): Child {
+  const tone = kind === "down" ? "bad" : "warn";
+  return notice(tone, h("b", {}, `${kind}: `), what, h("br"), withCommands(`→ ${advice}`));
+}
+
 export function clusterView(view: View): Child {
   const top = live(view, async () => {
-    const { clusterId, nodes, risks } = await call("cluster", {}, view.signal);
+    const { clusterId, nodes, problems, risks } = await call("cluster", {}, view.signal);
     const most = Math.max(...nodes.map(({ leads }) => leads));
     return [
-      risks.length === 0 && notice("good", "Nothing is at risk."),
-      risks.map(({ advice, kind, what }) =>
-        notice(
-          kind === "down" ? "bad" : "warn",
-          h("b", {}, `${kind}: `),
-          what,
-          h("br"),
-          withCommands(`→ ${advice}`),
-        ),
-      ),
+      risks.length + problems.length === 0 && notice("good", "Nothing is at risk."),
+      risks.map(riskNotice),
+      problems.map((line) => notice("warn", h("b", {}, `node ${view.node.id}: `), line)),
       table(
         [
           { title: "Node", cell: ({ id }) => nodeChip(id) },

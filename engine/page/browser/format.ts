@@ -37,12 +37,28 @@ export function duration(ms: number): string {
   return `${ms >= 10 * length ? Math.round(ms / length) : short(ms / length)} ${name}`;
 }
 
-/** In the zone of the browser: "2026-03-01 17:05:09.120". */
-export function moment(ms: number): string {
+/** In the zone of the browser, without naming it: "2026-03-01 17:05:09.120". Null: no date can show it. */
+export function localTime(ms: number): string | null {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
-  return ms < 0 || Number.isNaN(local.getTime())
-    ? String(ms)
-    : local.toISOString().slice(0, -1).replace("T", " ");
+  return ms < 0 || Number.isNaN(local.getTime()) ? null : local.toISOString().slice(0, -1).replace("T", " ");
+}
+
+/** Of the browser at that time: "+09:00", "UTC". */
+export function zone(ms: number): string {
+  const ahead = -new Date(ms).getTimezoneOffset();
+  const clock = new Date(Math.abs(ahead) * 60_000).toISOString().slice(11, 16);
+  return ahead === 0 ? "UTC" : `${ahead < 0 ? "-" : "+"}${clock}`;
+}
+
+/** "2026-03-01 17:05:09.120 +09:00", which the command line takes as it is. */
+export function moment(ms: number): string {
+  const local = localTime(ms);
+  return local === null ? String(ms) : `${local} ${zone(ms)}`;
+}
+
+/** "17:05:09 +09:00" */
+export function timeOfDay(ms: number): string {
+  return moment(ms).slice(11).replace(/\.\d+/, "");
 }
 
 export interface Token {
@@ -50,15 +66,20 @@ export interface Token {
   readonly text: string;
 }
 
-/** JSON with indents; null: it is none. It is never written anew, so that long numbers keep their digits. */
-export function indentedJson(source: string): Token[] | null {
-  let words: string[];
+/** Strings, literals and punctuation as they are spelt; null: it is no JSON. */
+export function jsonWords(source: string): string[] | null {
   try {
     JSON.parse(source);
-    words = source.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
+    return source.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
   } catch {
     return null;
   }
+}
+
+/** JSON with indents; null: it is none. It is never written anew, so that long numbers keep their digits. */
+export function indentedJson(source: string): Token[] | null {
+  const words = jsonWords(source);
+  if (words === null) return null;
   let depth = 0;
   const line = (change: number) => `\n${"  ".repeat(Math.min((depth += change), DEPTH_MAX))}`;
   return words.map((word, at): Token => {

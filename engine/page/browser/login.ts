@@ -21,7 +21,7 @@ function loginForm({ entry, mechanisms }: Session): Child {
   }
   const user = h("input", { required: true, autocomplete: "username", autocapitalize: "none" });
   const password = h("input", { type: "password", required: true, autocomplete: "current-password" });
-  const mechanism = select(mechanisms.map((name) => [name, name]), "PLAIN");
+  const mechanism = select([["", "Automatic"], ...mechanisms.map((name) => [name, name] as const)]);
   return form([
     h("p.faint", {}, "As a Kafka client would. You see and change what your ACLs allow."),
     field("User", user),

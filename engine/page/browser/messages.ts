@@ -3,7 +3,7 @@ import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, counted, moment, size } from "./format.ts";
 import { openMessage } from "./message.ts";
-import { button, failure, field, notice, select, table, timeInput, toggle } from "./parts.ts";
+import { button, failure, field, notice, select, table, timeField, timeInput, toggle } from "./parts.ts";
 import { choose, chosen } from "./place.ts";
 import { call, rest } from "./server.ts";
 import type { View } from "./server.ts";
@@ -74,15 +74,17 @@ export class Messages {
       placeholder: "in key, value or headers",
       value: chosen("text"),
     });
-    const [offsetField, timeField] = [field("Offset", offset), field("Local time", time)];
+    const [offsetField, whenField] = [field("Offset", offset), timeField(time)];
     const arrange = () => {
       offsetField.hidden = start.value !== "offset";
-      timeField.hidden = start.value !== "time";
+      whenField.hidden = start.value !== "time";
+      time.required = !whenField.hidden; // else an empty one would be read as 1970
     };
     const onsubmit = (event?: Event) => {
       event?.preventDefault();
       arrange();
-      const at = { offset: offset.value, time: String(Date.parse(time.value) || 0) }[start.value] ?? "";
+      if (!time.reportValidity()) return;
+      const at = { offset: offset.value, time: String(Date.parse(time.value)) }[start.value] ?? "";
       choose({ start: start.value, at, partition: partition.value, text: text.value });
       this.search();
     };
@@ -93,7 +95,7 @@ export class Messages {
       { onsubmit },
       field("From", start),
       offsetField,
-      timeField,
+      whenField,
       field("Partition", partition),
       field("Text", text),
       toggle("Committed only", "committed", onsubmit),
@@ -188,8 +190,8 @@ export class Messages {
           { title: "Offset", look: "offset", cell: open },
           { title: "Partition", look: "partition", cell: (row) => row.partition },
           { title: "Time", look: "time", cell: (row) => moment(row.time) },
-          { title: "Key", look: "key", cell: (row) => excerpt(row.key, text) },
-          { title: "Value", look: "value", cell: (row) => excerpt(row.value, text) },
+          { title: "Key", look: "key", cell: (row) => excerpt(row.key) },
+          { title: "Value", look: "value", cell: (row) => excerpt(row.value) },
           { title: "Size", look: "number wide", cell: (row) => size(row.bytes) },
         ],
         rows,
@@ -200,14 +202,13 @@ export class Messages {
   }
 }
 
-function excerpt(part: Excerpt | null, wanted: string): Child {
+function excerpt(part: Excerpt | null): Child {
   if (part === null) return h("i.faint", {}, "null");
-  const { isHex, text } = part;
+  const { hit, isHex, text } = part;
   if (isHex) return h("code.faint", {}, text);
-  const at = wanted === "" ? -1 : text.toLowerCase().indexOf(wanted.toLowerCase());
-  const end = at + wanted.length;
-  const marked =
-    at < 0 ? withFaintNames(text) : [text.slice(0, at), h("mark", {}, text.slice(at, end)), text.slice(end)];
+  const marked = hit === undefined
+    ? withFaintNames(text)
+    : [text.slice(0, hit.from), h("mark", {}, text.slice(hit.from, hit.to)), text.slice(hit.to)];
   return h("code", { dir: "auto" }, marked);
 }
 

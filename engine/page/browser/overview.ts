@@ -1,12 +1,16 @@
-import type { BusyTopic } from "./api.ts";
+import type { BusyTopic, ClusterView } from "./api.ts";
 import { Chart } from "./charts.ts";
+import { riskNotice } from "./cluster.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { count, duration, flow, rate, size } from "./format.ts";
+import { UNKNOWN, count, duration, flow, rate, size } from "./format.ts";
 import { badge, figures, heading, live, nameLink, notice, table } from "./parts.ts";
 import type { Column } from "./parts.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
+
+/** Judging the cluster walks every partition and asks the controllers: not every second. */
+const RISKS_MS = 5_000;
 
 const COLUMNS: readonly Column<BusyTopic>[] = [
   { title: "Topic", cell: ({ name }) => nameLink("topics", name) },
@@ -26,6 +30,7 @@ export function overviewView(view: View): Child {
   ] as const;
   const busiest = h("div");
   let since = 0;
+  let risks: ClusterView["risks"] | null = null;
   const top = live(
     view,
     async () => {
@@ -36,7 +41,7 @@ export function overviewView(view: View): Child {
       show(busiest, table(COLUMNS, now.busiest, "Nobody writes or reads at the moment."));
       return [
         figures({
-          State: problems.length === 0 ? badge("good", "healthy") : badge("warn", "needs care"),
+          State: stateBadge(problems, risks),
           Brokers: `${now.brokersInService} of ${now.brokers}`,
           Topics: count(now.topics),
           Partitions: count(now.partitions),
@@ -48,9 +53,26 @@ export function overviewView(view: View): Child {
     },
     1_000,
   );
+  const atRisk = live(
+    view,
+    async () => {
+      const before = stateOf(risks);
+      try {
+        ({ risks } = await call("cluster", {}, view.signal));
+        return risks.map(riskNotice);
+      } catch (error) {
+        risks = null;
+        throw error;
+      } finally {
+        if (stateOf(risks) !== before) top.refresh();
+      }
+    },
+    RISKS_MS,
+  );
   return [
     heading("Overview", null),
     top.element,
+    atRisk.element,
     h("h2", {}, `Live on node ${view.node.id}`),
     h(
       "div.charts",
@@ -60,4 +82,16 @@ export function overviewView(view: View): Child {
     h("h2", {}, "Busiest topics"),
     busiest,
   ];
+}
+
+/** Null: the cluster is not judged yet. */
+function stateOf(risks: ClusterView["risks"] | null): string | null {
+  return risks === null ? null : risks.at(0)?.kind ?? "healthy"; // what is down comes first
+}
+
+function stateBadge(problems: readonly string[], risks: ClusterView["risks"] | null): Child {
+  const state = stateOf(risks);
+  if (state !== null && state !== "healthy") return badge(state === "down" ? "bad" : "warn", state);
+  if (problems.length > 0) return badge("warn", "needs care");
+  return state === null ? UNKNOWN : badge("good", state);
 }

@@ -2,7 +2,7 @@
 import type { ListQuery, Listed } from "./api.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { count, moment } from "./format.ts";
+import { count, localTime } from "./format.ts";
 import { choose, chosen, linkTo } from "./place.ts";
 import { rest } from "./server.ts";
 import type { View } from "./server.ts";
@@ -79,7 +79,14 @@ export function select(options: Iterable<readonly [string, string]>, value = "")
 }
 
 export function timeInput(ms = Date.now() - 3_600_000): HTMLInputElement {
-  return h("input", { type: "datetime-local", step: "1", value: moment(ms).slice(0, 19) });
+  return h("input", { type: "datetime-local", step: "1", value: localTime(ms)?.slice(0, 19) ?? "" });
+}
+
+/** Names the zone, not its offset, which depends on the date that is picked. */
+export function timeField(input: HTMLInputElement): HTMLElement {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  input.ariaLabel = "Local time";
+  return h("label.field", {}, h("span", {}, `Local time (${timeZone})`), input);
 }
 
 /** Kept in the address under `name`. */

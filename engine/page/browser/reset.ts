@@ -3,7 +3,7 @@ import { changeDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, counted } from "./format.ts";
-import { failure, field, notice, select, table, timeInput } from "./parts.ts";
+import { failure, field, notice, select, table, timeField, timeInput } from "./parts.ts";
 import { call } from "./server.ts";
 
 const WAYS: Record<ResetWay, string> = {
@@ -19,7 +19,7 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
   const topic = select(new Map([["", "All"], ...offsets.map((one) => [one.topic, one.topic] as const)]));
   const way = select(Object.entries(WAYS));
   const [number, time] = [h("input", { type: "number", value: "0" }), timeInput()];
-  const [numberField, timeField] = [field("Number", number), field("Local time", time)];
+  const [numberField, whenField] = [field("Number", number), timeField(time)];
   const preview = h("div.stack.preview");
   const action = h("button.danger", {}, "Reset");
   let moves: readonly Move[] = [];
@@ -27,9 +27,10 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
   const plan = async () => {
     const own = ++newest;
     action.disabled = true;
-    timeField.hidden = way.value !== "time";
+    whenField.hidden = way.value !== "time";
     numberField.hidden = way.value !== "offset" && way.value !== "shift";
     const value = way.value === "time" ? Date.parse(time.value) : Number(number.value);
+    if (Number.isNaN(value)) return show(preview, notice("quiet", "Give a date and a time."));
     const ask = { group, topic: topic.value || null, way: way.value as ResetWay, value };
     const [result] = await Promise.allSettled([call("planReset", ask)]);
     if (own !== newest) return;
@@ -43,7 +44,7 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
     `Reset ${group}`,
     [
       members.length > 0 && notice("warn", "The group has members. Stop its consumers before a reset."),
-      h("div.row.even", { oninput: plan }, field("Topic", topic), field("To", way), numberField, timeField),
+      h("div.row.even", { oninput: plan }, field("Topic", topic), field("To", way), numberField, whenField),
       preview,
     ],
     action,

@@ -1,14 +1,15 @@
 import type { PartitionRow } from "./api.ts";
 import { Chart } from "./charts.ts";
 import { nodeChip } from "./cluster.ts";
-import { changeDialog, deleteDialog } from "./dialogs.ts";
+import { deleteDialog } from "./dialogs.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, rate, size } from "./format.ts";
 import { groupList } from "./groups.ts";
 import { Messages } from "./messages.ts";
-import { bar, button, field, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
+import { bar, button, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
 import { linkTo } from "./place.ts";
+import { produceDialog } from "./produce.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 import { settingList } from "./settings.ts";
@@ -81,39 +82,4 @@ function partitionList(view: View, topic: string): Child {
       refresh,
     );
   }).element;
-}
-
-function produceDialog(topic: string, done: () => void): void {
-  const key = h("input", { placeholder: "none", dir: "auto" });
-  const partition = h("input", { type: "number", min: "0", placeholder: "by key" });
-  const value = h("textarea", { rows: 7, dir: "auto", spellcheck: false });
-  const headers = h("textarea", { rows: 2, placeholder: "name: value, one a line", spellcheck: false });
-  const isNull = h("input", { type: "checkbox", onchange: () => void (value.disabled = isNull.checked) });
-  changeDialog(
-    `Produce to ${topic}`,
-    [
-      h("div.row.even", {}, field("Key", key), field("Partition", partition)),
-      field("Value", value),
-      h("label.toggle", {}, isNull, "Tombstone"),
-      field("Headers", headers),
-    ],
-    h("button.primary", {}, "Send"),
-    async () => {
-      const written = await call("produce", {
-        topic,
-        partition: partition.value === "" ? null : Number(partition.value),
-        key: key.value || null,
-        value: isNull.checked ? null : value.value,
-        headers: headers.value
-          .split("\n")
-          .filter((line) => line.trim() !== "")
-          .map((line) => {
-            const [name, ...others] = line.split(":");
-            return { key: name.trim(), value: others.join(":").trim() };
-          }),
-      });
-      done();
-      return `Written to partition ${written.partition} at offset ${written.offset}.`;
-    },
-  );
 }

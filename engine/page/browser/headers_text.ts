@@ -1,0 +1,41 @@
+import type { NewMessage } from "./api.ts";
+import { jsonWords } from "./format.ts";
+
+type Header = NewMessage["headers"][number];
+
+/** Of JSON, with `s` for a string and `v` for any other scalar: an object, or pairs as `consume --json` prints. */
+const FLAT = /^(?:\{(?:s:[sv],?)*\}|\[(?:\[s,[sv]\],?)*\])$/;
+
+/** Lines of `name: value` or `name=value`, or JSON. Throws an Error that says what to write. */
+export function parseHeaders(typed: string): Header[] {
+  const text = typed.trim();
+  if (/^[{[]/.test(text)) return headersOfJson(text);
+  // Members that were copied without their braces.
+  if (/^"[^"\n]*"\s*:/.test(text)) return headersOfJson(`{${text.replace(/,$/, "")}}`);
+  return text.split("\n").filter((line) => line.trim() !== "").map(headerOfLine);
+}
+
+/** The first separator counts, so a value may hold both. */
+function headerOfLine(line: string): Header {
+  const at = line.search(/[:=]/);
+  if (at < 0) return { key: line.trim(), value: "" };
+  const key = line.slice(0, at).trim();
+  if (key === "") throw new Error(`The header "${line.trim()}" has no name: write name=value.`);
+  return { key, value: line.slice(at + 1).trim() };
+}
+
+/** From its words, so that a name may repeat and long numbers keep their digits. */
+function headersOfJson(text: string): Header[] {
+  const words = jsonWords(text);
+  if (words === null) throw new Error('The headers are not valid JSON: write {"name": "value"}, or name=value.');
+  const isPunctuation = (word: string): boolean => /^[{}[\],:]/.test(word);
+  const kindOf = (word: string): string =>
+    isPunctuation(word) ? word.replace(/\s/g, "") : word.startsWith('"') ? "s" : "v";
+  if (!FLAT.test(words.map(kindOf).join(""))) {
+    throw new Error('A header holds text: write {"name": "value"} or [["name", "value"]], with nothing nested.');
+  }
+  const scalars = words
+    .filter((word) => !isPunctuation(word))
+    .map((word) => (word.startsWith('"') || word === "null" ? JSON.parse(word) as string | null : word));
+  return scalars.flatMap((key, at) => (at % 2 === 0 ? [{ key: key!, value: scalars[at + 1] }] : []));
+}
