@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Client } from "../client/client.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
@@ -43,7 +44,7 @@ async function print(cluster: Cluster, flags: Flags, terminal: Terminal): Promis
     for (const { key, listeners, name } of APIS) {
       if (listeners.includes("broker") && !served.has(key)) lines.push(`\t${name}(${key}): UNSUPPORTED`);
     }
-    const head = `${host}:${port} (id: ${id} rack: ${rack} isFenced: ${isFenced})`;
+    const head = printable(`${host}:${port} (id: ${id} rack: ${rack} isFenced: ${isFenced})`);
     terminal.out(`${head} -> (\n${lines.join(",\n")}\n)\n`);
   }
   if (flags.switch("json")) terminal.out(`${JSON.stringify(all)}\n`);

@@ -11,7 +11,7 @@ export interface CsvRow {
 /** Spreadsheets write semicolons where a comma is part of numbers. */
 export const SEPARATORS = [",", ";", "\t"] as const;
 
-/** The row that starts at `start`; a quoted cell may span lines. Null: a quote is not closed, or text follows. */
+/** A quoted cell may span lines. Null: a quote is not closed, or text follows it. */
 export function csvRowAt(text: string, start: number, separator: string): CsvRow | null {
   const cell = `(?: *"([^"]*(?:""[^"]*)*)" *|(?! *")([^${separator}\\r\\n]*))`;
   const pattern = new RegExp(`${cell}(${separator}|\\r\\n?|\\n|$)`, "y");
@@ -27,12 +27,13 @@ export function csvRowAt(text: string, start: number, separator: string): CsvRow
 
 /** One line, in which no cell is a formula or holds a control character. */
 export function csvLine(cells: readonly string[]): string {
-  const quoted = (cell: string): string => (/[,;"\s]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
+  const quoted = (cell: string): string =>
+    /[,;"\s]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
   return `${cells.map((cell) => quoted(guarded(cell))).join(",")}\n`;
 }
 
 /**
- * Text that a spreadsheet would compute or a terminal obey gets an apostrophe in front, and backslash escapes.
+ * Text that a spreadsheet would compute or a terminal obey gets backslash escapes and a leading apostrophe.
  * So does text that is empty or starts with an apostrophe, so that every text has a cell of its own.
  */
 export function guarded(text: string): string {

@@ -33,7 +33,7 @@ export const dumpCommand: Command = {
   notes: `
 Files: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint, the *-offset-checkpoint files and
 leader-epoch-checkpoint. Reads without a lock and changes nothing. To verify indexes: \`millrace check\`.
-Line breaks and other control characters are escaped (\\n, \\u001b): \`millrace consume\` gives the exact bytes.
+Line breaks and other control characters are escaped (\\n, \\u001b); \`consume\` gives the exact bytes.
 In JSON, hashes and other integers beyond 2^53 lose their last digits.
 
 Examples:

@@ -82,6 +82,7 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
 }
 
 async function requireNoMembers({ clock, cluster }: GroupWork, groupId: string): Promise<void> {
+  if (groupId === "") return; // offsets can be committed under this id, but nobody can join or describe it
   const group = await describeGroup(cluster, clock, groupId);
   if (group === null || group.members.length === 0) return;
   const name = printable(groupId);

@@ -75,7 +75,7 @@ export function offsetLine(cells: readonly (string | number)[]): string {
 }
 
 /**
- * In a file that Kafka's tool or a person wrote, an apostrophe in front is part of the id. The groups that are
+ * In a file that Kafka's tool or a person wrote, an apostrophe in front is part of the id. The groups being
  * reset tell which is meant; if they do not, whether all ids of the file are spelt as `offsetLine` does.
  */
 function groupOf(cell: string, wanted: ReadonlySet<string>, isGuarded: boolean): string {

@@ -47,6 +47,8 @@ test("an offset within a compressed batch: groups go back with it, and no produc
   expect(await refusal(command("restore", backups, path(), "--to-offset", "t:1:0"))).toContain("no records of t-1");
   expect(await refusal(command("restore", backups, path(), "--to-time", "2999-01-01T00:00:00.000"))).toContain("an earlier time");
   expect(await refusal(command("restore", backups, path(), "--to-time", 1))).toContain("a later time");
+  const secondsIn2286 = 9_999_999_999;
+  expect(await refusal(command("restore", backups, path(), "--to-time", secondsIn2286))).toContain("an earlier time");
 });
 
 test("a time before topics and records were deleted, and before a compaction", async () => {

@@ -121,7 +121,7 @@ describe("refused in one line:", () => {
     const read = ["consume", ...world.at, "-t", "small"];
     expect(await lineOf([...read, "--partition", "1"])).toContain("small has 1, numbered from 0");
     expect(await lineOf([...read, "--offset", "7"])).toContain("small 0 holds 0 to 0");
-    expect(await lineOf([...read, "--offset", "soon"])).toContain("give a number, -N, earliest, latest or @MS");
+    expect(await lineOf([...read, "--offset", "soon"])).toContain("give a number, -N, earliest, latest or @TIME");
     expect(await lineOf([...read, "--offset", "0", "--from-beginning"])).toContain("give one of them");
     expect(await lineOf([...read, "--max-messages", "few"])).toContain("--max-messages few");
     expect(await lineOf([...read, "--isolation-level", "total"])).toContain("read_committed");

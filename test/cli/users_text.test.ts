@@ -10,7 +10,7 @@ import { cliWorld, MAIN, millrace, printed } from "./harness.ts";
 const world = cliWorld({ "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" });
 const ODD = "a\nFAKE\r\u001b[31m\u009b\u202e";
 const SHOWN = "a\\nFAKE\\r\\u001b[31m\\u009b\\u202e";
-const GROUPS = [ODD, SHOWN, '=HYPERLINK("http://x","y")', "'=1", "=1", "+1", "-1", "@x", " =1", "\t1", "team, east", "n\0l", "plain"];
+const GROUPS = [ODD, SHOWN, '=HYPERLINK("http://x","y")', "'=1", "=1", "+1", "-1", "@x", " =1", "\t1", "team, east", "n\0l", "", "plain"];
 const groups = (...args: string[]) => printed(["groups", ...world.at, ...args]);
 const VALUE = "red\u001b[31m\r\u009b\tgrün";
 

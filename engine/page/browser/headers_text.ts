@@ -3,8 +3,10 @@ import { jsonWords } from "./format.ts";
 
 type Header = NewMessage["headers"][number];
 
-/** Of JSON, with `s` for a string and `v` for any other scalar: an object, or pairs as `consume --json` prints. */
+/** An object, or pairs as `consume --json` prints them. `s` is a string, `v` any other scalar. */
 const FLAT = /^(?:\{(?:s:[sv],?)*\}|\[(?:\[s,[sv]\],?)*\])$/;
+
+const FORMS = 'name=value, {"name": "value"} or [["name", "value"]]';
 
 /** Lines of `name: value` or `name=value`, or JSON. Throws an Error that says what to write. */
 export function parseHeaders(typed: string): Header[] {
@@ -27,12 +29,12 @@ function headerOfLine(line: string): Header {
 /** From its words, so that a name may repeat and long numbers keep their digits. */
 function headersOfJson(text: string): Header[] {
   const words = jsonWords(text);
-  if (words === null) throw new Error('The headers are not valid JSON: write {"name": "value"}, or name=value.');
+  if (words === null) throw new Error(`The headers are not valid JSON: write ${FORMS}.`);
   const isPunctuation = (word: string): boolean => /^[{}[\],:]/.test(word);
   const kindOf = (word: string): string =>
     isPunctuation(word) ? word.replace(/\s/g, "") : word.startsWith('"') ? "s" : "v";
   if (!FLAT.test(words.map(kindOf).join(""))) {
-    throw new Error('A header holds text: write {"name": "value"} or [["name", "value"]], with nothing nested.');
+    throw new Error(`A header holds text, with nothing nested: write ${FORMS}.`);
   }
   const scalars = words
     .filter((word) => !isPunctuation(word))

@@ -78,7 +78,7 @@ export class Messages {
     const arrange = () => {
       offsetField.hidden = start.value !== "offset";
       whenField.hidden = start.value !== "time";
-      time.required = !whenField.hidden; // else an empty one would be read as 1970
+      time.disabled = start.value !== "time"; // a disabled field is not validated
     };
     const onsubmit = (event?: Event) => {
       event?.preventDefault();

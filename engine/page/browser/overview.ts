@@ -35,9 +35,10 @@ export function overviewView(view: View): Child {
     view,
     async () => {
       const { problems, samples, ...now } = await call("overview", { since }, view.signal);
-      since = samples.at(-1)?.time ?? since;
+      const fresh = samples.filter(({ time }) => time > since); // a refresh may overlap the call before it
+      since = fresh.at(-1)?.time ?? since;
       for (const [name, chart] of charts)
-        chart.add(samples.map((one) => ({ time: one.time, value: one[name] })));
+        chart.add(fresh.map((one) => ({ time: one.time, value: one[name] })));
       show(busiest, table(COLUMNS, now.busiest, "Nobody writes or reads at the moment."));
       return [
         figures({

@@ -79,7 +79,8 @@ export function select(options: Iterable<readonly [string, string]>, value = "")
 }
 
 export function timeInput(ms = Date.now() - 3_600_000): HTMLInputElement {
-  return h("input", { type: "datetime-local", step: "1", value: localTime(ms)?.slice(0, 19) ?? "" });
+  const value = localTime(ms)?.slice(0, 19) ?? "";
+  return h("input", { type: "datetime-local", step: "1", required: true, value });
 }
 
 /** Names the zone, not its offset, which depends on the date that is picked. */

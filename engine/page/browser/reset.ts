@@ -27,7 +27,7 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
   const plan = async () => {
     const own = ++newest;
     action.disabled = true;
-    whenField.hidden = way.value !== "time";
+    whenField.hidden = time.disabled = way.value !== "time";
     numberField.hidden = way.value !== "offset" && way.value !== "shift";
     const value = way.value === "time" ? Date.parse(time.value) : Number(number.value);
     if (Number.isNaN(value)) return show(preview, notice("quiet", "Give a date and a time."));
