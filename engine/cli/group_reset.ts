@@ -12,6 +12,7 @@ import {
   parseDuration,
   parseTimestamp,
 } from "../model/time_text.ts";
+import { zoneAdvice } from "../model/time_zone_text.ts";
 import { typedMs } from "../model/typed_quantity.ts";
 import { existingTopic } from "./connection_flags.ts";
 import { namedPartitions } from "./group_offsets.ts";
@@ -27,6 +28,8 @@ interface Target {
   readonly timestamp: number | null;
   readonly lines: readonly OffsetLine[];
 }
+
+const NAMES_TOLD_MAX = 5;
 
 const WAYS = [
   "to-earliest",
@@ -53,6 +56,7 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
     timestamp: targetTimestamp(work, way),
     lines: way === "from-file" ? readOffsetsFile(way, flags.text(way)!, groupIds) : [],
   };
+  warnOfOtherGroups(work, groupIds, target.lines);
   const plans = new Map<string, readonly NewOffset[]>();
   for (const groupId of groupIds) {
     await requireNoMembers(work, groupId);
@@ -79,6 +83,21 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
     if (!flags.switch("execute")) terminal.error("Nothing is changed yet: --execute does it.\n");
   }
   return 0;
+}
+
+/** A mistyped id in the file would otherwise leave its partition as it is, without a word. */
+function warnOfOtherGroups(
+  { flags, terminal }: GroupWork,
+  groupIds: readonly string[],
+  lines: readonly OffsetLine[],
+): void {
+  const wanted = new Set(groupIds);
+  const others = [...new Set(lines.flatMap(({ group }) => group ?? []))].filter((id) => !wanted.has(id));
+  if (others.length === 0) return;
+  const names = others.slice(0, NAMES_TOLD_MAX).map((id) => `'${printable(id)}'`);
+  if (others.length > names.length) names.push(`${others.length - names.length} more`);
+  const what = `lines of groups that are not reset are left out: ${names.join(", ")}`;
+  terminal.error(`millrace: ${flags.text("from-file")}: ${what}\n`);
 }
 
 async function requireNoMembers({ clock, cluster }: GroupWork, groupId: string): Promise<void> {
@@ -183,7 +202,8 @@ export function timeOf(text: string): number {
   const isClearNumber = /^(?:[1-9]\d{9}(?:\d{3}|\.\d+)?|\d+m?s)$/.test(text.trim());
   const time = isClearNumber ? parseTimestamp(text) : parseDateTime(text);
   if (time !== null) return time;
-  throw new UsageError(`--to-datetime ${text}: write a time that exists as ${DATE_TIME_FORM}`);
+  const advice = zoneAdvice(text) ?? `write a time that exists as ${DATE_TIME_FORM}`;
+  throw new UsageError(`--to-datetime ${text}: ${advice}`);
 }
 
 /** Throws UsageError. */

@@ -3,7 +3,7 @@ import type { Cluster, TopicPlace } from "../client/cluster.ts";
 import { listOffset } from "../client/offsets.ts";
 import { UsageError } from "../model/errors.ts";
 import { DATE_TIME_FORM, isUnixSeconds, parseTimestamp, readDateTime } from "../model/time_text.ts";
-import { zoneText } from "../model/time_zone_text.ts";
+import { zoneAdvice, zoneText } from "../model/time_zone_text.ts";
 import type { Terminal } from "./command.ts";
 
 export interface TypedTime {
@@ -32,8 +32,8 @@ const TEN_DIGITS_END = 10_000_000_000;
 /** Throws UsageError, which names `forms`. */
 export function typedTime(label: string, text: string, forms = TIME_FORMS): TypedTime {
   const ms = parseTimestamp(text);
-  if (ms === null) throw new UsageError(`${label}: write a time that exists: ${forms}`);
-  return { label, text, ms };
+  if (ms !== null) return { label, text, ms };
+  throw new UsageError(`${label}: ${zoneAdvice(text) ?? `write a time that exists: ${forms}`}`);
 }
 
 /**

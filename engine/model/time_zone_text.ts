@@ -33,6 +33,14 @@ export function parseZone(text: string, localMinutes: number): number | null {
   return (match[1] === "-" ? -1 : 1) * (hours * MINUTES_PER_HOUR + minutes);
 }
 
+/** For a time that was refused: what to do if it names a zone that `parseZone` may not know. */
+export function zoneAdvice(text: string): string | null {
+  const name = text.toUpperCase().split(/\s+/).find((word) => SHARED_NAMES.has(word));
+  if (name === undefined) return null;
+  const offsets = SHARED_NAMES.get(name)!.map((hours) => zoneText(hours * MINUTES_PER_HOUR));
+  return `${name} names several zones: write a time that exists, with ${offsets.join(" or ")} in its place`;
+}
+
 /** `+05:30` */
 export function zoneText(minutesAhead: number): string {
   const minutes = Math.abs(minutesAhead);

@@ -69,6 +69,7 @@ test("the machine's zone decides what IST means, and is not assumed silently", a
     return Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
   };
   expect(await inIndia("Wed Nov 15 03:43:22 IST 2023")).toEqual(["in-ms:0:2\n", ""]);
+  expect((await inIndia("Wed Nov 15 06:13:22 CST 2023"))[1]).toContain("CST names several zones");
   expect(await inIndia("2023-11-14 22:13:22")).toEqual(["in-ms:0:2\n", expect.stringMatching(/read as UTC.*\+05:30/) as string]);
 });
 

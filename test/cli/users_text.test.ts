@@ -86,6 +86,7 @@ test("an export has no formula, and --from-file takes it back for all groups or 
   await commitAll(() => 0);
   await groups("--reset-offsets", "--all-groups", "--from-file", file, "--execute");
   expect(await groups(...current)).toBe(exported);
-  const one = await groups("--reset-offsets", "--group", "=1", "--from-file", file, "--json");
-  expect(JSON.parse(one)).toEqual([{ group: "=1", topic: "-odd", partition: 0, offset: GROUPS.indexOf("=1") }]);
+  const one = await millrace(["groups", ...world.at, "--reset-offsets", "--group", "=1", "--from-file", file, "--json"]);
+  expect(one.error).toContain("lines of groups that are not reset are left out");
+  expect(JSON.parse(one.out)).toEqual([{ group: "=1", topic: "-odd", partition: 0, offset: GROUPS.indexOf("=1") }]);
 });
