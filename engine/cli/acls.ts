@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
 import type { Acl } from "../model/acl.ts";
@@ -216,6 +217,7 @@ function groupTexts(title: string, acls: readonly Acl[]): string[] {
   return Array.from(
     byResource,
     ([resource, rules]) =>
-      `${title} for resource \`${resource}\`:\n${rules.map((acl) => `\t${aclText(acl)}\n`).join("")}\n`,
+      `${title} for resource \`${printable(resource)}\`:\n` +
+      `${rules.map((acl) => `\t${printable(aclText(acl))}\n`).join("")}\n`,
   );
 }

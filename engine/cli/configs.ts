@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
 import { UsageError } from "../model/errors.ts";
@@ -183,7 +184,7 @@ function configText({ isSensitive, name, synonyms, value }: DescribedConfig): st
   const list = synonyms.map(
     (each) => `${SOURCES[each.source] ?? each.source}:${each.name}=${each.value}`,
   );
-  return `  ${name}=${value} sensitive=${isSensitive} synonyms={${list.join(", ")}}\n`;
+  return `  ${printable(`${name}=${value} sensitive=${isSensitive} synonyms={${list.join(", ")}}`)}\n`;
 }
 
 async function namesOf(cluster: Cluster, { name, type }: Entity): Promise<string[]> {
@@ -217,5 +218,5 @@ async function responsible(cluster: Cluster, type: string, name: string) {
 }
 
 function describeEntity(type: string, name: string): string {
-  return name === "" ? type : `${type.replace(/s$/, "")} ${name}`;
+  return name === "" ? type : `${type.replace(/s$/, "")} ${printable(name)}`;
 }

@@ -1,3 +1,4 @@
+import { printable } from "../base/printable.ts";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
 import { UsageError } from "../model/errors.ts";
@@ -99,7 +100,7 @@ function describeQuotaEntity(
 ): string {
   return entity
     .map(({ entityName, entityType }) =>
-      entityName === null ? `the default ${entityType}` : `${entityType} '${entityName}'`,
+      entityName === null ? `the default ${entityType}` : `${entityType} '${printable(entityName)}'`,
     )
     .join(", ");
 }

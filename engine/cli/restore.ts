@@ -5,7 +5,6 @@ import type { RestorePlan, RestorePoint } from "../backup/restore_plan.ts";
 import { counted } from "../bench/units.ts";
 import { systemDisk } from "../io/disk_system.ts";
 import { DataDirectoryError, UsageError } from "../model/errors.ts";
-import { DATE_TIME_FORM, parseTimestamp } from "../model/time_text.ts";
 import { isInternalTopic } from "../model/topic_name.ts";
 import { nodeDirectories, requireWritable, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
@@ -13,6 +12,7 @@ import { DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
 import { warningLine } from "./error_line.ts";
 import { checkLocalPath } from "./local_path.ts";
 import { tableText } from "./table.ts";
+import { TIME_HELP, timestampOf, typedTime } from "./time_flag.ts";
 
 /** `millrace restore`: new data directories from a backup. */
 export const restoreCommand: Command = {
@@ -35,7 +35,7 @@ export const restoreCommand: Command = {
   },
   notes: `
 BACKUPS is the TARGET of \`millrace backup\`. DIR must be new or empty.
-TIME is milliseconds since 1970, or ${DATE_TIME_FORM}.`,
+${TIME_HELP}`,
   run,
 };
 
@@ -44,7 +44,7 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
   if (folder === "" || (named.length === 0 && !flags.has("config"))) {
     throw new UsageError("restore: name the folder with the backups, then a new data directory");
   }
-  const point = pointOf(flags);
+  const point = pointOf(flags, terminal);
   for (const dir of flags.has("config") ? namedDirectories("restore", flags, named) : []) {
     checkLocalPath(`--config ${flags.text("config")}: `, dir, (text) => terminal.error(warningLine(text)));
   }
@@ -79,12 +79,9 @@ function withAdvice(error: unknown): never {
   throw new DataDirectoryError("DAMAGED", `${error.message}: ${advice}`, error);
 }
 
-function pointOf(flags: Flags): RestorePoint {
+function pointOf(flags: Flags, terminal: Terminal): RestorePoint {
   const time = flags.text("to-time");
-  const timeMs = time === undefined ? null : parseTimestamp(time);
-  if (time !== undefined && timeMs === null) {
-    throw new UsageError(`--to-time ${time}: give milliseconds since 1970, or ${DATE_TIME_FORM}`);
-  }
+  const timeMs = time === undefined ? null : timestampOf(typedTime(`--to-time ${time}`, time), terminal);
   const offsets = new Map(flags.list("to-offset").map((text) => {
     const [, topic, partition, offset] = /^([^:]+):(\d+):(\d+)$/.exec(text) ?? [];
     if (topic === undefined) throw new UsageError(`--to-offset ${text}: write TOPIC:PARTITION:OFFSET`);

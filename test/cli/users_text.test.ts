@@ -7,7 +7,12 @@ import { commit } from "../../engine/client/group_commit.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
 import { cliWorld, MAIN, millrace, printed } from "./harness.ts";
 
-const world = cliWorld({ "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" });
+const world = cliWorld({
+  "offsets.topic.num.partitions": "1",
+  "transaction.state.log.num.partitions": "1",
+  "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  "super.users": "User:ANONYMOUS",
+});
 const ODD = "a\nFAKE\r\u001b[31m\u009b\u202e";
 const SHOWN = "a\\nFAKE\\r\\u001b[31m\\u009b\\u202e";
 const GROUPS = [ODD, SHOWN, '=HYPERLINK("http://x","y")', "'=1", "=1", "+1", "-1", "@x", " =1", "\t1", "team, east", "n\0l", "", "plain"];
@@ -55,6 +60,21 @@ test("JSON has the exact name, and no control character", async () => {
 test("transactions", async () => {
   expectText(await printed(["transactions", ...world.at, "forceTerminateTransaction", "--transactional-id", ODD]));
   expectText(await printed(["transactions", ...world.at, "list"]));
+});
+
+test("acls", async () => {
+  expectText(await printed(["acls", ...world.at, "--add", "--allow-principal", `User:${ODD}`, "--operation", "Read", "--group", ODD]));
+  expectText(await printed(["acls", ...world.at, "--list"]));
+});
+
+test.each([
+  ["clients", "producer_byte_rate=1000000"],
+  ["groups", "consumer.session.timeout.ms=50000"],
+  ["client-metrics", `metrics=${ODD.replace("[", "")}`],
+])("configs of %s", async (type, config) => {
+  const entity = ["configs", ...world.at, "--entity-type", type];
+  expectText(await printed([...entity, "--alter", "--entity-name", ODD, "--add-config", config]));
+  expectText(await printed([...entity, "--describe"]));
 });
 
 test("dump", async () => {
