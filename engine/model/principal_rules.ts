@@ -1,9 +1,15 @@
+import { translateJavaRegex } from "./java_regex.ts";
+
 /** From the name in a certificate to the name of a user; null: no rule is about it. */
 export type NameMapping = (distinguishedName: string) => string | null;
 
+/** Of a replacement: text, or the number or name of a group. */
+type Part = string | number | { readonly name: string };
+
 interface Rule {
-  readonly pattern: RegExp;
-  readonly replacement: string;
+  readonly whole: RegExp;
+  readonly anywhere: RegExp;
+  readonly parts: readonly Part[];
   readonly changesCase: string;
 }
 
@@ -23,9 +29,9 @@ export function parsePrincipalRules(text: string): NameMapping | string {
     const [whole, pattern, replacement, changesCase] = match;
     if (pattern === undefined) rules.push(null);
     else {
-      const compiled = compile(pattern);
-      if (compiled === null) return `"${pattern}" is no regular expression`;
-      rules.push({ pattern: compiled, replacement: replacement!, changesCase: changesCase! });
+      const rule = compile(pattern, replacement!, changesCase!);
+      if (typeof rule === "string") return rule;
+      rules.push(rule);
     }
     rest = rest.slice(whole.length);
   }
@@ -36,28 +42,53 @@ export function parsePrincipalRules(text: string): NameMapping | string {
 /** In both parts of a rule a slash is written as `\/`; a comma is nothing special there. */
 const RULE = /^(?:DEFAULT|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,\s*|$)/s;
 
-function compile(pattern: string): RegExp | null {
-  // Without "u" for expressions that escape more than it allows, as Java's may.
-  for (const flags of ["su", "s"]) {
-    try {
-      // By itself first: "a)|(b" would close the group around it, and fit parts of names.
-      return new RegExp(`^(?:${new RegExp(pattern, flags).source})$`, flags);
-    } catch {
-      continue;
-    }
+/** A text says what is wrong instead. */
+function compile(pattern: string, replacement: string, changesCase: string): Rule | string {
+  const anywhere = translateJavaRegex(pattern);
+  if (typeof anywhere === "string") return `"${pattern}": ${anywhere}`;
+  const whole = new RegExp(`^(?:${anywhere.source})$`, "v");
+  const empty = new RegExp(`${anywhere.source}|`, "v").exec("")!;
+  const parts = replacementOf(replacement, empty.length - 1, Object.keys(empty.groups ?? {}));
+  return typeof parts === "string" ? `"${replacement}": ${parts}` : { anywhere, whole, parts, changesCase };
+}
+
+/** As Java's Matcher reads it; Kafka keeps the number of a group that does not exist as text. */
+function replacementOf(text: string, groupCount: number, names: readonly string[]): Part[] | string {
+  const parts: Part[] = [];
+  for (const [whole, escaped, digits, name] of text.matchAll(/\\(.)|\$(\d+)|\$\{(\w*)\}|./gs)) {
+    if (name !== undefined) {
+      if (!names.includes(name)) return `the pattern has no group named ${name}`;
+      parts.push({ name });
+    } else if (digits !== undefined) {
+      let length = digits.length;
+      while (length > 0 && Number(digits.slice(0, length)) > groupCount) length--;
+      if (length === 0 && groupCount === 0) return `the pattern has no group ${digits}`;
+      parts.push(...length === 0 ? [whole] : [Number(digits.slice(0, length)), digits.slice(length)]);
+    } else if (whole === "$") return "write a group as $1 or ${name}, and a dollar sign as \\$";
+    else parts.push(escaped ?? whole);
   }
-  return null;
+  return parts;
 }
 
 function apply(rules: readonly (Rule | null)[], name: string): string | null {
   for (const rule of rules) {
     if (rule === null) return name;
-    const groups = rule.pattern.exec(name);
-    if (groups === null) continue;
-    const replaced = rule.replacement.replace(/\\(.)|\$(\d+)/gs, (whole, escaped?: string, group?: string) =>
-      escaped ?? (Number(group) < groups.length ? groups[Number(group)] ?? "" : whole));
+    if (!rule.whole.test(name)) continue;
+    const replaced = replaceAll(rule, name);
     if (rule.changesCase === "") return replaced;
     return rule.changesCase === "L" ? replaced.toLowerCase() : replaced.toUpperCase();
   }
   return null;
+}
+
+/** Kafka replaces every match: without ^ and $ there may be more than the one of the whole name. */
+function replaceAll({ anywhere, parts }: Rule, name: string): string {
+  let [result, end] = ["", 0];
+  for (const match of name.matchAll(anywhere)) {
+    const textOf = (part: Part) =>
+      typeof part === "string" ? part : typeof part === "number" ? match[part] : match.groups![part.name];
+    result += name.slice(end, match.index) + parts.map(textOf).join("");
+    end = match.index + match[0].length;
+  }
+  return result + name.slice(end);
 }
