@@ -1,6 +1,6 @@
 import type { Disk, DiskLock } from "../io/disk.ts";
 import * as checkpoint from "../log/checkpoint_file.ts";
-import { LOCK_FILE, RESTORING_DIRECTORY } from "../log/directory_names.ts";
+import { LOCK_FILE, LOST_AND_FOUND, RESTORING_DIRECTORY } from "../log/directory_names.ts";
 import { createLogEnvironment } from "../log/log_environment.ts";
 import type { LogEnvironment } from "../log/log_environment.ts";
 import { UsageError } from "../model/errors.ts";
@@ -8,10 +8,12 @@ import type { DirectoryPlace } from "../store/several_directories.ts";
 import { makeDirectories } from "../store/held_directories.ts";
 import type { Tools } from "./tools.ts";
 
+const KEPT: readonly string[] = [LOCK_FILE, LOST_AND_FOUND];
+
 /** Throws UsageError unless the directory is absent, empty, or what a restore left unfinished. */
 export function requireVacant({ dir, disk }: DirectoryPlace): void {
   if (!disk.exists(dir) || disk.isDirectory(`${dir}/${RESTORING_DIRECTORY}`)) return;
-  if (disk.isDirectory(dir) && disk.list(dir).every((name) => name === LOCK_FILE)) return;
+  if (disk.isDirectory(dir) && disk.list(dir).every((name) => KEPT.includes(name))) return;
   throw new UsageError(`${dir} is not empty, and a restore overwrites nothing: name a new directory`);
 }
 
@@ -61,7 +63,7 @@ export class Destination {
 
   #empty(): void {
     for (const name of this.disk.list(this.dir)) {
-      if (name !== LOCK_FILE && name !== RESTORING_DIRECTORY) this.disk.removeTree(`${this.dir}/${name}`);
+      if (!KEPT.includes(name) && name !== RESTORING_DIRECTORY) this.disk.removeTree(`${this.dir}/${name}`);
     }
   }
 }

@@ -41,6 +41,9 @@ export const SEAT_FILE = "cluster.properties";
 
 export const LOCK_FILE = ".lock";
 
+/** What a file system puts at the top of a volume. It belongs to root, and is never opened. */
+export const LOST_AND_FOUND = "lost+found";
+
 /** What file systems allow. */
 const NAME_BYTES_MAX = 255;
 

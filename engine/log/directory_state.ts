@@ -5,6 +5,7 @@ import { CLEAN_SHUTDOWN_FILE } from "./clean_shutdown.ts";
 import {
   JOURNAL_DIRECTORY,
   LOCK_FILE,
+  LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
   RESTORING_DIRECTORY,
@@ -78,7 +79,7 @@ function refuseRestoring(dir: string, entries: readonly DirectoryEntry[]): void 
 
 function listEntries(disk: Disk, dir: string): DirectoryEntry[] {
   try {
-    return disk.listEntries(dir);
+    return disk.listEntries(dir).filter(({ name }) => name !== LOST_AND_FOUND);
   } catch (error) {
     if (!(error instanceof DiskFault)) throw error;
     if (error.systemCode === "ENOENT") {

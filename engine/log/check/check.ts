@@ -29,6 +29,7 @@ import {
   CRASH_NOTE_FILE,
   JOURNAL_DIRECTORY,
   LOCK_FILE,
+  LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
   parsePartitionDirectory,
@@ -195,6 +196,7 @@ class DirectoryChecker {
   #checkSubdirectory(name: string, checkpoints: Checkpoints): void {
     const path = `${this.#dir}/${name}`;
     if (name === REMOTE_INDEX_DIRECTORY) return;
+    if (name === LOST_AND_FOUND) return this.#report.warning(path, "ignored; Apache Kafka would not start");
     if (name === JOURNAL_DIRECTORY) {
       const message = "in use, or not stopped cleanly: after `millrace recover` Kafka opens the directory";
       return this.#report.warning(path, message);
