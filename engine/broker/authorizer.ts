@@ -13,6 +13,7 @@ import {
 } from "../model/acl.ts";
 import type { OperationSet } from "../model/acl.ts";
 import { ErrorCode } from "../model/error_code.ts";
+import { TOPIC_NAME_LENGTH_MAX } from "../model/limits.ts";
 import type { AuthorizerSettings } from "../model/authorizer_settings.ts";
 import type { Principal } from "../model/principal.ts";
 import { formatPrincipal } from "../model/principal.ts";
@@ -38,6 +39,7 @@ export const DENIED: Readonly<Record<Need["type"], ErrorCode>> = {
 /** Names of which a connection remembers what it may do with them; beyond it, it begins anew. */
 const REMEMBERED_NAMES_MAX = 1_000;
 
+const LOGGED_LENGTH_MAX = 500;
 const NOT_LOADED = -1;
 
 /**
@@ -91,7 +93,8 @@ export class Authorizer {
   }
 
   tellDenied({ host, principal }: Asker, operation: Operation, type: ResourceType, name: string): void {
-    const about = `${NAMES_OF_TYPES.get(type)} ${name}`;
+    const shown = name.length > LOGGED_LENGTH_MAX ? `${name.slice(0, LOGGED_LENGTH_MAX)}...` : name;
+    const about = `${NAMES_OF_TYPES.get(type)} ${shown}`;
     this.#logger.info(
       `denied: ${principal} has no right to ${NAMES_OF_OPERATIONS.get(operation)} ${about}`,
       { host },
@@ -151,7 +154,8 @@ export class Rights {
 
   #lookUp(type: ResourceType, name: string, generation: number): OperationSet {
     if (generation === NOT_LOADED) return NO_OPERATIONS;
-    if (type !== ResourceType.TOPIC) return this.#authorizer.index.allowed(this.#asker, type, name);
+    const isRemembered = type === ResourceType.TOPIC && name.length <= TOPIC_NAME_LENGTH_MAX;
+    if (!isRemembered) return this.#authorizer.index.allowed(this.#asker, type, name);
     if (generation !== this.#generation || this.#topics.size >= REMEMBERED_NAMES_MAX) {
       this.#topics = new Map();
       this.#generation = generation;

@@ -85,6 +85,9 @@ export const FETCH_SESSION_IDLE_MS = 120_000;
 /** Partitions over all sessions: some 200 bytes each. */
 export const FETCH_SESSION_PARTITIONS_MAX = 500_000;
 
+/** Partitions of unknown or forbidden topics that one session takes in. Beyond it the client has none. */
+export const FETCH_SESSION_STRAYS_MAX = 32;
+
 /**
  * Up to here the records of a partition are read and sent with the answer's head in one write; above, the
  * extra calls of sendfile cost less than the copy (bench/micro/broker_send.bench.ts).

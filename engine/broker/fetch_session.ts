@@ -3,10 +3,13 @@ import type { Uuid } from "../base/uuid.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Random } from "../io/random.ts";
 import { ErrorCode } from "../model/error_code.ts";
+import { TOPIC_NAME_LENGTH_MAX } from "../model/limits.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
 import type { FetchSource } from "../partition/leadership.ts";
 import type { Partition } from "../partition/partition.ts";
-import { FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX } from "./broker_limits.ts";
+import {
+  FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX, FETCH_SESSION_STRAYS_MAX,
+} from "./broker_limits.ts";
 
 /** Session id and epochs of a request (KIP-227). */
 export const NO_SESSION = 0;
@@ -90,6 +93,10 @@ export interface FetchContext {
   readonly session: FetchSession | null;
 }
 
+/** Whether the topic exists, and the client may read it. */
+export type IsReadable = (topic: TopicKey) => boolean;
+const ALWAYS: IsReadable = () => true;
+
 /** A partition that rested has moved, or is gone. */
 export type WakeListener = (fetched: FetchPartition, partition: Partition) => void;
 
@@ -123,6 +130,7 @@ export class FetchSession {
   #view = "";
   #brokerEpoch = -1;
   #isClosed = false;
+  #strayCount = 0;
 
   constructor(id: number, usesTopicIds: boolean, now: MonotonicMs, isOfFollower = false) {
     this.id = id;
@@ -196,10 +204,12 @@ export class FetchSession {
     this.#awake.add(fetched);
   }
 
-  put({ topic, topicId, partitions }: AskedTopic): void {
+  put({ topic, topicId, partitions }: AskedTopic, isReadable: IsReadable = ALWAYS): void {
+    if (partitions.length === 0) return;
     const key = this.#keyOf(topic, topicId);
     let ofTopic = this.#byTopic.get(key);
     if (ofTopic === undefined) this.#byTopic.set(key, (ofTopic = new Map()));
+    const sizeBefore = ofTopic.size;
     for (const asked of partitions) {
       const known = ofTopic.get(asked.partition);
       if (known !== undefined) {
@@ -213,6 +223,13 @@ export class FetchSession {
       this.#order.add(partition);
       this.#awake.add(partition);
     }
+    if (ofTopic.size === sizeBefore || isReadable({ topic, topicId })) return;
+    this.#strayCount += topic.length > TOPIC_NAME_LENGTH_MAX ? Infinity : ofTopic.size - sizeBefore;
+  }
+
+  /** It has been given so much that its client cannot read that it is not worth its memory. */
+  get isStray(): boolean {
+    return this.#strayCount > FETCH_SESSION_STRAYS_MAX;
   }
 
   forget({ topic, topicId, partitions }: ForgottenTopic): void {
@@ -278,12 +295,17 @@ export class FetchSessionCache {
    * Updates or makes the session that the request speaks of, and says what to fetch. From version 13 on
    * topics are named by id.
    */
-  open(request: FetchSessionRequest, usesTopicIds: boolean, isOfFollower = false): FetchContext {
+  open(
+    request: FetchSessionRequest,
+    usesTopicIds: boolean,
+    isOfFollower = false,
+    isReadable = ALWAYS,
+  ): FetchContext {
     const { sessionId, sessionEpoch } = request;
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
       if (sessionId !== NO_SESSION) this.#remove(sessionId);
       const isWanted = sessionEpoch === INITIAL_EPOCH;
-      const session = isWanted ? this.#create(request, usesTopicIds, isOfFollower) : null;
+      const session = isWanted ? this.#create(request, usesTopicIds, isOfFollower, isReadable) : null;
       if (session === null) return contextOf(NO_SESSION, false, partitionsOf(request), null);
       return contextOf(session.id, false, session.partitions, session);
     }
@@ -293,9 +315,9 @@ export class FetchSessionCache {
       return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR);
     }
     if (session.epoch !== sessionEpoch) return failed(ErrorCode.INVALID_FETCH_SESSION_EPOCH);
-    this.#update(session, request);
+    this.#update(session, request, isReadable);
     if (session.isOfFollower) this.#displaceConsumers(0, 0);
-    if (this.#partitionCount > FETCH_SESSION_PARTITIONS_MAX) {
+    if (this.#partitionCount > FETCH_SESSION_PARTITIONS_MAX || session.isStray) {
       // The client begins anew, and names everything each time.
       this.#remove(session.id);
       return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND);
@@ -307,10 +329,10 @@ export class FetchSessionCache {
     return contextOf(session.id, true, session.awake, session);
   }
 
-  #update(session: FetchSession, request: FetchSessionRequest): void {
+  #update(session: FetchSession, request: FetchSessionRequest, isReadable: IsReadable): void {
     const sizeBefore = session.size;
     for (const topic of request.forgottenTopicsData) session.forget(topic);
-    for (const topic of request.topics) session.put(topic);
+    for (const topic of request.topics) session.put(topic, isReadable);
     session.nextEpoch();
     session.usedAt = this.#clock.monotonicMs();
     this.#partitionCount += session.size - sizeBefore;
@@ -318,7 +340,12 @@ export class FetchSessionCache {
     this.#sessions.set(session.id, session);
   }
 
-  #create(request: FetchSessionRequest, usesTopicIds: boolean, isOfFollower: boolean): FetchSession | null {
+  #create(
+    request: FetchSessionRequest,
+    usesTopicIds: boolean,
+    isOfFollower: boolean,
+    isReadable: IsReadable,
+  ): FetchSession | null {
     const wanted = request.topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
     if (wanted === 0 || this.#slots === 0) return null;
     if (isOfFollower) this.#displaceConsumers(1, wanted);
@@ -329,7 +356,8 @@ export class FetchSessionCache {
     do id = 1 + this.#random.below(EPOCH_MAX - 1);
     while (this.#sessions.has(id));
     const session = new FetchSession(id, usesTopicIds, now, isOfFollower);
-    for (const topic of request.topics) session.put(topic);
+    for (const topic of request.topics) session.put(topic, isReadable);
+    if (session.isStray) return null;
     this.#sessions.set(id, session);
     this.#partitionCount += session.size;
     return session;

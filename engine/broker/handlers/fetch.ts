@@ -28,6 +28,7 @@ import type { Cancel } from "../../io/clock.ts";
 import { COLD_LOOKS_MAX, ColdRead } from "../../log/cold_read.ts";
 import type { EpochEnd } from "../../log/epoch_history.ts";
 import { ErrorCode } from "../../model/error_code.ts";
+import { TOPIC_NAME_LENGTH_MAX } from "../../model/limits.ts";
 import { NO_EPOCH } from "../../model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../model/offsets.ts";
 import { ANSWER_NOW, parkFetch } from "../../partition/fetch_wait.ts";
@@ -129,7 +130,12 @@ class FetchCall implements Reply {
     this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
     call.isOfConsumer = this.#replicaId < 0;
     const isOfFollower = this.#replicaId >= 0 && this.#rights?.has(ACT_IN_CLUSTER) !== false;
-    this.#context = sessions.open(request, this.#byId, isOfFollower);
+    this.#context = sessions.open(request, this.#byId, isOfFollower, ({ topic, topicId }) => {
+      // A follower may hear of a topic before this node does.
+      if (isOfFollower) return topic.length <= TOPIC_NAME_LENGTH_MAX;
+      const found = this.#byId ? store.image.topicById(topicId) : store.image.topic(topic);
+      return found !== undefined && this.#rights?.has(READ_TOPIC, found.name) !== false;
+    });
     this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
     if (this.#replicaId >= 0) hurryFetchBefore(call);
     this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
