@@ -177,6 +177,8 @@ class ShareFetchCall implements Reply {
     for (const { asked, errorCode } of this.#fetched) if (isUnknown(errorCode)) session.forget(asked);
     let ready = await this.#loadFirst();
     if (maxRecords <= 0 || maxBytes <= 0 || this.#fetched.length === 0) return;
+    // A new connection must not get around the wait.
+    if ((this.#call.services.quotas?.chargeAcquired(this.#call, 0) ?? 0) > 0) return;
     const stopListening = this.#listen();
     const { clock } = this.#call.services;
     const deadline = clock.monotonicMs() + this.#request.maxWaitMs;
@@ -249,8 +251,9 @@ class ShareFetchCall implements Reply {
   }
 
   get #maxBytes(): number {
-    const { config } = this.#call.services.store;
-    return Math.max(0, Math.min(this.#request.maxBytes, config.number("fetch.max.bytes")));
+    const { quotas, store: { config } } = this.#call.services;
+    const ofQuota = quotas?.fetchBytesMax(this.#call) ?? Infinity;
+    return Math.max(0, Math.min(this.#request.maxBytes, config.number("fetch.max.bytes"), ofQuota));
   }
 
   async #take(ready: readonly Fetched[]): Promise<void> {
@@ -316,7 +319,7 @@ class ShareFetchCall implements Reply {
     if (quotas !== null) {
       // What was acquired goes to the client, whatever it has to wait for then.
       const byteCount = this.#fetched.reduce((sum, { taken }) => sum + (taken?.byteCount ?? 0), 0);
-      call.throttle(Math.abs(quotas.chargeFetched(call, byteCount)));
+      call.throttle(quotas.chargeAcquired(call, byteCount));
     }
     encodeInto(writer, shareFetchResponse, call.version, {
       throttleTimeMs: call.throttleMs,

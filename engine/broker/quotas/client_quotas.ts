@@ -1,5 +1,6 @@
 import type { Clock } from "../../io/clock.ts";
 import { plainAddress } from "../../io/net.ts";
+import { sha256 } from "../../io/sha256.ts";
 import type { MetadataImage } from "../../metadata/image.ts";
 import { QuotaRules } from "../../metadata/quota_rules.ts";
 import type { QuotaKind } from "../../metadata/quota_rules.ts";
@@ -15,6 +16,7 @@ import type { Windows } from "./windowed_rate.ts";
 const ACCOUNTS_MAX = 10_000;
 /** Shares that are measured. Whoever invents more client ids shares one with the others who do. */
 const SHARES_MAX = 100_000;
+const KEY_LENGTH_MAX = 256;
 const FORGET_EVERY_MS = 10_000;
 
 const PRODUCE = 0;
@@ -110,6 +112,13 @@ export class ClientQuotas implements Quotas {
     return Math.max(waitMs, timeMs);
   }
 
+  chargeAcquired(call: Call, byteCount: number): number {
+    const { fetched, time } = this.#accountOf(call.caller, call.clientId);
+    const nowMs = this.#clock.monotonicMs();
+    if (byteCount > 0) fetched?.meter.record(byteCount, nowMs);
+    return Math.max(fetched?.meter.waitMs(fetched.limit, nowMs) ?? 0, this.#timeWaitMs(time, nowMs));
+  }
+
   fetchBytesMax({ caller, clientId }: Call): number {
     const { fetched } = this.#accountOf(caller, clientId);
     if (fetched === null) return Infinity;
@@ -149,7 +158,7 @@ export class ClientQuotas implements Quotas {
 
   #accountOf({ principal }: Caller, clientId: string | null): Account {
     const id = clientId ?? "";
-    const known = this.#accounts.get(principal.name)?.get(id);
+    const known = this.#accounts.get(principal.name)?.get(keyOf(id));
     if (known !== undefined) return known;
     this.#forgetIdle();
     if (this.#accountCount >= ACCOUNTS_MAX) this.#forgetAccounts();
@@ -160,7 +169,7 @@ export class ClientQuotas implements Quotas {
       changes: this.#limitedCredit(principal.name, id),
     };
     const ofUser = this.#accounts.get(principal.name) ?? new Map<string, Account>();
-    this.#accounts.set(principal.name, ofUser.set(id, account));
+    this.#accounts.set(principal.name, ofUser.set(keyOf(id), account));
     this.#accountCount++;
     return account;
   }
@@ -172,13 +181,13 @@ export class ClientQuotas implements Quotas {
 
   #limitedRate(kind: QuotaKind, user: string, clientId: string): Limited<WindowedRate> | null {
     const found = this.#rules.ofClient(kind, user, clientId);
-    return found === null ? null : { limit: found.limit, meter: this.#rateOf(kind, found.sharedBy) };
+    return found === null ? null : { limit: found.limit, meter: this.#rateOf(kind, keyOf(found.sharedBy)) };
   }
 
   #limitedCredit(user: string, clientId: string): Limited<Credit> | null {
     const found = this.#rules.ofClient("controller_mutation_rate", user, clientId);
     if (found === null) return null;
-    const { limit, sharedBy } = found;
+    const [{ limit }, sharedBy] = [found, keyOf(found.sharedBy)];
     const key = this.#credits.size < SHARES_MAX || this.#credits.has(sharedBy) ? sharedBy : "";
     const limited = { limit, meter: this.#credits.get(key)?.meter ?? new Credit(this.#mutationWindows) };
     this.#credits.set(key, limited);
@@ -205,4 +214,9 @@ export class ClientQuotas implements Quotas {
     // They hold on to what was forgotten.
     this.#forgetAccounts();
   }
+}
+
+/** A client id may have 32 KiB, which the maps must not keep. */
+function keyOf(text: string): string {
+  return text.length <= KEY_LENGTH_MAX ? text : `\0${sha256(text)}`;
 }

@@ -31,6 +31,10 @@ export class MutationQuotas implements Quotas {
     return 0;
   }
 
+  chargeAcquired(): number {
+    return 0;
+  }
+
   fetchBytesMax(): number {
     return Infinity;
   }
