@@ -1,7 +1,6 @@
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Net, Socket, SocketHandler } from "../io/net.ts";
-import type { BrokerConfig } from "../model/broker_config.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
 import type { Problem } from "../model/problem.ts";
 import {
@@ -11,6 +10,7 @@ import {
   WAITING_TOTAL_BYTES_MAX,
 } from "./broker_limits.ts";
 import { AddressLimits, CreationRate, addressKey } from "./connection_limits.ts";
+import type { ConnectionLimits } from "./connection_limits.ts";
 import { HeldConnection } from "./held_connection.ts";
 import { WaitingConnection } from "./waiting_connection.ts";
 import type { WaitingRoom } from "./waiting_connection.ts";
@@ -26,7 +26,7 @@ export interface AdmissionOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** That of the moment: limits may change while running. */
-  readonly config: () => BrokerConfig;
+  readonly config: () => ConnectionLimits;
   readonly listeners: readonly string[];
   /** Begins to serve a connection, which is counted already. */
   readonly serve: (socket: Socket, visitor: Visitor) => SocketHandler;
@@ -56,7 +56,7 @@ const RATE = "max.connection.creation.rate";
  *  A1  of one listener, who came first is served first
  *  A2  `#visitors` counts who was let in and has not left, by listener and by address
  *
- * Owner: the Broker. Errors: none.
+ * Owner: the Broker, or a ControllerListener. Errors: none.
  */
 export class Admission implements WaitingRoom {
   readonly #options: AdmissionOptions;

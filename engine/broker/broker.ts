@@ -5,14 +5,14 @@ import type { Logger } from "../io/logger.ts";
 import { NetError, SYSTEM_BUFFERS } from "../io/net.ts";
 import type { Listener, Net, Socket } from "../io/net.ts";
 import type { Random } from "../io/random.ts";
-import type * as TlsContexts from "../io/tls_context.ts";
+import { tryTls } from "../io/tls_trial.ts";
 import type { Codecs } from "../model/compression.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { UsageError } from "../model/errors.ts";
-import { formatHostAndPort, isLoopback } from "../model/listener.ts";
+import { formatHostAndPort, isLoopback, mayServeIpv6 } from "../model/listener.ts";
 import type { Listener as ListenerConfig, ListenerSettings } from "../model/listener.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
-import type { TlsSettings } from "../model/tls_settings.ts";
+import type { Problem } from "../model/problem.ts";
 import type { Shares } from "../share/shares.ts";
 import type { Store } from "../store/store.ts";
 import type { TransactionCoordinator } from "../transaction/transaction_coordinator.ts";
@@ -22,6 +22,7 @@ import { Writer } from "../wire/writer.ts";
 import { Admission } from "./admission.ts";
 import type { Visitor } from "./admission.ts";
 import { SERVED_APIS } from "./apis.ts";
+import { ensureTopicFor } from "./automatic_topics.ts";
 import {
   FETCH_GATHER_BYTES_MAX,
   PROBLEMS_TOLD_MAX,
@@ -95,7 +96,7 @@ export class Broker implements ConnectionHost, Services {
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
   readonly settlements = new Settlements();
-  readonly deletedTopics: DeletedTopics;
+  readonly deletedTopics: DeletedTopics<Call>;
   readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
   readonly access: Access | null;
@@ -149,7 +150,7 @@ export class Broker implements ConnectionHost, Services {
     this.#coordinators = Coordinators.of({ ...options, logger: this.logger, store });
     this.access = accessTo(store, "broker", SERVED_APIS, this.logger);
     this.#router = new Router(this);
-    this.deletedTopics = new DeletedTopics(this.clock, (name) => this.#createTopic(name));
+    this.deletedTopics = new DeletedTopics(this.clock, (name, call) => this.#createTopic(name, call));
     this.#admission = new Admission({
       ...options,
       logger: this.logger,
@@ -162,7 +163,7 @@ export class Broker implements ConnectionHost, Services {
     this.#followQuotas(store.image);
     const stopFollowing = store.onImage((image) => this.#followQuotas(image));
     const cancelSweep = this.clock.every(SWEEP_MS, () => this.#sweep());
-    const forgetProblems = store.problems.add(() => this.#admission.problems());
+    const forgetProblems = store.problems.add(() => this.#problems());
     const cancelTokenSweep = sweepTokens(store, clock);
     this.#cancelSweep = () => {
       cancelTokenSweep();
@@ -188,10 +189,14 @@ export class Broker implements ConnectionHost, Services {
 
   /**
    * Throws the UsageError that `start` would throw for an address that cannot be had now, or for keys that
-   * cannot be read: to be asked before a data directory is made for a broker that cannot be reached.
+   * cannot be read: to be asked before a data directory is made for a broker that cannot be reached. A
+   * directory that `hasData` may name other key stores than the properties do.
    */
-  static checkAddresses(net: Net, { listeners, security }: ListenerSettings): void {
-    for (const { tls } of security.values()) if (tls !== null) checkKeys(tls.settings);
+  static checkAddresses(net: Net, { listeners, security }: ListenerSettings, hasData = false): void {
+    for (const { tls } of hasData ? [] : security.values()) {
+      const problem = tls === null ? null : tryTls(tls.settings);
+      if (problem !== null) throw new UsageError(problem);
+    }
     for (const { host, port } of listeners) {
       try {
         net.listen({ host, port, buffers: SYSTEM_BUFFERS, accept: () => null }).stop();
@@ -204,6 +209,11 @@ export class Broker implements ConnectionHost, Services {
 
   get addresses(): readonly BrokerAddress[] {
     return this.#addresses;
+  }
+
+  /** By listener: those that authenticate or encrypt. */
+  get gates(): ReadonlyMap<string, ListenerGate> {
+    return this.#gates;
   }
 
   get connectionCount(): number {
@@ -284,6 +294,7 @@ export class Broker implements ConnectionHost, Services {
       listener = this.#net.listen({
         host: wanted.host,
         port: wanted.port,
+        withIpv6: mayServeIpv6(wanted, this.#configured),
         buffers: {
           sendBytes: config.number("socket.send.buffer.bytes"),
           receiveBytes: config.number("socket.receive.buffer.bytes"),
@@ -299,6 +310,9 @@ export class Broker implements ConnectionHost, Services {
     }
     this.#listeners.push(listener);
     this.#addresses.push({ listener: wanted.name, host: wanted.host, port: listener.port });
+    if (wanted.host === "0.0.0.0" && listener.isDualStack === true) {
+      this.logger.info("0.0.0.0 serves IPv6 too, as in Kafka", { listener: wanted.name });
+    }
     if (isLoopback(wanted.host) || gate?.asks === true) return;
     this.logger.warn(
       "listening beyond this machine without authentication: anybody who reaches the port can do anything; " +
@@ -315,6 +329,11 @@ export class Broker implements ConnectionHost, Services {
     return connection;
   }
 
+  *#problems(): Generator<Problem, void, undefined> {
+    yield* this.#admission.problems();
+    for (const { tls } of this.#gates.values()) yield* tls?.problems() ?? [];
+  }
+
   #followQuotas(image: MetadataImage): void {
     if (this.#allQuotas === null) {
       if (image.parts.preserved.size === 0) return;
@@ -325,8 +344,8 @@ export class Broker implements ConnectionHost, Services {
   }
 
   /** Nobody waits for it: who wants the topic asks again. */
-  #createTopic(topic: string): void {
-    this.store.ensureTopic(topic).catch((error: unknown) => {
+  #createTopic(topic: string, call: Call): void {
+    ensureTopicFor(call, topic).catch((error: unknown) => {
       this.logger.error(`a topic was not created: ${describeError(error)}`, { topic });
     });
   }
@@ -343,9 +362,22 @@ export class Broker implements ConnectionHost, Services {
   /** Where clients are told to find this node: as configured, else where this one found it. */
   #endpoint(socket: Socket, listenerName: string): Endpoint {
     const advertised = this.#configured.advertised.get(listenerName);
-    if (advertised === undefined) return { host: socket.localAddress, port: socket.localPort, listenerName };
-    const port = advertised.port === 0 ? socket.localPort : advertised.port;
-    return { host: advertised.host, port, listenerName };
+    if (advertised !== undefined) {
+      const port = advertised.port === 0 ? socket.localPort : advertised.port;
+      return { host: advertised.host, port, listenerName };
+    }
+    const tls = this.#gates.get(listenerName)?.tls ?? null;
+    if (tls === null) return { host: socket.localAddress, port: socket.localPort, listenerName };
+    const named = this.#configured.listeners.find(({ name }) => name === listenerName)!.host;
+    let host: string | undefined;
+    return {
+      // The name that the client asks for is known only after the handshake.
+      get host() {
+        return (host ??= tls.hostFor(socket.identity?.serverName ?? null, socket.localAddress, named));
+      },
+      port: socket.localPort,
+      listenerName,
+    };
   }
 
   // --- ConnectionHost ------------------------------------------------------------------------------
@@ -430,6 +462,7 @@ export class Broker implements ConnectionHost, Services {
     this.settlements.sweep(this.sweptAt);
     this.#relieve();
     this.#admission.sweep();
+    for (const gate of this.#gates.values()) gate.sweep();
     this.logger.sweep();
     this.#tellRefusals();
   }
@@ -473,12 +506,6 @@ function gatesOf(
   const { ListenerGate: Gate } = require("./listener_gate.ts") as typeof ListenerGates;
   return new Map(Array.from(security, ([name, settings]) =>
     [name, new Gate(name, settings, options)]));
-}
-
-/** Throws UsageError. */
-function checkKeys(settings: TlsSettings): void {
-  const { TlsIdentity } = require("../io/tls_context.ts") as typeof TlsContexts;
-  new TlsIdentity(settings, { checksPeers: false });
 }
 
 function explain(error: NetError, wanted: Pick<ListenerConfig, "host" | "port">): string {

@@ -1,3 +1,4 @@
+import { tryTls } from "../io/tls_trial.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import { resourceKey, planAlterConfigs, planIncrementalAlterConfigs } from "../metadata/plan_configs.ts";
 import type { AlteredResource } from "../metadata/plan_configs.ts";
@@ -39,6 +40,7 @@ export function configRequest(call: Call, frame: Frame, bodyAt: number): ConfigR
     config: store.config,
     newId: () => random.uuid(),
     below: (bound: number) => random.below(bound),
+    tryTls,
   };
   const isJudged = ({ resourceName, resourceType }: Resource) =>
     resourceType === ConfigResourceType.BROKER && ["", String(store.nodeId)].includes(resourceName);

@@ -39,7 +39,7 @@ export interface Services {
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
   readonly settlements: Settlements;
-  readonly deletedTopics: DeletedTopics;
+  readonly deletedTopics: DeletedTopics<Call>;
   readonly transactions: TransactionCoordinator;
   readonly groups: GroupCoordinator;
   readonly shares: Shares;
@@ -76,6 +76,8 @@ export interface Quotas {
    * Below: they go, being the first for long, and the client waits for so long then.
    */
   chargeFetched(call: Call, byteCount: number): number;
+  /** Counts records that go to a share consumer in any case. Returns how long it has to wait. */
+  chargeAcquired(call: Call, byteCount: number): number;
   /** More at a time would never be let through. */
   fetchBytesMax(call: Call): number;
   /** For changes of topics and partitions; null: they have no quota. */

@@ -2,6 +2,8 @@ import { plainAddress } from "../io/net.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { clientHostOf } from "./client_host.ts";
 
+export type ConnectionLimits = Pick<BrokerConfig, "number" | "text" | "listenerNumber" | "effectiveText">;
+
 /** Kafka judges the rate of new connections over ten seconds: so many seconds' worth may come at once. */
 const BURST_SECONDS = 10;
 
@@ -39,7 +41,7 @@ export class AddressLimits {
   }
 
   /** Connections that this address may have. */
-  of(address: string, config: BrokerConfig): number {
+  of(address: string, config: ConnectionLimits): number {
     const text = config.text("max.connections.per.ip.overrides") ?? "";
     if (text !== this.#text) this.#read(text);
     return this.#overrides.get(addressKey(address)) ?? config.number("max.connections.per.ip");

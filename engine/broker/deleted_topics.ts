@@ -13,13 +13,13 @@ export const CREATED_AGAIN_MS = 500;
  *
  * Owner: the Broker, which calls `stop`.
  */
-export class DeletedTopics {
+export class DeletedTopics<Asker = void> {
   readonly #clock: Clock;
-  readonly #create: (name: string) => void;
+  readonly #create: (name: string, asker: Asker) => void;
   /** Null: nobody has asked so far. */
   readonly #names = new Map<string, Cancel | null>();
 
-  constructor(clock: Clock, create: (name: string) => void) {
+  constructor(clock: Clock, create: (name: string, asker: Asker) => void) {
     this.#clock = clock;
     this.#create = create;
   }
@@ -33,13 +33,13 @@ export class DeletedTopics {
   }
 
   /** For a client that would have the topic created: true when it is unknown for now, and will come. */
-  hides(name: string): boolean {
+  hides(name: string, asker: Asker): boolean {
     const coming = this.#names.get(name);
     if (coming === undefined) return false;
     if (coming === null) {
       this.#names.set(name, this.#clock.after(CREATED_AGAIN_MS, () => {
         this.#names.delete(name);
-        this.#create(name);
+        this.#create(name, asker);
       }));
     }
     return true;

@@ -1,22 +1,20 @@
-import { addressBytes } from "../base/ip_address.ts";
-import { encode, decode, decodeFrom } from "../wire/codec.ts";
+import { decode, decodeFrom } from "../wire/codec.ts";
 import { responseHeaderVersion } from "../wire/apis.ts";
 import { joinFrame } from "../wire/frame_splitter.ts";
 import type { Frame } from "../wire/frame_splitter.ts";
 import { responseHeader } from "../wire/headers.ts";
 import { Reader } from "../wire/reader.ts";
-import { defaultPrincipalData } from "../wire/records/principal.ts";
 import { REQUEST_HEAP_BYTES_MAX } from "../wire/wire_limits.ts";
 import type { Writer } from "../wire/writer.ts";
 import type { AlteredResource } from "../metadata/plan_configs.ts";
 import { KafkaError } from "../model/errors.ts";
 import { mayAskForTokens } from "../model/principal.ts";
-import type { Principal } from "../model/principal.ts";
 import type { RemoteController } from "../store/remote_controller.ts";
 import type { Call, Reply, ServedApi } from "./call.ts";
 import { MessageReply, failCall } from "./call.ts";
 import { configRequest } from "./broker_configs.ts";
 import { FORWARDED } from "./forwarded_apis.ts";
+import { requesterOf } from "./requester.ts";
 
 /** The API as a broker serves it whose controller is another process: most as they are. */
 export function besideController(served: ServedApi, controller: RemoteController): ServedApi {
@@ -50,11 +48,7 @@ async function forward(
   refused: readonly AlteredResource[] = [],
 ): Promise<void> {
   try {
-    const answer = await controller.forward({
-      bytes,
-      principal: principalBytes(call.principal),
-      clientAddress: addressBytes(call.caller.remoteAddress),
-    });
+    const answer = await controller.forward({ ...requesterOf(call), bytes });
     const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
     decodeFrom(responseHeader, responseHeaderVersion(call.api, call.version), reader);
     // The controller does not make anybody wait: the client is connected here.
@@ -87,10 +81,4 @@ class ForwardedReply implements Reply {
   writeBody(writer: Writer): void {
     writer.raw(this.#body);
   }
-}
-
-/** The controller's authorizer judges whoever asked this broker. */
-function principalBytes({ name, tokenAuthenticated = false, type }: Principal): Uint8Array {
-  const data = encode(defaultPrincipalData, 0, { type, name, tokenAuthenticated });
-  return Buffer.concat([new Uint8Array(2), data]); // version i16 first
 }

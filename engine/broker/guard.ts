@@ -39,6 +39,7 @@ const SASL_HANDSHAKE = 17;
 const SASL_AUTHENTICATE = 36;
 
 export interface Mechanism {
+  readonly name: string;
   /** How long a login holds; 0: for as long as the connection. */
   readonly sessionMsMax: number;
   begin(): SaslExchange;
@@ -130,7 +131,7 @@ export class Guard implements ConnectionHost, Login {
     }
     const mechanism = mechanisms.get(name);
     // Nobody becomes somebody else on a connection, nor logs in in a weaker way.
-    if (mechanism === undefined || (this.#hasLoggedIn && mechanism !== this.#mechanism)) {
+    if (mechanism === undefined || (this.#hasLoggedIn && name !== this.#mechanism!.name)) {
       const what = mechanism === undefined ? "a mechanism that is not offered" : "another mechanism now";
       this.#tellFailure(`the client asks for ${what}`);
       this.#connection!.end();

@@ -1,5 +1,6 @@
 import type { Listener, Net } from "../io/net.ts";
-import { serveHttp } from "./http.ts";
+import { isLoopback } from "../model/listener.ts";
+import { isForOwnHost, serveHttp, textAnswer } from "./http.ts";
 import type { HttpAnswer, HttpBody, HttpRequest } from "./http.ts";
 
 /** A request line and headers are shorter; whoever sends more is no health check. */
@@ -26,7 +27,8 @@ export interface Health {
 /**
  * A tiny HTTP server for health checks: `GET /health` (or `/`) answers 200 or 503 with one JSON object, the
  * path of a page its text, any other 404. One request a connection; `stop` closes those that have not asked
- * yet, too. Beyond HEALTH_CONNECTIONS_MAX the oldest connection makes room for a new one. Throws NetError.
+ * yet, too. Beyond HEALTH_CONNECTIONS_MAX the oldest connection makes room for a new one. `names` are
+ * host names of this node, for the guard against DNS rebinding. Throws NetError.
  */
 export function serveHealth(
   net: Net,
@@ -34,8 +36,15 @@ export function serveHealth(
   port: number,
   check: () => Health,
   pages: TextPages = {},
+  names: readonly string[] = [],
 ): Listener {
-  const answer = ({ method, path }: HttpRequest): HttpAnswer | Promise<HttpAnswer> => {
+  const answer = (request: HttpRequest): HttpAnswer | Promise<HttpAnswer> => {
+    const { method, path } = request;
+    // Scrapers on other machines, and load balancers, use names that this node cannot know.
+    const isChecked = isFromBrowser(request) || (isLoopback(host) && Object.hasOwn(pages, path));
+    if (isChecked && request.headers.has("host") && !isForOwnHost(request, [host, ...names])) {
+      return textAnswer("403 Forbidden", "unknown Host: use the address, or allow it with --page-name");
+    }
     const isRead = method === "GET" || method === "HEAD";
     if (isRead && Object.hasOwn(pages, path)) {
       return pages[path]!().then((body) =>
@@ -50,4 +59,9 @@ export function serveHealth(
   };
   const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
   return serveHttp(net, { host, port, answer, ...limits });
+}
+
+/** A script can change the values of these headers, and cannot remove Accept-Language. */
+function isFromBrowser({ headers }: HttpRequest): boolean {
+  return headers.has("accept-language") || headers.has("origin") || headers.has("sec-fetch-site");
 }

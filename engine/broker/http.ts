@@ -68,6 +68,16 @@ export function serveHttp(net: Net, options: HttpOptions): Listener {
   };
 }
 
+/**
+ * Any site can make its own name point to this machine (DNS rebinding); none can do that with an address.
+ * The port is not looked at: tunnels and containers change it.
+ */
+export function isForOwnHost({ headers }: HttpRequest, names: readonly string[]): boolean {
+  const host = (headers.get("host") ?? "").toLowerCase().replace(/:\d+$/, "");
+  const isNamed = host !== "" && names.some((name) => name.toLowerCase() === host);
+  return isNamed || /^(localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/.test(host);
+}
+
 export function textAnswer(status: string, line: string): HttpAnswer {
   return { status, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: `${line}\n` };
 }

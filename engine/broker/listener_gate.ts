@@ -1,24 +1,19 @@
 import type { Clock } from "../io/clock.ts";
 import { Jwks } from "../io/jwks.ts";
 import type { Logger } from "../io/logger.ts";
-import type { Socket, TlsListening } from "../io/net.ts";
-import { TlsIdentity } from "../io/tls_context.ts";
+import type { Socket } from "../io/net.ts";
 import { SCRAM_HASHES, SCRAM_NUMBERS } from "../io/scram_keys.ts";
 import { tokenSettings } from "../metadata/delegation_tokens.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { preservedScramCredential, storedToken } from "../metadata/preserved.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
-import { plainUsers, readListenerSecurity } from "../model/listener_security.ts";
-import type {
-  ListenerSecurity,
-  ListenerTls,
-  OfferedMechanism,
-  SecurityProtocol,
-  TokenRules,
-} from "../model/listener_security.ts";
+import { plainUsers } from "../model/listener_security.ts";
+import type { ListenerSecurity, OfferedMechanism, TokenRules } from "../model/listener_security.ts";
+import { securityInForce } from "../model/stored_security.ts";
 import type { ConnectionHost } from "./connection.ts";
 import { Guard } from "./guard.ts";
 import type { Gate, Mechanism, SaslRules } from "./guard.ts";
+import { ListenerTls } from "./listener_tls.ts";
 import { OauthExchange, UNSIGNED } from "./oauth_exchange.ts";
 import type { Signers } from "./oauth_exchange.ts";
 import { PlainUsers, ScramExchange } from "./sasl_exchange.ts";
@@ -37,28 +32,37 @@ export interface GateOptions {
 }
 
 /**
- * ListenerGate: what one listener has that encrypts, or asks clients who they are: keys, users, rules.
+ * ListenerGate: the keys, users and rules of one listener that encrypts or authenticates. Settings that are
+ * changed at run time hold for each handshake and login from then on.
  *
- * Owner: the Broker. Errors: the constructor throws UsageError for keys that cannot be read.
+ * Owner: the Broker, or a ControllerListener. Errors: the constructor throws UsageError for keys that cannot
+ * be read.
  */
 export class ListenerGate implements Gate {
   readonly listener: string;
-  readonly tls: TlsListening | null;
-  readonly sasl: SaslRules | null;
-  readonly #security: ListenerSecurity;
+  readonly tls: ListenerTls | null;
+  readonly #started: ListenerSecurity;
+  readonly #options: GateOptions;
+  #state: State;
+  /** Kept while their rules stay: the provider's keys must outlast a change of other settings. */
+  #signers: { readonly rules: string; readonly signers: Signers } | null = null;
 
   /** `started` is what the properties of the start say: values set since then win. */
   constructor(listener: string, started: ListenerSecurity, options: GateOptions) {
-    const security = securityNow(listener, started.protocol, options.configNow()) ?? started;
-    const { tls } = security;
     this.listener = listener;
-    this.#security = security;
-    this.tls = tls === null ? null : tlsListening(listener, { ...security, tls }, options);
-    this.sasl = security.sasl === null ? null : {
-      ...security.sasl,
-      mechanisms: new Map(security.sasl.mechanisms.map((offered) =>
-        [offered.name, mechanismOf(offered, options)])),
-    };
+    this.#started = started;
+    this.#options = options;
+    this.#state = this.#stateUnder(options.configNow());
+    const rulesNow = () => this.security.tls!;
+    this.tls = started.tls && new ListenerTls({ ...options, listener, started: started.tls, rulesNow });
+  }
+
+  get security(): ListenerSecurity {
+    return this.#current.security;
+  }
+
+  get sasl(): SaslRules | null {
+    return this.#current.sasl;
   }
 
   /** Null: nobody is asked, and all are anonymous. */
@@ -72,60 +76,55 @@ export class ListenerGate implements Gate {
   }
 
   userOf(subject: string): string | null {
-    return this.#security.tls!.mapping(subject);
+    return this.security.tls!.mapping(subject);
+  }
+
+  /** What is due without any client: the provider's keys, and the notice of a certificate's expiry. */
+  sweep(): void {
+    if (this.sasl?.mechanisms.has("OAUTHBEARER") === true) this.#signers!.signers.refresh();
+    this.tls?.sweep();
+  }
+
+  get #current(): State {
+    const config = this.#options.configNow();
+    if (config !== this.#state.config) this.#state = this.#stateUnder(config);
+    return this.#state;
+  }
+
+  #stateUnder(config: GateConfig): State {
+    const security = securityInForce(this.listener, this.#started, config);
+    const sasl = security.sasl && {
+      ...security.sasl,
+      mechanisms: new Map(security.sasl.mechanisms.map((one) => [one.name, this.#mechanismOf(one)])),
+    };
+    return { config, security, sasl };
+  }
+
+  #mechanismOf({ jaas, name, sessionMsMax, tokens }: OfferedMechanism): Mechanism {
+    const options = this.#options;
+    if (tokens !== null) {
+      const rules = JSON.stringify(tokens);
+      if (rules !== this.#signers?.rules) this.#signers = { rules, signers: signersOf(tokens, options) };
+      const { signers } = this.#signers;
+      return { name, sessionMsMax, begin: () => new OauthExchange(signers, tokens, options.clock) };
+    }
+    if (name === "PLAIN") {
+      const users = new PlainUsers(plainUsers(jaas!));
+      return { name, sessionMsMax, begin: () => users.begin() };
+    }
+    const credentialOf = scramCredentials(name, options);
+    return { name, sessionMsMax, begin: () => new ScramExchange(name, credentialOf) };
   }
 }
 
-function tlsListening(
-  listener: string,
-  { protocol, tls }: ListenerSecurity & { readonly tls: ListenerTls },
-  { configNow, logger }: GateOptions,
-): TlsListening {
-  const identity = new TlsIdentity(tls.settings, { checksPeers: tls.clientAuth !== "none" });
-  let [config, settings] = [configNow(), tls.settings];
-  identity.settingsNow = () => {
-    if (configNow() === config) return settings;
-    config = configNow();
-    const now = securityNow(listener, protocol, config);
-    const isOther = now?.tls != null && JSON.stringify(now.tls.settings) !== JSON.stringify(settings);
-    if (isOther) settings = now.tls!.settings;
-    return settings;
-  };
-  identity.onChanged = (problem) => {
-    if (problem === null) logger.info("new connections get the certificate that has changed", { listener });
-    else logger.warn(`the certificate that has changed is not used: ${problem}`, { listener });
-  };
-  const onRefused = (peer: string, reason: string) =>
-    logger.warn(`a TLS handshake failed: ${reason}`, { listener, peer });
-  return { clientAuth: tls.clientAuth, identity, onRefused };
+interface State {
+  readonly config: GateConfig;
+  readonly security: ListenerSecurity;
+  readonly sasl: SaslRules | null;
 }
 
-/** Null: what was set while running does not go together. */
-function securityNow(
-  listener: string,
-  protocol: SecurityProtocol,
-  config: GateConfig,
-): ListenerSecurity | null {
-  const problems: string[] = [];
-  const security = readListenerSecurity(listener, protocol, (name) => config.effectiveText(name), problems);
-  return problems.length === 0 ? security : null;
-}
-
-function mechanismOf(offered: OfferedMechanism, options: GateOptions): Mechanism {
-  const { jaas, name, sessionMsMax, tokens } = offered;
-  if (tokens !== null) {
-    const signers = signersOf(tokens, options.logger);
-    return { sessionMsMax, begin: () => new OauthExchange(signers, tokens, options.clock) };
-  }
-  if (name === "PLAIN") {
-    const users = new PlainUsers(plainUsers(jaas!));
-    return { sessionMsMax, begin: () => users.begin() };
-  }
-  const credentialOf = scramCredentials(name, options);
-  return { sessionMsMax, begin: () => new ScramExchange(name, credentialOf) };
-}
-
-function signersOf({ audiences, issuer, keysRefreshMs, keysUrl }: TokenRules, logger: Logger): Signers {
+function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
+  const { audiences, issuer, keysRefreshMs: refreshMs, keysTls: tls, keysUrl } = rules;
   if (keysUrl === null) {
     logger.warn("tokens without a signature are taken: anybody can log in as anybody; this is for tests");
     return UNSIGNED;
@@ -134,7 +133,7 @@ function signersOf({ audiences, issuer, keysRefreshMs, keysUrl }: TokenRules, lo
     const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
     logger.warn(`every token of these keys is taken, for whatever it was made: set ${settings}`);
   }
-  return new Jwks(new URL(keysUrl), keysRefreshMs, (text) => logger.warn(text));
+  return new Jwks({ url: new URL(keysUrl), refreshMs, tls, clock, onProblem: (text) => logger.warn(text) });
 }
 
 function scramCredentials(mechanism: string, { configNow, image }: GateOptions): CredentialOf {

@@ -9,10 +9,11 @@ const INVALID_TOKEN = Buffer.from('{"status":"invalid_token"}');
 const REASON =
   "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
 
-export type Signers = Pick<Jwks, "hasSigned">;
+export type Signers = Pick<Jwks, "hasSigned" | "refresh">;
 
 /** For tests: takes exactly the tokens that say that nobody has signed them. */
 export const UNSIGNED: Signers = {
+  refresh() {},
   hasSigned: ({ algorithm, signature }) => Promise.resolve(algorithm === "none" && signature.length === 0),
 };
 

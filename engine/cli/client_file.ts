@@ -6,6 +6,7 @@ import type { ClientPlan } from "../client/client_properties.ts";
 import { readClientSecurity } from "../client/client_security.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { LITERAL_PROPERTIES, PEM_FILES } from "../client/librdkafka_properties.ts";
+import { withProvidedValues } from "../io/resolved_properties.ts";
 import { UsageError } from "../model/errors.ts";
 import { formatProperties } from "../model/properties.ts";
 import { misreadingText } from "../model/properties_file.ts";
@@ -27,7 +28,7 @@ export function readClientFile(
   const place = `--command-config ${path}`;
   const { misreadings, properties } = readPropertiesFile("command-config", path, inJavaSyntax);
   try {
-    const plan = planClient(properties, namedServers);
+    const plan = planClient(withProvidedValues(properties), namedServers);
     for (const text of [...misreadings.map(misreadingText), ...plan.warnings]) warn(`${place}: ${text}`);
     return { security: securityOf(plan), servers: plan.servers };
   } catch (error) {

@@ -41,6 +41,11 @@ export class Flags {
     return this.#values[name] !== undefined;
   }
 
+  /** The same, as if `--name value` had been given too. */
+  with(name: string, value: string): Flags {
+    return new Flags({ ...this.#values, [name]: value });
+  }
+
   switch(name: string): boolean {
     return this.#values[name] === true;
   }

@@ -9,13 +9,13 @@ import type { ExpectedIdentity } from "../log/directory_state.ts";
 import { formatDirectory, formatFurther, newDirectoryId } from "../metadata/format.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { scramRecord } from "../metadata/scram_credentials.ts";
-import { parseBrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
 import { clusterRole } from "../model/member_config.ts";
 import { firstVoters } from "../node/first_voters.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
-import { readPropertiesFile } from "./properties_file.ts";
+import { warningLine } from "./error_line.ts";
 import { isScram, scramCredential } from "./scram_text.ts";
+import { checkDirectoryNames, readServerConfig } from "./server_properties.ts";
 import { systemReason } from "./system_reason.ts";
 
 /** `millrace format`: a data directory for one node of a cluster. */
@@ -63,8 +63,8 @@ others. The id of a running cluster: \`millrace cluster --bootstrap-server HOST:
 
 function format(flags: Flags, _positionals: readonly string[], terminal: Terminal): Promise<number> {
   const path = flags.required("config", "the server.properties of the node");
-  const { config, problems } = parseBrokerConfig(readPropertiesFile("config", path).properties);
-  if (config === null) throw new UsageError(`--config ${path}: ${problems.join("; ")}`);
+  const config = readServerConfig(path);
+  checkDirectoryNames(config.dataDirectories, (text) => terminal.error(warningLine(text)));
   if (config.dataDirectory === null) {
     throw new UsageError(`--config ${path}: set log.dirs to the data directory`);
   }
@@ -112,7 +112,9 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
 function scramRecordOf(text: string): MetadataRecord {
   const match = /^\s*([A-Z0-9-]+)=\[(.*)\]\s*$/s.exec(text);
   if (match !== null && isScram(match[1]!)) {
-    return scramRecord(scramCredential("add-scram", match[1]!, match[2]!));
+    // kafka-storage takes quotes around a value off; kafka-configs keeps them.
+    const options = match[2]!.replace(/(^|,)(\s*\w+=)"([^,]*)"\s*(?=,|$)/g, "$1$2$3");
+    return scramRecord(scramCredential("add-scram", match[1]!, options));
   }
   throw new UsageError("--add-scram: write it as 'SCRAM-SHA-512=[name=NAME,password=SECRET]'");
 }

@@ -24,7 +24,7 @@ import {
   checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
 } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
-import { hostTowards, returningAddress } from "./own_host.ts";
+import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, inheritVote } from "./replace_node.ts";
 import { OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties } from "./seat.ts";
 import type { Properties, Seat } from "./seat.ts";
@@ -96,9 +96,10 @@ function patienceOf(config: BrokerConfig): number {
 }
 
 /** Finds an id and a seat for a new directory, and formats it. */
-async function enter(start: NodeStart, target: JoinTarget, draft: Seat) {
+async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
   const { config, flags, net } = start;
   const found = await target.describe();
+  const draft = { ...first, address: await besideOthers(start, first.address, found.brokers) };
   const replaced = flags.number("replace");
   const nodeId = replaced ?? newId(config, found, draft.address);
   if (replaced !== undefined) await checkReplaceable(target, found, replaced);

@@ -1,5 +1,5 @@
 import type { Logger } from "../io/logger.ts";
-import { chosenListener, partAdvertised } from "../model/chosen_listener.ts";
+import { chosenListener, partAdvertised, securedListenersLeftOut } from "../model/chosen_listener.ts";
 
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 9092;
@@ -21,7 +21,12 @@ export function applyListenerFlags(
   }
   if (!isAddressGiven) return;
   const together = new Map([...properties, ...overrides]);
-  overrides.set("listeners", chosenListener(together, host ?? DEFAULT_HOST, port ?? DEFAULT_PORT));
+  const listener = chosenListener(together, host ?? DEFAULT_HOST, port ?? DEFAULT_PORT);
+  overrides.set("listeners", listener);
+  const leftOut = securedListenersLeftOut(together, listener).join(",");
+  if (leftOut === "") return;
+  const text = "--port and --host open one listener only: use --set listeners to keep the secured ones";
+  logger.warn(text, { listener, leftOut });
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Broker } from "../broker/broker.ts";
+import type { ListenerGate } from "../broker/listener_gate.ts";
 import { BrokerMetrics } from "../broker/metrics/broker_metrics.ts";
 import { ControllerMetrics } from "../broker/metrics/controller_metrics.ts";
 import type { ControllerSource } from "../broker/metrics/controller_metrics.ts";
@@ -23,6 +24,7 @@ export interface MeasuredNode {
   /** Null: it does not have this role. */
   readonly broker: Broker | null;
   readonly controller: ControllerSource | null;
+  readonly gates: readonly ListenerGate[];
 }
 
 /** NodeMetrics: what `GET /metrics` answers. Made at the first scrape, and kept as long as the process. */
@@ -41,12 +43,13 @@ export class NodeMetrics {
   }
 
   /** `quorum`: of a broker that is one of its cluster's controllers, too. */
-  static ofBroker(broker: Broker, quorum: ControllerSource | null): NodeMetrics {
+  static ofBroker(broker: Broker, quorum: ControllerSource | null, ofQuorum?: Broker["gates"]): NodeMetrics {
     const { clock, store } = broker;
     const { directories, nodeId } = store;
     const requests = broker.measureRequests();
     const controller = store.peers === null ? ownController(store) : quorum;
-    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller });
+    const gates = [...new Map([...broker.gates, ...ofQuorum ?? []]).values()];
+    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates });
   }
 
   /** Whoever asks while a page is put together gets the same one: a flood costs no more. */
@@ -64,9 +67,19 @@ export class NodeMetrics {
     this.#process.addTo(page);
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());
+    addCertificates(page, this.#node.gates);
     await this.#controller?.addTo(page, turn);
     await this.#broker?.addTo(page, turn);
     return page.pieces();
+  }
+}
+
+function addCertificates(page: Exposition, gates: readonly ListenerGate[]): void {
+  const help = "When the certificate of a TLS listener expires, in seconds since 1970";
+  const gauge = page.gauge("millrace_certificate_expiry_timestamp_seconds", help);
+  for (const { listener, tls } of gates) {
+    const expiry = tls?.identity.expiry ?? null;
+    if (expiry !== null) gauge.add(expiry.expiresAtMs / 1000, { listener, subject: expiry.subject });
   }
 }
 

@@ -11,6 +11,7 @@ import type { OpeningWish } from "../model/opening.ts";
 import { apiVersionsRequest } from "../wire/api/18_api_versions.ts";
 import { FRAME_PREFIX_BYTES } from "../wire/wire_limits.ts";
 import { JoinTarget } from "./join_target.ts";
+import { networkAddresses } from "./network_addresses.ts";
 import { writeSeat } from "./node_directory.ts";
 import { checkControllerLogin, configWith } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
@@ -92,10 +93,24 @@ export class Opening {
   /** For a node that listens on every address: from now on all clients are told this one. */
   async #hostOf({ askedHost, reachedHost }: OpeningWish): Promise<string> {
     if (isLoopback(reachedHost)) {
+      const certified = await this.#certifiedHost(reachedHost);
+      if (certified !== null) return certified;
       throw new UsageError("it listens on every address: join it by the one that its clients use");
     }
     // Certificates are made out to names.
     return (await this.#start.net.resolve(askedHost)).includes(reachedHost) ? askedHost : reachedHost;
+  }
+
+  /** The name, or else the address, that clients use for this machine, as far as the certificate shows it. */
+  async #certifiedHost(loopback: string): Promise<string | null> {
+    const { config, net } = this.#start;
+    const identity = this.#broker.gates.get(nodeListener(config).name)?.tls?.identity;
+    if (identity === undefined) return null;
+    const addresses = networkAddresses();
+    for (const name of identity.hostNames) {
+      if ((await net.resolve(name)).some((address) => addresses.includes(address))) return name;
+    }
+    return addresses.length === 0 ? loopback : addresses.find((one) => identity.isValidFor(one)) ?? null;
   }
 
   #memberConfig(properties: Properties): BrokerConfig {

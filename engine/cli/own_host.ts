@@ -2,10 +2,12 @@
 import { createSocket } from "node:dgram";
 import { isIP } from "node:net";
 import { UsageError } from "../model/errors.ts";
+import { isLoopback } from "../model/listener.ts";
 import type { HostAndPort } from "../model/member_config.ts";
+import { networkAddresses } from "./network_addresses.ts";
 import { ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
-import { isFree } from "./seat.ts";
+import { isFree, nodeListener } from "./seat.ts";
 
 /**
  * The address of a node that comes back: what it is told now, or else what it remembers. A remembered IP
@@ -28,6 +30,25 @@ export async function returningAddress(
   const host = await hostTowards(start, peer);
   start.logger.warn("this machine has a new address, which the node registers", { before, host });
   return ownAddress(start, { ...remembered, host });
+}
+
+/**
+ * A secured node that has come over loopback, and was told no host, takes the one that a broker of this
+ * machine advertises: clients elsewhere have to reach both.
+ */
+export async function besideOthers(
+  start: NodeStart,
+  own: HostAndPort,
+  brokers: readonly HostAndPort[],
+): Promise<HostAndPort> {
+  const { config, net } = start;
+  if (!isLoopback(own.host) || !config.listeners.security.has(nodeListener(config).name)) return own;
+  const addresses = networkAddresses();
+  for (const { host } of brokers) {
+    const isHere = (await net.resolve(host)).some((address) => addresses.includes(address));
+    if (isHere) return ownAddress(start, { ...own, host });
+  }
+  return own;
 }
 
 /** The address of this machine on the way there. To connect a datagram socket sends nothing. */

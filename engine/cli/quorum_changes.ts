@@ -1,7 +1,6 @@
 import { hostname } from "node:os";
 import type { Cluster } from "../client/cluster.ts";
 import { refuseError } from "../client/coordinators.ts";
-import { parseBrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
 import { controllerEndpoints } from "../node/controller_endpoints.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../wire/api/80_add_raft_voter.ts";
@@ -10,7 +9,7 @@ import type { Flags, Terminal } from "./command.ts";
 import { describeQuorum } from "../client/described_quorum.ts";
 import { updateFeatures } from "./features.ts";
 import { directoriesOf, metaOf } from "./node_directory.ts";
-import { readPropertiesFile } from "./properties_file.ts";
+import { readServerConfig } from "./server_properties.ts";
 
 const WAIT_MS = 30_000;
 const UPGRADE = 1;
@@ -24,8 +23,7 @@ export async function letChange(cluster: Cluster, terminal: Terminal): Promise<v
 /** On the machine of the controller that is to vote: its directory and listener are in its properties. */
 export async function addController(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<void> {
   const path = flags.required("config", "the server.properties of the controller that is to be added");
-  const { config, problems } = parseBrokerConfig(readPropertiesFile("config", path).properties);
-  if (config === null) throw new UsageError(`--config ${path}: ${problems.join("; ")}`);
+  const config = readServerConfig(path);
   const [dir] = directoriesOf(config);
   const meta = metaOf(dir);
   if (meta?.directoryId == null) {

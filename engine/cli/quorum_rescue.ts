@@ -5,13 +5,13 @@ import { systemDisk } from "../io/disk_system.ts";
 import { LineLogger } from "../io/logger.ts";
 import { SystemRandom } from "../io/random.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../log/meta_properties.ts";
-import { parseBrokerConfig } from "../model/broker_config.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
 import { becomeSoleVoter } from "../node/sole_voter.ts";
 import type { Flags, Terminal } from "./command.ts";
 import { DEFAULT_DIRECTORY } from "./listener_flags.ts";
 import { readPropertiesFile } from "./properties_file.ts";
+import { parseServerProperties } from "./server_properties.ts";
 
 const WARNING = `This makes one controller the only one, with the metadata that it has.
 
@@ -56,7 +56,7 @@ function configOf(flags: Flags): BrokerConfig {
   const properties = path === undefined
     ? new Map([["log.dirs", dir], ["node.id", String(nodeIdIn(dir))]])
     : readPropertiesFile("config", path).properties;
-  const { config, problems } = parseBrokerConfig(properties);
+  const { config, problems } = parseServerProperties(properties);
   if (config === null) throw new UsageError(`--config ${path}: ${problems.join("; ")}`);
   return config;
 }

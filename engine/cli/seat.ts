@@ -2,6 +2,7 @@
 import { NetError, SYSTEM_BUFFERS, isAnyHost } from "../io/net.ts";
 import type { Net } from "../io/net.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
+import { isSecurityConfig } from "../model/broker_config_security.ts";
 import { UsageError } from "../model/errors.ts";
 import { PORT_MAX, formatHostAndPort, formatListener, isLoopback } from "../model/listener.ts";
 import type { Listener } from "../model/listener.ts";
@@ -93,7 +94,7 @@ function* controllerSecurity(config: BrokerConfig, like: string): Generator<[str
   yield ["sasl.mechanism.controller.protocol", config.effectiveText("sasl.mechanism.inter.broker.protocol")!];
   const prefix = `listener.name.${like.toLowerCase()}.`;
   for (const name of config.setNames) {
-    if (!name.startsWith(prefix)) continue;
+    if (!name.startsWith(prefix) || !isSecurityConfig(name)) continue;
     yield [`listener.name.controller.${name.slice(prefix.length)}`, config.effectiveText(name)!];
   }
 }

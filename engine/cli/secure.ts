@@ -1,12 +1,16 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { SystemClock } from "../io/clock.ts";
+import { LOST_AND_FOUND } from "../log/directory_names.ts";
 import { UsageError } from "../model/errors.ts";
+import { formatHostAndPort } from "../model/listener.ts";
 import { formatProperties } from "../model/properties.ts";
 import { endOf, hostsOf, makeIdentity } from "./certificates.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
+import { networkAddresses } from "./network_addresses.ts";
 import { SECURE_FOLDER } from "./secure_folder.ts";
 import { systemReason } from "./system_reason.ts";
 
@@ -72,7 +76,10 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
   const authority = await makeIdentity({
     commonName: "Millrace authority", hosts: [], days: AUTHORITY_DAYS, nowMs, authority: null,
   });
-  const names = [...new Set([...hosts.length > 0 ? hosts : [hostname()], ...LOCAL_HOSTS])];
+  // A client that sends no host name in its handshake, as Java does for a name without a dot, is told the
+  // address that it has reached.
+  const addresses = [...LOCAL_HOSTS, ...networkAddresses()];
+  const names = [...new Set([...hosts.length > 0 ? hosts : [hostname()], ...addresses])];
   const server = await makeIdentity({ commonName: names[0]!, hosts: names, days, nowMs, authority });
   const password = newSecret();
   const login = `${PLAIN_LOGIN} required username="${user}" password="${password}"`;
@@ -108,6 +115,12 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
 start:  npx millrace serve${naming("config", "server.properties")}
 then:   npx millrace topics --list${naming("command-config", "client.properties")}
 `);
+  const translated = hosts.find((host) => isIP(host) !== 0 && !addresses.includes(host));
+  if (translated !== undefined) {
+    const setting = `advertised.listeners=SASL_SSL://${formatHostAndPort(translated, port)}`;
+    const file = join(given, "server.properties");
+    terminal.out(`${translated} is no address of this machine: behind NAT, add ${setting} to ${file}\n`);
+  }
   return 0;
 }
 
@@ -154,7 +167,7 @@ class Files {
   make(given: string): void {
     try {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
-      if (readdirSync(this.#dir).length === 0) return;
+      if (readdirSync(this.#dir).every((name) => name === LOST_AND_FOUND)) return;
     } catch (error) {
       throw new UsageError(`${given} cannot be made: ${systemReason(error)}`, { cause: error });
     }

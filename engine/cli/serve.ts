@@ -1,25 +1,22 @@
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type * as AdoptedTopics from "../broker/adopted_topics.ts";
 import { Broker } from "../broker/broker.ts";
-import { serveHealth } from "../broker/health.ts";
-import type { Health, TextPages } from "../broker/health.ts";
+import type { Health } from "../broker/health.ts";
 import { SystemClock } from "../io/clock.ts";
 import { NativeCodecs } from "../io/compression.ts";
 import { LineLogger, parseLogLevel } from "../io/logger.ts";
 import type { Logger } from "../io/logger.ts";
-import { NetError, isAnyHost } from "../io/net.ts";
+import { isAnyHost } from "../io/net.ts";
 import type { Listener } from "../io/net.ts";
 import { systemDisk } from "../io/disk_system.ts";
 import { SystemNet } from "../io/net_system.ts";
 import { SystemRandom } from "../io/random.ts";
 import { META_PROPERTIES_FILE } from "../log/meta_properties.ts";
-import { parseBrokerConfig } from "../model/broker_config.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import { UsageError } from "../model/errors.ts";
 import { formatHostAndPort } from "../model/listener.ts";
-import { clusterRole, parseAddress } from "../model/member_config.ts";
-import type { HostAndPort } from "../model/member_config.ts";
+import { clusterRole, isMember } from "../model/member_config.ts";
 import { misreadingText } from "../model/properties_file.ts";
 import type { PropertiesFile } from "../model/properties_file.ts";
 import { Store } from "../store/store.ts";
@@ -36,7 +33,9 @@ import type * as Openings from "./opening.ts";
 import type * as LoneController from "./serve_controller.ts";
 import type * as Membership from "./serve_member.ts";
 import { securedSettings } from "./secure_folder.ts";
+import { httpPlacesOf, metricsPages, startHttp } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
+import { checkDirectoryNames, parseServerProperties, unknownProperty } from "./server_properties.ts";
 import { Signals } from "./signals.ts";
 import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
@@ -54,7 +53,7 @@ const NOT_YET: Health = { ok: false, details: {} };
 export const serveCommand: Command = {
   name: "serve",
   summary: "Serve a data directory to Kafka clients.",
-  positionals: "",
+  positionals: "[server.properties]",
   flags: {
     port: {
       kind: "text",
@@ -113,7 +112,18 @@ signal exits at once.`,
   run: serve,
 };
 
-async function serve(flags: Flags, _positionals: readonly string[], terminal: Terminal): Promise<number> {
+/** As kafka-server-start takes it, the file may stand without --config. */
+function withConfigFile(flags: Flags, positionals: readonly string[]): Flags {
+  if (positionals.length === 0) return flags;
+  if (positionals.length > 1 || flags.has("config")) throw new UsageError("give one properties file");
+  if (statSync(positionals[0]!, { throwIfNoEntry: false })?.isDirectory() === true) {
+    throw new UsageError(`${positionals[0]} is a folder: name a data directory with --dir`);
+  }
+  return flags.with("config", positionals[0]!);
+}
+
+async function serve(typed: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  const flags = withConfigFile(typed, positionals);
   const clock = new SystemClock();
   const lines = new LineLogger({
     clock,
@@ -154,14 +164,14 @@ interface Run {
 /** Resolves to the exit code. */
 async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const { clock, logger, settings, signals, start: { flags, net: probe }, terminal } = run;
-  const httpPlaces = ["health-port", "metrics-port"].flatMap((flag) => httpPlace(flags, flag) ?? []);
+  const httpPlaces = httpPlacesOf(flags, config.listeners);
   const dir = resolve(config.dataDirectory ?? DEFAULT_DIRECTORY);
   const others = config.dataDirectories.slice(1).map((other) =>
     ({ dir: resolve(other), disk: systemDisk({ readOnly: false }) }));
   const random = new SystemRandom();
   const codecs = new NativeCodecs();
   // Before anything is made: a port in use should not leave a new directory behind.
-  Broker.checkAddresses(probe, config.listeners);
+  Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dir));
   startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const pagePlan = planPage(flags, probe);
   const version = releaseVersion();
@@ -192,7 +202,8 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
       return { ok, details: { version, ...details } };
     };
     if (httpPlaces.length > 0) broker.measureRequests();
-    const metrics = () => loadMetrics().NodeMetrics.ofBroker(broker!, membership?.quorum ?? null);
+    const metrics = () =>
+      loadMetrics().NodeMetrics.ofBroker(broker!, membership?.quorum ?? null, membership?.gates);
     health = startHttp(httpPlaces, net, check, metricsPages(metrics));
     await membership?.ready();
   } catch (error) {
@@ -298,13 +309,16 @@ function readConfig(
   const address = { host: flags.text("host"), port: flags.port("port") };
   applyListenerFlags(address, properties, overrides, logger);
   for (const [name, value] of ofCluster) overrides.set(name, value);
-  const parsed = parseBrokerConfig(properties, overrides);
+  const parsed = parseServerProperties(new Map([...properties, ...overrides]));
   if (names.length > 0 && names.every((name) => parsed.unknown.includes(name))) {
-    const found = `nothing in it is a broker's property, such as ${names[0]}`;
+    const found = `nothing in it is a broker's property, such as ${unknownProperty(names[0]!).name}`;
     throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
   }
   if (parsed.config === null) throw new UsageError(parsed.problems.join("; "));
-  for (const name of parsed.unknown) logger.warn("unknown property", { name });
+  checkDirectoryNames(parsed.config.dataDirectories, (text) => logger.warn(text));
+  for (const { hint, name } of parsed.unknown.map(unknownProperty)) {
+    logger.warn(`unknown property${hint}`, { name });
+  }
   for (const name of parsed.withoutEffect) logger.debug("property without effect here", { name });
   return parsed.config;
 }
@@ -335,46 +349,6 @@ function keepDirectory({ misreadings, properties }: PropertiesFile, logger: Logg
 }
 
 const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
-
-interface HttpPlace extends HostAndPort {
-  readonly flag: string;
-}
-
-/** A port alone is on the host that clients use. */
-function httpPlace(flags: Flags, flag: string): HttpPlace | null {
-  const text = flags.text(flag);
-  const address = text?.includes(":") === true ? parseAddress(text) : null;
-  if (address !== null) return { ...address, flag };
-  const port = flags.port(flag);
-  return port === undefined ? null : { host: flags.text("host") ?? DEFAULT_HOST, port, flag };
-}
-
-/** Nothing of them is loaded before the first scrape. */
-function metricsPages(make: () => Metrics.NodeMetrics): TextPages {
-  let metrics: Metrics.NodeMetrics | null = null;
-  return { "/metrics": () => (metrics ??= make()).page() };
-}
-
-function startHttp(
-  places: readonly HttpPlace[],
-  net: SystemNet,
-  check: () => Health,
-  pages: TextPages,
-): Pick<Listener, "stop"> {
-  const listeners: Listener[] = [];
-  const stop = () => listeners.forEach((listener) => listener.stop());
-  for (const { flag, host, port } of places) {
-    try {
-      listeners.push(serveHealth(net, host, port, check, pages));
-    } catch (error) {
-      stop();
-      if (!(error instanceof NetError)) throw error;
-      const reason = error.code === "EADDRINUSE" ? "the port is in use: choose another" : error.message;
-      throw new UsageError(`--${flag} ${port}: ${reason} (${error.code})`, { cause: error });
-    }
-  }
-  return { stop };
-}
 
 /** What a newcomer needs: where it is, what survives, and a line to copy. */
 function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {

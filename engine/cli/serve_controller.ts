@@ -32,6 +32,7 @@ export async function serveController(
   const { clusterId, node, stop } = startController({ ...options, ...parts });
   const { nodeId } = config;
   logger.info("a controller of millrace starts", { version, clusterId, nodeId, dir });
+  for (const reason of config.ineffective) logger.warn("a setting is not in force as it stands", { reason });
   const { quorum } = node;
   tellOfQuorum(quorum, logger, clock);
   const startedMs = clock.wallMs();
@@ -44,7 +45,7 @@ export async function serveController(
     const { epoch, leaderId } = quorum;
     const details = { version, clusterId, nodeId, leaderId, epoch, diskFault: disk.fault?.message ?? null };
     return { ok: disk.fault === null && leaderId >= 0, details };
-  }, () => new NodeMetrics({ ...measured, controller: quorum }));
+  }, () => new NodeMetrics({ ...measured, controller: quorum, gates: [...node.gates.values()] }));
   const stopTelling = tellUnheard(logger);
   const addresses = config.listeners.controllers.map(({ host, port }) => formatHostAndPort(host, port));
   tellSystemd(`controller ${nodeId}`, logger);

@@ -20,6 +20,8 @@ export interface Membership {
   readonly store: Store;
   /** Null: this process is none of the controllers. */
   readonly quorum: ControllerNode["quorum"] | null;
+  /** Those of its controller listeners. */
+  readonly gates: ControllerNode["gates"];
   /** Resolves with the signal, or with the reason why this broker can be no part of the cluster any more. */
   readonly ended: Promise<string>;
   readonly isExcluded: boolean;
@@ -56,7 +58,9 @@ export async function join(
   cancelled.catch(() => {}); // also when it comes later
   const disk = systemDisk({ readOnly: false });
   let quorum: Membership["quorum"] = null;
+  let gates: Membership["gates"] = new Map();
   const made = (node: ControllerNode) => {
+    gates = node.gates;
     quorum = node.quorum;
     tellOfQuorum(quorum, logger, clock);
   };
@@ -77,6 +81,7 @@ export async function join(
   return {
     store,
     quorum,
+    gates,
     ended: Promise.race([signal, excluded, removed]),
     get isExcluded() {
       return isExcluded;

@@ -4,12 +4,11 @@ import { serveHttp } from "../broker/http.ts";
 import type { HttpRequest } from "../broker/http.ts";
 import { NetError, SYSTEM_BUFFERS, isAnyHost } from "../io/net.ts";
 import type { Listener, Net, TlsListening } from "../io/net.ts";
-import type * as TlsContexts from "../io/tls_context.ts";
 import { UsageError } from "../model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../model/listener.ts";
 import { parseAddress } from "../model/member_config.ts";
-import type { TlsSettings } from "../model/tls_settings.ts";
 import { entranceOf } from "../page/entrance.ts";
+import type { Entrance } from "../page/entrance.ts";
 import type * as Pages from "../page/page.ts";
 import type { Flags } from "./command.ts";
 import { DEFAULT_HOST } from "./listener_flags.ts";
@@ -30,7 +29,7 @@ export const PAGE_FLAGS = {
     value: "PORT",
     help: `of the page for browsers; or HOST:PORT, or off (default ${PAGE_PORT}, else any free one)`,
   },
-  "page-name": { kind: "list", value: "NAME", help: "a host name by which browsers reach the page" },
+  "page-name": { kind: "list", value: "NAME", help: "a host name that reaches the page or /metrics" },
 } as const;
 
 export interface PagePlan {
@@ -76,16 +75,22 @@ export function planPage(flags: Flags, probe: Net): PagePlan | null {
 export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage | null {
   const { host } = plan;
   const { listeners } = broker.store.config;
-  const entrance = entranceOf(listeners, host);
+  const entrance = entranceNow(broker, host);
   const token = plan.token ?? printed?.token ?? broker.random.uuid();
   const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
-  let page: Pages.Page | null = null;
+  let [page, pageEntrance]: [Pages.Page | null, Entrance] = [null, entrance];
   const answer = async (request: HttpRequest) => {
     const { Page } = require("../page/page.ts") as typeof Pages;
-    page ??= new Page({ broker, entrance, token, names, version: releaseVersion(), use: processUse });
+    const now = entranceNow(broker, host);
+    if (page === null || !isSameEntrance(now, pageEntrance)) {
+      page?.stop(); // its logins and connections were let in by other rules
+      page = new Page({ broker, entrance: now, token, names, version: releaseVersion(), use: processUse });
+      pageEntrance = now;
+    }
     return page.answer(request);
   };
-  const tls = isLoopback(host) || entrance.tls === null ? null : encrypted(entrance.tls);
+  const ofListener = broker.gates.get(entrance.listener)?.tls ?? null;
+  const tls = isLoopback(host) || ofListener === null ? null : encrypted(ofListener);
   let listener: Listener | null = null;
   for (const port of new Set([printed?.port ?? plan.ports[0], ...plan.ports])) {
     try {
@@ -112,9 +117,27 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   };
 }
 
-function encrypted(settings: TlsSettings): TlsListening {
-  const { TlsIdentity } = require("../io/tls_context.ts") as typeof TlsContexts;
-  return { identity: new TlsIdentity(settings), clientAuth: "none" };
+/** With the security settings that were changed at run time. */
+function entranceNow({ gates, store }: Broker, host: string): Entrance {
+  const security = new Map(Array.from(gates, ([name, gate]) => [name, gate.security]));
+  return entranceOf({ ...store.config.listeners, security }, host);
+}
+
+/** The page never uses the listener's key as a client. */
+function isSameEntrance(one: Entrance, other: Entrance): boolean {
+  const keyless = ({ tls, ...rest }: Entrance) =>
+    [rest, tls && { ...tls, keystore: null, keyPassword: null }];
+  return Bun.deepEquals(keyless(one), keyless(other));
+}
+
+/** The listener's own certificate, whichever that is at the moment. */
+function encrypted(listener: TlsListening): TlsListening {
+  return {
+    get identity() {
+      return listener.identity;
+    },
+    clientAuth: "none",
+  };
 }
 
 function processUse() {

@@ -1,3 +1,4 @@
+import { didYouMean } from "../base/spelling.ts";
 import { printable } from "../base/printable.ts";
 import type { Client } from "../client/client.ts";
 import type { Cluster } from "../client/cluster.ts";
@@ -81,9 +82,9 @@ Examples:
     const [name = "", ...rest] = positionals;
     const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
     if (action === undefined || rest.length > 0) {
-      throw new UsageError(
-        `give one of ${Object.keys(ACTIONS).join(", ")}: see \`millrace transactions --help\``,
-      );
+      const names = Object.keys(ACTIONS);
+      const hint = action === undefined ? didYouMean(name, names) : "";
+      throw new UsageError(`give one of ${names.join(", ")}: see \`millrace transactions --help\`${hint}`);
     }
     return withCluster(flags, (cluster) => action(cluster, flags, terminal));
   },

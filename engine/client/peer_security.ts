@@ -23,6 +23,27 @@ export function securityTowardsControllers(config: ConfigTexts): ClientSecurity 
   return securityTowards(config, name, "sasl.mechanism.controller.protocol");
 }
 
+/**
+ * For each new connection, the security under the configuration of the moment. While the values that were set
+ * at run time do not work, those before them stay. Throws UsageError for those of the start.
+ */
+export function followSecurity(
+  towards: (config: ConfigTexts) => ClientSecurity,
+  started: ConfigTexts,
+  configNow: () => ConfigTexts,
+): () => ClientSecurity {
+  let [config, security] = [started, towards(started)];
+  return () => {
+    const now = configNow();
+    try {
+      if (now !== config) [config, security] = [now, towards(now)];
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error; // the listener's log and /health name the cause
+    }
+    return security;
+  };
+}
+
 function securityTowards(config: ConfigTexts, listener: string, mechanismSetting: string): ClientSecurity {
   const prefix = `listener.name.${listener.toLowerCase()}.`;
   const mechanism = config.effectiveText(mechanismSetting) ?? "GSSAPI";

@@ -1,10 +1,10 @@
+import type * as IdentityProviders from "../io/identity_provider.ts";
+import { readTlsSettings } from "../model/tls_settings.ts";
 import type { SettingText } from "../model/tls_settings.ts";
 import { UsageError } from "../model/errors.ts";
 
 /** Gives a token of now: an identity provider makes one for whoever has the secret of a client. */
 export type TokenSource = () => Promise<string>;
-
-const ANSWER_MS_MAX = 10_000;
 
 /**
  * What Kafka's `sasl.oauthbearer.token.endpoint.url` says, with the id and the secret from
@@ -30,16 +30,13 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   const scope = textOf("sasl.oauthbearer.scope") ?? options.get("scope");
   const fields = { grant_type: "client_credentials", ...(scope !== undefined && { scope }) };
   const authorization = `Basic ${Buffer.from(`${id}:${secret}`).toString("base64")}`;
+  const problems: string[] = [];
+  const tls = readTlsSettings((name) => options.get(name) ?? null, problems);
+  if (problems.length > 0) throw new UsageError(`sasl.jaas.config: ${problems.join("; ")}`);
   return () => told(url.origin, async () => {
-    const response = await fetch(url, {
-      method: "POST",
-      headers: { authorization, accept: "application/json" },
-      body: new URLSearchParams(fields),
-      redirect: "error",
-      signal: AbortSignal.timeout(ANSWER_MS_MAX),
-    });
-    if (!response.ok) throw new Error(`status ${response.status}: look at the client's id and secret`);
-    const { access_token: token } = (await response.json()) as { access_token?: unknown };
+    const { askProvider } = require("../io/identity_provider.ts") as typeof IdentityProviders;
+    const body = await askProvider(url, { tls, form: { authorization, fields } });
+    const { access_token: token } = JSON.parse(body) as { access_token?: unknown };
     if (typeof token !== "string") throw new Error("there is no access_token in the answer");
     return token;
   });

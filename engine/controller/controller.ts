@@ -2,6 +2,7 @@ import type { Uuid } from "../base/uuid.ts";
 import type { Cancel, Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
+import { tryTls } from "../io/tls_trial.ts";
 import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { attempt } from "../metadata/plan.ts";
@@ -163,6 +164,7 @@ export class Controller {
       config: configOf(image),
       newId: () => random.uuid(),
       below: (bound) => random.below(bound),
+      tryTls,
     });
     if (records.length === 0) {
       await metadata.settled?.(); // D1: "it is so already" may rest on records that are on their way

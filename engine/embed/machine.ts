@@ -7,6 +7,9 @@ import { isOpenInThisProcess } from "../io/own_descriptors.ts";
 import { SystemRandom } from "../io/random.ts";
 import type { Random } from "../io/random.ts";
 import { LOCK_FILE } from "../log/directory_names.ts";
+import { didYouMean } from "../base/spelling.ts";
+import { resolveProperties } from "../io/resolved_properties.ts";
+import { knownBrokerConfigs } from "../model/broker_config_table.ts";
 import { parseBrokerConfig } from "../model/broker_config.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import type { Codecs } from "../model/compression.ts";
@@ -67,8 +70,9 @@ const BROKER_OWN: ReadonlySet<string> = new Set([
 export function configOf({ flush, properties }: DirectoryOptions, more: ConfigValues): BrokerConfig {
   const mode = flush === undefined ? {} : { "flush.mode": flush };
   const texts = configTexts({ ...properties, ...more, ...mode });
-  const { config, problems, unknown } = parseBrokerConfig(new Map(Object.entries(texts)));
-  const wrong = [...problems, ...unknown.map((name) => `${name}: no such property`)];
+  const { config, problems, unknown } = parseBrokerConfig(resolveProperties(new Map(Object.entries(texts))));
+  const hintOf = (name: string) => didYouMean(name, knownBrokerConfigs().keys());
+  const wrong = [...problems, ...unknown.map((name) => `${name}: no such property${hintOf(name)}`)];
   if (config === null || wrong.length > 0) throw new UsageError(wrong.join("; "));
   if (config.dataDirectories.length > 1) {
     throw new UsageError("log.dirs: `dir` is the one data directory here");

@@ -1,14 +1,13 @@
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import type * as Crypto from "node:crypto";
 import type { Jwt } from "../model/jwt.ts";
+import type { TlsSettings } from "../model/tls_settings.ts";
+import type { Clock } from "./clock.ts";
+import { askProvider } from "./identity_provider.ts";
 
-/** An unknown key is looked for so often at most: anybody may name one. */
-const LOOK_MS_MIN = 60_000;
+/** The shortest pause between two requests for an unknown key: anybody may name one. */
+const LOOK_MS_MIN = 1_000;
 /** After a failure. */
-const RETRY_MS_MIN = 10_000;
-const FETCH_MS_MAX = 10_000;
-const ANSWER_BYTES_MAX = 1024 * 1024;
+const RETRY_MS = 10_000;
 
 interface KnownKey {
   readonly id: string | null;
@@ -18,14 +17,14 @@ interface KnownKey {
 
 /** How a signature of this algorithm is checked, and with which kind of key. */
 interface Scheme {
-  readonly hash: string;
-  readonly keyType: "rsa" | "ec";
+  readonly hash: string | null;
+  readonly keyType: "rsa" | "ec" | "ed25519" | "secret";
   readonly curve?: string;
   readonly isPss?: boolean;
 }
 
-/** Signatures that a public key checks. "none" and those of a shared secret are no proof here. */
-const SCHEMES: ReadonlyMap<string, Scheme> = new Map([
+/** The algorithm "none" is no proof. */
+const SCHEMES: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
   ["RS256", { hash: "sha256", keyType: "rsa" }],
   ["RS384", { hash: "sha384", keyType: "rsa" }],
   ["RS512", { hash: "sha512", keyType: "rsa" }],
@@ -35,81 +34,99 @@ const SCHEMES: ReadonlyMap<string, Scheme> = new Map([
   ["ES256", { hash: "sha256", keyType: "ec", curve: "prime256v1" }],
   ["ES384", { hash: "sha384", keyType: "ec", curve: "secp384r1" }],
   ["ES512", { hash: "sha512", keyType: "ec", curve: "secp521r1" }],
+  ["EdDSA", { hash: null, keyType: "ed25519" }],
+  ["HS256", { hash: "sha256", keyType: "secret" }],
+  ["HS384", { hash: "sha384", keyType: "secret" }],
+  ["HS512", { hash: "sha512", keyType: "secret" }],
 ]);
 
+export interface JwksOptions {
+  readonly url: URL;
+  readonly refreshMs: number;
+  /** For an https address. */
+  readonly tls: TlsSettings;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly onProblem: (text: string) => void;
+}
+
 /**
- * Jwks: the public keys of an identity provider, as its JWKS document lists them at an address (http, https)
- * or in a file. Read again when they are old, and when a token names a key that is not among them.
+ * Jwks: the keys of an identity provider, as its JWKS document lists them at an address (http, https) or in a
+ * file. Read again when they are old, and when none of them has signed a token. While the document cannot be
+ * read the known keys stay; a document that can be read replaces them, even by none.
  *
  * Owner: a listener. Errors: none; what cannot be read is told to `onProblem`, and nobody gets in by it.
  */
 export class Jwks {
-  readonly #url: URL;
-  readonly #refreshMs: number;
-  readonly #onProblem: (text: string) => void;
+  readonly #options: JwksOptions;
   #keys: readonly KnownKey[] = [];
-  #readAt = -Infinity;
-  #failedAt = -Infinity;
+  #attemptedAt = -Infinity;
+  #problem: string | null = null;
   #reading: Promise<void> | null = null;
 
-  constructor(url: URL, refreshMs: number, onProblem: (text: string) => void) {
-    this.#url = url;
-    this.#refreshMs = refreshMs;
-    this.#onProblem = onProblem;
-    void this.#read();
+  constructor(options: JwksOptions) {
+    this.#options = options;
+    this.refresh();
   }
 
-  /** Whether one of the keys signed it. When it names an unknown one, that is looked for first. */
+  /** Starts to read the keys again if that is due. No login waits for it. */
+  refresh(): void {
+    const { refreshMs } = this.#options;
+    void this.#read(this.#problem === null ? refreshMs : Math.min(refreshMs, RETRY_MS));
+  }
+
+  /** Whether one of the keys signed it. Only a token that no known key has signed waits for the provider. */
   async hasSigned(token: Jwt): Promise<boolean> {
     const scheme = SCHEMES.get(token.algorithm);
     if (scheme === undefined) return false;
-    if (this.#reading !== null) await this.#reading;
-    const age = performance.now() - this.#readAt;
-    if (age > this.#refreshMs) await this.#read();
-    if (this.#fitting(token, scheme).length === 0 && performance.now() - this.#readAt > LOOK_MS_MIN) {
-      await this.#read();
-    }
-    return this.#fitting(token, scheme).some(({ key }) => isSignedBy(token, scheme, key));
+    const known = this.#keys;
+    if (isSignedByAny(token, scheme, known)) return true;
+    await this.#read(LOOK_MS_MIN);
+    return this.#keys !== known && isSignedByAny(token, scheme, this.#keys);
   }
 
-  #fitting({ algorithm, keyId }: Jwt, { curve, keyType }: Scheme): KnownKey[] {
-    return this.#keys.filter(({ algorithm: only, id, key }) =>
-      (keyId === null || id === keyId) && (only === null || only === algorithm) &&
-      key.asymmetricKeyType === keyType &&
-      (curve === undefined || key.asymmetricKeyDetails?.namedCurve === curve));
-  }
-
-  #read(): Promise<void> {
-    if (performance.now() - this.#failedAt < RETRY_MS_MIN) return Promise.resolve();
-    this.#reading ??= this.#readNow().finally(() => {
+  /** Unless the last attempt ended less than `pauseMs` ago. */
+  #read(pauseMs: number): Promise<void> | null {
+    const { clock } = this.#options;
+    if (clock.monotonicMs() - this.#attemptedAt < pauseMs) return this.#reading;
+    return (this.#reading ??= this.#readNow().finally(() => {
+      this.#attemptedAt = clock.monotonicMs();
       this.#reading = null;
-    });
-    return this.#reading;
+    }));
   }
 
   async #readNow(): Promise<void> {
+    const { onProblem, tls, url } = this.#options;
+    const isFile = url.protocol === "file:";
+    let problem: string | null = null;
     try {
-      this.#keys = keysOf(await this.#document());
-      this.#readAt = performance.now();
+      this.#keys = keysOf(isFile ? await Bun.file(url).text() : await askProvider(url, { tls }), isFile);
+      if (this.#keys.length === 0) problem = "are empty: without a key for signatures nobody can log in";
     } catch (error) {
-      this.#failedAt = performance.now();
-      const place = `${this.#url.protocol}//${this.#url.host}${this.#url.pathname}`;
-      this.#onProblem(`the keys at ${place} cannot be read: ${(error as Error).message}`);
+      problem = `cannot be read: ${(error as Error).message}`;
     }
-  }
-
-  async #document(): Promise<string> {
-    if (this.#url.protocol === "file:") return readFileSync(fileURLToPath(this.#url), "utf8");
-    const response = await fetch(this.#url, { redirect: "error", signal: AbortSignal.timeout(FETCH_MS_MAX) });
-    if (!response.ok) throw new Error(`status ${response.status}`);
-    const text = await response.text();
-    if (text.length > ANSWER_BYTES_MAX) throw new Error("it is too long");
-    return text;
+    const place = `${url.protocol}//${url.host}${url.pathname}`;
+    if (problem !== null && problem !== this.#problem) onProblem(`the keys at ${place} ${problem}`);
+    this.#problem = problem;
   }
 }
 
+function isSignedByAny(token: Jwt, scheme: Scheme, keys: readonly KnownKey[]): boolean {
+  const { algorithm, keyId } = token;
+  const fitting = keys.filter(({ id, key }) =>
+    (keyId === null || id === keyId) && (key.asymmetricKeyType ?? "secret") === scheme.keyType &&
+    (scheme.curve === undefined || key.asymmetricKeyDetails?.namedCurve === scheme.curve));
+  // As in Kafka, a key's own `alg` only chooses among several.
+  return fitting.some(({ algorithm: only, key }) =>
+    (fitting.length === 1 || only === null || only === algorithm) && isSignedBy(token, scheme, key));
+}
+
 function isSignedBy({ signature, signed }: Jwt, scheme: Scheme, key: Crypto.KeyObject): boolean {
-  const { constants, verify } = crypto();
+  const { constants, createHmac, timingSafeEqual, verify } = crypto();
+  if (scheme.keyType === "secret") {
+    const expected = createHmac(scheme.hash!, key).update(signed).digest();
+    const isUsable = key.symmetricKeySize! >= expected.length && signature.length === expected.length;
+    return isUsable && timingSafeEqual(signature, expected);
+  }
   const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
   const how = {
     key,
@@ -121,22 +138,28 @@ function isSignedBy({ signature, signed }: Jwt, scheme: Scheme, key: Crypto.KeyO
 
 const RSA_BITS_MIN = 2048;
 
-/** Throws when there is none that can be used. */
-function keysOf(document: string): KnownKey[] {
-  const { keys } = JSON.parse(document) as { keys?: unknown };
+/** Throws for what is no JWKS document. Only a file may hold shared secrets: a URL publishes them. */
+function keysOf(document: string, mayHoldSecrets: boolean): KnownKey[] {
+  let keys: unknown;
+  try {
+    ({ keys } = JSON.parse(document) as { keys?: unknown });
+  } catch {
+    // The parser's message would quote the text, which may be a key.
+  }
   if (!Array.isArray(keys)) throw new Error("it is no JWKS document");
-  const known = (keys as Record<string, unknown>[]).flatMap((jwk): KnownKey[] => {
-    if (jwk["use"] !== undefined && jwk["use"] !== "sig") return [];
+  const { createPublicKey, createSecretKey } = crypto();
+  return (keys as Record<string, unknown>[]).flatMap((jwk): KnownKey[] => {
     try {
-      const key = crypto().createPublicKey({ key: jwk, format: "jwk" });
+      if ((jwk["use"] ?? "sig") !== "sig") return [];
+      const key = jwk["kty"] === "oct" && mayHoldSecrets
+        ? createSecretKey(jwk["k"] as string, "base64url")
+        : createPublicKey({ key: jwk, format: "jwk" });
       if ((key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN) < RSA_BITS_MIN) return [];
       return [{ id: textOf(jwk["kid"]), algorithm: textOf(jwk["alg"]), key }];
     } catch {
       return []; // of a kind that is not known here
     }
   });
-  if (known.length === 0) throw new Error("there is no public key in it for signatures");
-  return known;
 }
 
 function textOf(value: unknown): string | null {

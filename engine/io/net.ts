@@ -24,6 +24,8 @@ export interface ListenOptions {
   readonly host: string;
   /** 0: any free port. */
   readonly port: number;
+  /** With the host 0.0.0.0: IPv6 is served too, where the system allows it. */
+  readonly withIpv6?: boolean;
   readonly buffers: SocketBuffers;
   /** Connections that may wait to be accepted. Absent: 512. */
   readonly backlog?: number;
@@ -44,6 +46,8 @@ export interface TlsListening {
 export interface PeerIdentity {
   /** Whom his certificate names, which was judged good (RFC 2253); null: he showed none. */
   readonly subject: string | null;
+  /** The host name that the peer asked for (SNI). */
+  readonly serverName: string | null;
 }
 
 /** Bytes of the kernel's buffers, as Kafka's socket.*.buffer.bytes; -1 leaves them to the system. */
@@ -58,6 +62,8 @@ export const SYSTEM_BUFFERS: SocketBuffers = { sendBytes: -1, receiveBytes: -1 }
 
 export interface Listener {
   readonly host: string;
+  /** It is bound to every IPv4 and IPv6 address. */
+  readonly isDualStack?: boolean;
   /** The port that was taken. */
   readonly port: number;
   /** No more connections; those that are there stay. */

@@ -98,24 +98,14 @@ export class SystemNet implements Net {
       if (handler === null) socket.close();
       else socket.attach(handler);
     });
-    let server: TCPSocketListener<SystemSocket>;
-    try {
-      server = Bun.listen<SystemSocket>({
-        hostname: options.host === "" ? "::" : options.host,
-        port: options.port,
-        allowHalfOpen: true,
-        socket: handlers,
-      });
-    } catch (error) {
-      const address = formatHostAndPort(options.host, options.port);
-      throw new NetError(codeOf(error), `cannot listen on ${address}`, error);
-    }
+    const { server, isDualStack } = bind(options, handlers);
     // Nothing is lost between processes of one machine. Where the system's choice is BBR, its timers took a
     // third of the processor time of ten readers of 1 MiB answers (bench/load, fetch-1m-10).
     if (isLoopback(options.host)) this.#native.setReno(descriptorOf(server));
     if (options.backlog !== undefined) this.#native.setBacklog(descriptorOf(server), options.backlog);
     return {
       host: options.host,
+      isDualStack,
       port: server.port,
       stop: () => server.stop(false),
     };
@@ -556,4 +546,24 @@ function descriptorOf(bun: BunSocket<SystemSocket> | TCPSocketListener<SystemSoc
 function codeOf(error: unknown): string {
   const code = (error as { code?: unknown }).code;
   return typeof code === "string" ? code : "UNKNOWN";
+}
+
+/** Throws NetError. */
+function bind(
+  { host, port, withIpv6 = false }: ListenOptions,
+  socket: BunHandlers<SystemSocket>,
+): { readonly server: TCPSocketListener<SystemSocket>; readonly isDualStack: boolean } {
+  const wantsBoth = host === "" || (host === "0.0.0.0" && withIpv6);
+  let failure: unknown;
+  // A kernel without IPv6 refuses the first.
+  for (const hostname of wantsBoth ? ["::", "0.0.0.0"] : [host]) {
+    try {
+      const server = Bun.listen<SystemSocket>({ hostname, port, allowHalfOpen: true, socket });
+      return { server, isDualStack: hostname === "::" };
+    } catch (error) {
+      failure = error;
+      if (host === "" && codeOf(error) === "EADDRINUSE") break;
+    }
+  }
+  throw new NetError(codeOf(failure), `cannot listen on ${formatHostAndPort(host, port)}`, failure);
 }

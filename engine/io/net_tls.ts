@@ -42,17 +42,18 @@ export function acceptTls(
   listening: TlsListening,
 ): void {
   const { clientAuth, identity, onRefused } = listening;
+  const { context, trustsNobody } = identity;
   const upgrade: ServerUpgrade = {
     isServer: true,
     allowHalfOpen: true,
     tls: {
-      ...identity.context,
+      ...context,
       requestCert: clientAuth !== "none",
       rejectUnauthorized: clientAuth === "required",
     },
     socket: {
       handshake: (_, isDone, error) => {
-        const problem = socket.secured(isDone, clientAuth === "required");
+        const problem = socket.secured(isDone, clientAuth === "required", trustsNobody);
         if (problem === null) return;
         const code = (error as { code?: string } | null)?.code ?? "no code";
         // Load balancers and controllers connect and hang up, to see whether the port is open.
@@ -118,17 +119,18 @@ class TlsSocket implements Socket {
   }
 
   /** Returns why the peer is not let in, or null. */
-  secured(isDone: boolean, needsCertificate: boolean): string | null {
+  secured(isDone: boolean, needsCertificate: boolean, trustsNobody: boolean): string | null {
     this.#stopTimer();
     const certificate = isDone ? this.#bun.getPeerCertificate()?.raw ?? null : null;
     // Whoever shows a certificate shows a good one, also where none is needed.
-    const isWelcome = certificate === null ? !needsCertificate : this.#bun.authorized;
+    const isWelcome = certificate === null ? !needsCertificate : this.#bun.authorized && !trustsNobody;
     if (!isDone || !isWelcome) {
       this.cut();
       if (isDone) return "its certificate is not trusted";
       return "it does not speak TLS, or nothing that both sides know, or does not trust this one";
     }
-    this.identity = { subject: certificate === null ? null : subjectOf(certificate) };
+    const subject = certificate === null ? null : subjectOf(certificate);
+    this.identity = { subject, serverName: this.#bun.getServername() || null };
     return null;
   }
 

@@ -1,201 +1,222 @@
-import { readFileSync, statSync } from "node:fs";
+import type * as Crypto from "node:crypto";
 import type * as Tls from "node:tls";
+import { expiryOf } from "../model/certificate.ts";
+import type { CertificateExpiry } from "../model/certificate.ts";
 import { UsageError } from "../model/errors.ts";
 import type { TlsSettings, TlsStore } from "../model/tls_settings.ts";
-import type * as TrustStores from "./trust_store.ts";
+import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "./tls_stores.ts";
+import type { OwnKey } from "./tls_stores.ts";
 
 /** Keys, certificates and rules of one side, for Bun's `tls` option, whose types do not know it. */
 export type TlsContext = { readonly secureContext: unknown } | Bun.TLSOptions;
 
-/** So often at most the files are looked at. */
+export interface TlsIdentityOptions {
+  /** False for a listener that asks for no certificates. */
+  readonly checksPeers?: boolean;
+  /** Its stores stand in for those of the settings that cannot be loaded at first. */
+  readonly fallback?: TlsSettings;
+}
+
+/** The certificates that vouch for peers; "system": the well-known CAs. */
+type Trust = readonly string[] | "system" | "nobody";
+
+interface Loaded {
+  readonly own: OwnKey | null;
+  readonly trust: Trust;
+  readonly context: TlsContext;
+  /** Why a store of the settings is not the one in use. */
+  readonly problem: string | null;
+}
+
+/** The shortest time between two reads of the files. */
 const LOOK_MS_MIN = 1_000;
 
 /**
- * TlsIdentity: the context that the settings describe, made again when they or a file of theirs have changed.
- * Whoever opens a connection asks for it; those that are open keep what they have.
+ * TlsIdentity: the TLS context for new connections, rebuilt when the settings or their files change.
+ *
+ * The key store and the trust store are loaded independently: while one is unusable, its last good content
+ * stays in use and the other one still takes effect.
  *
  * Owner: a listener, or whoever connects. Errors: the constructor throws UsageError with one line that holds
- * no secret. A later file that cannot be read is told to `onChanged`, and changes nothing.
+ * no secret. Later ones go to `onChanged`.
  */
 export class TlsIdentity {
-  /** The settings of the moment: another object only where they are others. */
-  settingsNow: () => TlsSettings;
-  /** What happened to a file that changed; null: it is in use. */
+  /** Called after each change of the settings or files; null: all of it is in use. */
   onChanged: (problem: string | null) => void = () => {};
-  readonly #make: (settings: TlsSettings) => TlsContext;
   #settings: TlsSettings;
-  #context: TlsContext;
-  #stamp: string;
+  #checksPeers: boolean;
+  #loaded: Loaded;
+  #fingerprint: string;
   #lookedAt = performance.now();
+  #certificate: Crypto.X509Certificate | null = null;
 
-  /** `checksPeers` is false for a listener that asks for no certificates. */
-  constructor(settings: TlsSettings, { checksPeers = true } = {}) {
-    this.#make = checksPeers ? makeContext : makeShowingContext;
-    this.settingsNow = () => settings;
+  constructor(settings: TlsSettings, { checksPeers = true, fallback }: TlsIdentityOptions = {}) {
     this.#settings = settings;
-    this.#stamp = stampOf(settings);
-    this.#context = this.#make(settings);
+    this.#checksPeers = checksPeers;
+    this.#fingerprint = fingerprintOf(settings, checksPeers);
+    this.#loaded = load(settings, checksPeers, {
+      own: (error) => {
+        if (fallback === undefined) throw error;
+        return ownKeyFor(fallback);
+      },
+      trust: (error) => {
+        if (fallback === undefined) throw error;
+        return fallback.truststore === null ? "nobody" : trustFor(fallback);
+      },
+    });
   }
 
   get context(): TlsContext {
-    const now = performance.now();
-    if (now - this.#lookedAt >= LOOK_MS_MIN) {
-      this.#lookedAt = now;
-      this.#look();
+    return this.#current.context;
+  }
+
+  /** True: no certificate of a peer may be accepted, whatever TLS says of it. */
+  get trustsNobody(): boolean {
+    return this.#loaded.trust === "nobody";
+  }
+
+  get problem(): string | null {
+    return this.#current.problem;
+  }
+
+  /** Of the certificate that peers are shown. */
+  get expiry(): CertificateExpiry | null {
+    const { own } = this.#current;
+    return own === null ? null : expiryOf(own.chain[0]!);
+  }
+
+  /** The DNS names in the certificate. */
+  get hostNames(): string[] {
+    return Array.from(this.#parsed?.subjectAltName?.matchAll(/DNS:([^,]+)/g) ?? [], (match) => match[1]!);
+  }
+
+  /** Whether a peer that verifies host names accepts the certificate for this name or address. */
+  isValidFor(host: string): boolean {
+    const certificate = this.#parsed;
+    if (certificate === null || !/^[\w:][\w.:-]*$/.test(host)) return false;
+    try {
+      return certificate.checkIP(host) !== undefined;
+    } catch {
+      return certificate.checkHost(host) !== undefined; // it is no IP address
     }
-    return this.#context;
+  }
+
+  /** Takes effect at once. */
+  use(settings: TlsSettings, checksPeers = true): void {
+    this.#settings = settings;
+    this.#checksPeers = checksPeers;
+    this.#look();
+  }
+
+  get #parsed(): Crypto.X509Certificate | null {
+    const { own } = this.#loaded;
+    const { X509Certificate } = require("node:crypto") as typeof Crypto;
+    return (this.#certificate ??= own && new X509Certificate(own.chain[0]!));
+  }
+
+  get #current(): Loaded {
+    if (performance.now() - this.#lookedAt >= LOOK_MS_MIN) this.#look();
+    return this.#loaded;
   }
 
   #look(): void {
-    const settings = this.settingsNow();
-    const stamp = stampOf(settings);
-    if (stamp === this.#stamp && settings === this.#settings) return;
-    this.#stamp = stamp;
-    this.#settings = settings;
+    this.#lookedAt = performance.now();
+    const fingerprint = fingerprintOf(this.#settings, this.#checksPeers);
+    if (fingerprint === this.#fingerprint) return;
+    this.#fingerprint = fingerprint;
+    const before = this.#loaded;
+    const trust = before.trust === "system" ? "nobody" : before.trust;
     try {
-      this.#context = this.#make(settings);
-      this.onChanged(null);
+      this.#loaded = load(this.#settings, this.#checksPeers, { own: () => before.own, trust: () => trust });
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
-      this.onChanged(error.message); // it may be half written; then it changes once more
+      // The old context may have been built not to check peers.
+      this.#loaded = { ...before, trust: "nobody", problem: error.message };
     }
+    this.#certificate = null;
+    this.onChanged(this.#loaded.problem);
   }
 }
 
-/** Changes when a file was written or replaced. */
-function stampOf({ keystore, truststore }: TlsSettings): string {
-  return [keystore?.location, truststore?.location].map((path) => {
-    if (typeof path !== "string") return "";
-    const stat = statSync(path, { throwIfNoEntry: false, bigint: true });
-    return `${stat?.ino} ${stat?.size} ${stat?.mtimeNs}`;
-  }).join(" ");
+/** By content: a file's times and size do not show a change of permissions, or of a folder above it. */
+function fingerprintOf(settings: TlsSettings, checksPeers: boolean): string {
+  const contentOf = (store: TlsStore | null) => {
+    try {
+      return store === null ? "" : Bun.hash(readStore(store, "ssl.keystore") ?? "").toString();
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      return error.message;
+    }
+  };
+  const contents = [contentOf(settings.keystore), contentOf(settings.truststore)];
+  return JSON.stringify([settings, checksPeers, contents]);
+}
+
+/** What is used in the place of a store that cannot be loaded. Each may throw. */
+interface Substitutes {
+  own(error: UsageError): OwnKey | null;
+  trust(error: UsageError): Trust;
+}
+
+function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitutes): Loaded {
+  const problems: string[] = [];
+  const attempt = <Result>(first: () => Result, otherwise: (error: UsageError) => Result): Result => {
+    try {
+      return first();
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      problems.push(error.message);
+      return otherwise(error);
+    }
+  };
+  const trust = attempt(() => trustFor(settings), (error) => substitutes.trust(error));
+  const make = checksPeers ? makeContext : makeShowingContext;
+  const withKey = (own: OwnKey | null) => ({ own, context: make(settings, own, trust) });
+  const made = attempt(() => withKey(ownKeyFor(settings)), (error) => withKey(substitutes.own(error)));
+  return { ...made, trust, problem: problems.length === 0 ? null : problems.join("; ") };
+}
+
+function ownKeyFor({ keyPassword, keystore }: TlsSettings): OwnKey | null {
+  return keystore === null ? null : ownKeyOf(keystore, readStore(keystore, "ssl.keystore"), keyPassword);
+}
+
+function trustFor({ truststore }: TlsSettings): Trust {
+  if (truststore === null) return "system";
+  return trustedCertificatesOf(truststore, readStore(truststore, "ssl.truststore"));
 }
 
 /**
  * For a listener that only shows its certificate. Bun takes PEM as it is, and node:tls, which is most of
  * what TLS adds to a start, is not loaded (bench/security.ts).
  */
-function makeShowingContext(settings: TlsSettings): TlsContext {
-  const { ciphers, keyPassword, keystore, truststore, versions } = settings;
-  const own = keystore === null ? {} : ownKey(keystore, keyPassword);
-  const isUsual = ciphers.length === 0 && versions.join() === "TLSv1.2,TLSv1.3";
-  if (!isUsual || own.cert === undefined || own.passphrase !== undefined) return makeContext(settings);
-  if (truststore !== null) trustedCertificates(truststore); // one that cannot be read is told all the same
+function makeShowingContext(settings: TlsSettings, own: OwnKey | null, trust: Trust): TlsContext {
+  const isUsual = settings.ciphers.length === 0 && settings.versions.join() === "TLSv1.2,TLSv1.3";
+  if (!isUsual || own === null || own.passphrase !== undefined) return makeContext(settings, own, trust);
+  const cert = own.chain.join("\n");
   // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
-  const tls = { ...own, ca: own.cert } as Bun.TLSOptions;
+  const tls = { key: own.key, cert, ca: cert };
   try {
     // Bun has no other way to try a key.
     Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);
     return tls;
   } catch {
-    return makeContext(settings); // which says what is wrong
+    return makeContext(settings, own, trust); // which says what is wrong
   }
 }
 
-function makeContext(settings: TlsSettings): TlsContext {
-  const { ciphers, keyPassword, keystore, truststore, versions } = settings;
+function makeContext({ ciphers, versions }: TlsSettings, own: OwnKey | null, trust: Trust): TlsContext {
   const { createSecureContext } = require("node:tls") as typeof Tls;
-  const name = keystore?.location ?? (keystore === null ? "ssl.truststore" : "ssl.keystore.key");
-  const own = keystore === null ? {} : ownKey(keystore, keyPassword);
-  const trusted = truststore === null ? {} : { ca: trustedCertificates(truststore) };
   try {
     const { context } = createSecureContext({
-      ...own,
-      ...trusted,
+      ...(own !== null && { key: own.key, cert: own.chain.join("\n"), passphrase: own.passphrase }),
+      // As in Java, every entry of a trust store is an anchor: also an issuing CA, or a peer's certificate.
+      ...(typeof trust !== "string" && { ca: [...trust], allowPartialTrustChain: true }),
       minVersion: versions[0]!,
       maxVersion: versions.at(-1)!,
       ...(ciphers.length > 0 && { ciphers: ciphers.join(":") }),
     });
     return { secureContext: context };
   } catch (error) {
-    throw new UsageError(`${name}: ${reasonOf(error)}`, { cause: error });
+    throw new UsageError(`${own?.source ?? "ssl.truststore"}: ${tlsReason(error)}`, { cause: error });
   }
-}
-
-function reasonOf(error: unknown): string {
-  const { code = "", message } = error as { code?: string; message: string };
-  const text = `${code} ${message}`;
-  if (/BAD_DECRYPT|PASSWORD|MAC/i.test(text)) return "the password does not fit, or none is given";
-  if (/KEY_(VALUES|TYPE)_MISMATCH/.test(code)) return "the private key does not belong to the certificate";
-  return `it holds no key and certificate that can be used (${code === "" ? message : code})`;
-}
-
-/** What `createSecureContext` takes of it. */
-function ownKey(store: TlsStore, keyPassword: string | null): Tls.SecureContextOptions {
-  const given = store.location === null ? null : readStore(store.location, "ssl.keystore");
-  const passphrase = keyPassword ?? store.password ?? undefined;
-  if (given !== null && !isPem(given)) {
-    return { pfx: Buffer.from(given), passphrase: store.password ?? keyPassword ?? "" };
-  }
-  const name = store.location ?? "ssl.keystore.key";
-  const texts = given === null ? store.pem : [given.toString("latin1")];
-  const blocks = texts.flatMap(pemBlocks);
-  const key = blocks.find((block) => /^-----BEGIN [A-Z ]*PRIVATE KEY/.test(block));
-  const chain = blocks.filter(isCertificate);
-  if (key === undefined) throw new UsageError(`${name}: there is no private key in it (BEGIN PRIVATE KEY)`);
-  if (chain.length === 0) throw new UsageError(`${name}: ${NO_CERTIFICATE}`);
-  return { key, cert: chain.join("\n"), ...(passphrase !== undefined && { passphrase }) };
-}
-
-const NO_CERTIFICATE = "there is no certificate in it (BEGIN CERTIFICATE)";
-
-function trustedCertificates(store: TlsStore): string[] {
-  const given = store.location === null ? null : readStore(store.location, "ssl.truststore");
-  const name = store.location ?? "ssl.truststore.certificates";
-  const texts = given === null ? store.pem : isPem(given) ? [given.toString("latin1")] : ofJava(given);
-  const certificates = texts.flatMap(pemBlocks).filter(isCertificate);
-  if (certificates.length === 0) throw new UsageError(`${name}: ${NO_CERTIFICATE}`);
-  return certificates;
-
-  function ofJava(bytes: Buffer): string[] {
-    const { trustedOf } = require("./trust_store.ts") as typeof TrustStores;
-    try {
-      return trustedOf(bytes, store.password ?? "");
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-      const advice = `openssl pkcs12 -legacy -in ${name} -nokeys -out trust.pem`;
-      throw new UsageError(`${name}: ${error.message}; if need be: ${advice}`, { cause: error });
-    }
-  }
-}
-
-/** What PKCS12 begins with. */
-const DER_SEQUENCE = 0x30;
-/** What files of Java's own format begin with. */
-const JKS_MAGICS: ReadonlySet<number> = new Set([0xfeedfeed, 0xcececece]);
-
-function readStore(path: string, setting: string): Buffer {
-  const place = `${setting}.location=${path}`;
-  let bytes: Buffer;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    const { code = "UNKNOWN" } = error as { code?: string };
-    throw new UsageError(`${place}: it cannot be read (${code})`, { cause: error });
-  }
-  if (isPem(bytes) || bytes[0] === DER_SEQUENCE) return bytes;
-  const isJks = bytes.length >= 4 && JKS_MAGICS.has(bytes.readUInt32BE(0));
-  if (!isJks) throw new UsageError(`${place}: it is neither PEM nor PKCS12`);
-  if (setting === "ssl.truststore") return bytes;
-  const made = `keytool -importkeystore -srckeystore ${path} -destkeystore store.p12 -deststoretype PKCS12`;
-  throw new UsageError(`${place}: it is in Java's own format, JKS; turn it into PKCS12: ${made}`);
-}
-
-function isPem(bytes: Buffer): boolean {
-  return bytes.includes("-----BEGIN ");
-}
-
-function isCertificate(block: string): boolean {
-  return /^-----BEGIN (TRUSTED |X509 )?CERTIFICATE-/.test(block);
-}
-
-const PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([\s\S]*?)-----END \1-----/g;
-
-/** Each as it has to be: properties may hold it on one line. */
-function pemBlocks(text: string): string[] {
-  return Array.from(text.matchAll(PEM_BLOCK), ([whole, type, body]) => {
-    if (body!.includes(":")) return whole; // old keys have headers, and are in files only
-    const lines = body!.replace(/\s+/g, "").match(/.{1,64}/g) ?? [];
-    return [`-----BEGIN ${type}-----`, ...lines, `-----END ${type}-----`, ""].join("\n");
-  });
 }

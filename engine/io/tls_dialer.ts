@@ -45,18 +45,19 @@ async function connectTls(
       events.onEnd(error);
     },
   });
+  const { context, trustsNobody } = identity;
   await Bun.connect({
     hostname: address,
     port,
     // Judged below: with the true reason, and without the name of the host where that is not wanted.
     tls: {
-      ...identity.context,
+      ...context,
       ...(host !== address && { serverName: host }),
       rejectUnauthorized: false,
     } as Bun.TLSOptions,
     socket: {
       handshake: (socket, _, error) => {
-        const code = (error as { code?: string } | null)?.code ?? null;
+        const code = trustsNobody ? "NO_TRUST_STORE" : (error as { code?: string } | null)?.code ?? null;
         const isGood = code === null || isHarmless(code);
         if (!isGood) {
           secured.reject(new TlsRefused(refusalText(code, host)));

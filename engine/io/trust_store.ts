@@ -1,10 +1,8 @@
 import type * as Crypto from "node:crypto";
+import { pemBlock } from "../model/certificate.ts";
 import { contentOf, elementAt, identifierOf, numberOf, partsOf } from "../model/der.ts";
 import type { Element } from "../model/der.ts";
-
-/** What a JKS file begins with. */
-const JKS_MAGIC = 0xfeedfeed;
-const JKS_CERTIFICATE = 2;
+import { isJks, trustedOfJks } from "./jks.ts";
 
 /**
  * The certificates that a trust store of Java holds, in PEM: JKS, or PKCS12 as every Java since 2021 and
@@ -12,28 +10,8 @@ const JKS_CERTIFICATE = 2;
  * change its settings, too. Throws RangeError for anything else, and for a wrong password.
  */
 export function trustedOf(store: Buffer, password: string): string[] {
-  const isJks = store.length >= 4 && store.readUInt32BE(0) === JKS_MAGIC;
-  return (isJks ? certificatesOfJks(store) : certificatesOfPkcs12(store, password)).map((certificate) => {
-    const lines = Buffer.from(certificate).toString("base64").match(/.{1,64}/g) ?? [];
-    return ["-----BEGIN CERTIFICATE-----", ...lines, "-----END CERTIFICATE-----", ""].join("\n");
-  });
-}
-
-function certificatesOfJks(store: Buffer): Uint8Array[] {
-  let at = 4;
-  const number = () => store.readUInt32BE((at += 4) - 4);
-  const skipText = () => void (at += 2 + store.readUInt16BE(at));
-  const version = number();
-  const found: Uint8Array[] = [];
-  for (let left = number(); left > 0; left--) {
-    if (number() !== JKS_CERTIFICATE) throw new RangeError("a key among what is trusted");
-    skipText(); // its alias
-    at += 8; // when it was put there
-    if (version > 1) skipText(); // X.509
-    const length = number();
-    found.push(store.subarray(at, (at += length)));
-  }
-  return found;
+  const certificates = isJks(store) ? trustedOfJks(store) : certificatesOfPkcs12(store, password);
+  return certificates.map((der) => pemBlock("CERTIFICATE", Buffer.from(der).toString("base64")));
 }
 
 const DATA = "1.2.840.113549.1.7.1";

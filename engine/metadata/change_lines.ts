@@ -78,7 +78,9 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
     for (const name of new Set([...before?.values.keys() ?? [], ...now?.values.keys() ?? []])) {
       const [from, to] = [before?.values.get(name), now?.values.get(name)];
       const isSecret = resource.type === ConfigResourceType.BROKER && isSensitive(findBrokerConfig(name));
-      const shown = (value?: string) => value === undefined ? "(default)" : isSecret ? "(hidden)" : value;
+      // A key may have been pasted into any setting.
+      const shown = (value?: string) =>
+        value === undefined ? "(default)" : isSecret || value.includes("PRIVATE KEY") ? "(hidden)" : value;
       if (from !== to) yield ["info", "config changed", { ...of, name, from: shown(from), to: shown(to) }];
     }
   }

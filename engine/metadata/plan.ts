@@ -2,12 +2,13 @@ import type { Uuid } from "../base/uuid.ts";
 import type { BrokerConfig } from "../model/broker_config.ts";
 import type { ErrorCode } from "../model/error_code.ts";
 import { ErrorCode as Code } from "../model/error_code.ts";
+import type { TlsSettings } from "../model/tls_settings.ts";
 import type { MetadataImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
 /**
  * Planning: a request and an image give the records that grant it, and an answer for each part of it.
- * Nothing is read or written; the plan is thrown away when the request only asks for validation.
+ * Nothing is written; the plan is thrown away when the request only asks for validation.
  */
 export interface PlanContext {
   readonly image: MetadataImage;
@@ -17,6 +18,8 @@ export interface PlanContext {
   readonly newId: () => Uuid;
   /** Chance, for where replicas go. */
   readonly below: Below;
+  /** Why this node cannot load these stores, or null. Absent: the plan is not for the node that would. */
+  readonly tryTls?: (settings: TlsSettings) => string | null;
 }
 
 /** An integer in [0, bound). */

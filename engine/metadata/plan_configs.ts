@@ -16,6 +16,7 @@ import { ConfigResourceType } from "./image.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, Refusal, attempt, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "./records.ts";
+import { securityChangesRefusal } from "./security_changes.ts";
 import { configRecord, isOfOneTopic, ownTopicConfigs, topicConfigRecord } from "./topic_configs.ts";
 
 /** Operations of IncrementalAlterConfigs (KIP-339). */
@@ -250,11 +251,12 @@ function planTopicChanges(
 
 /** Recorded even when the value is the same: Kafka reloads a broker's files that way. */
 function planBrokerChanges(
-  { config, image }: PlanContext,
+  context: PlanContext,
   target: Target,
   changes: Changes,
   after: Values,
 ): MetadataRecord[] {
+  const { config, image } = context;
   for (const [name, value] of changes) checkMinIsrChange(image, target, name, value);
   const set = new Map<string, string>();
   for (const [name, value] of changes) {
@@ -271,6 +273,11 @@ function planBrokerChanges(
   const beforeOf = (name: string) => (name === target.resourceName ? untouched : valuesOf(name));
   const before = [beforeOf(ALL_BROKERS), beforeOf(own)] as const;
   refuse(brokerContradictionRefusal(config, before, [thenOf(ALL_BROKERS), thenOf(own)]));
+  if (target.resourceName === own || target.resourceName === ALL_BROKERS) {
+    const then = config.withDynamic(thenOf(ALL_BROKERS), thenOf(own));
+    const reason = securityChangesRefusal(context, changes, then);
+    if (reason !== null) throw invalid(reason);
+  }
   target.brokers.set(target.resourceName, after);
   return [...changes].map(([name, value]) =>
     configRecord(ConfigResourceType.BROKER, target.resourceName, name, value));

@@ -12,10 +12,14 @@ import { contradictionsOf } from "./broker_config_judge.ts";
 import type { Contradiction } from "./broker_config_judge.ts";
 import type { ConfigValue } from "./config_definition.ts";
 import { ConfigSource, parseConfigValue } from "./config_definition.ts";
+import { listOf, providersNamedIn } from "./config_providers.ts";
+import { ineffectiveSecurity } from "./ineffective_security.ts";
 import type { ListenerSettings } from "./listener.ts";
 import { parseListeners } from "./listener.ts";
 import type { LogConfig } from "./log_config.ts";
 import { clusterRole, isMemberConfig } from "./member_config.ts";
+import { unusableSecurity } from "./stored_security.ts";
+import type { UnusableSettings } from "./stored_security.ts";
 import type { TopicConfigDefinition } from "./topic_config.ts";
 import { toLogConfig } from "./topic_config.ts";
 import { isWithoutEffect } from "./without_effect.ts";
@@ -51,6 +55,7 @@ export function parseBrokerConfig(properties: Texts, overrides: Texts = NOTHING)
   const unknown: string[] = [];
   const withoutEffect: string[] = [];
   const misspelt: string[] = [];
+  const strays: string[] = [];
   const kept = new Map<string, string>();
   const all = new Map([...properties, ...overrides]);
   const role = clusterRole({ effectiveText: (name) => all.get(name) ?? null });
@@ -73,7 +78,9 @@ export function parseBrokerConfig(properties: Texts, overrides: Texts = NOTHING)
       const inert = findBrokerConfig(name);
       const parsed = inert === undefined ? undefined : parseConfigValue(inert, text);
       if (parsed?.ok === true) kept.set(name, text.trim());
-      if (role === "alone" || !isMemberConfig(name)) withoutEffect.push(name);
+      if (name === "config.providers") continue; // its values were looked up before
+      if (inert === undefined) strays.push(name);
+      else if (role === "alone" || !isMemberConfig(name)) withoutEffect.push(name);
       else if (parsed?.ok === false) problems.push(parsed.reason);
     } else unknown.push(name);
   }
@@ -83,7 +90,7 @@ export function parseBrokerConfig(properties: Texts, overrides: Texts = NOTHING)
   // Where all is in the clear, keys and users are of no use, and may be anything.
   if (listeners.security.size > 0) problems.push(...misspelt);
   else withoutEffect.push(...[...all.keys()].filter(isSecurityConfig));
-  const config = new BrokerConfig({ ...NO_DYNAMIC, fixed: kept, listeners });
+  const config = new BrokerConfig({ ...NO_DYNAMIC, fixed: kept, listeners, strays });
   problems.push(...config.contradictions().filter(({ isHarmful }) => isHarmful).map(({ text }) => text));
   return { config: problems.length === 0 ? config : null, problems, unknown, withoutEffect };
 }
@@ -94,6 +101,8 @@ interface Layers {
   readonly dynamicNode: Texts;
   readonly listeners: ListenerSettings;
   readonly leftOut: readonly string[];
+  /** Names behind listener.name.NAME. that nobody knows. */
+  readonly strays: readonly string[];
 }
 
 const NO_DYNAMIC = { dynamicDefault: NOTHING, dynamicNode: NOTHING, leftOut: [] };
@@ -203,6 +212,10 @@ export class BrokerConfig {
     const leftOut: string[] = [];
     const forAll = keepUsable(dynamicDefault, leftOut);
     const own = keepUsable(dynamicNode, leftOut);
+    for (const { names, reason } of this.#unusable(new Map([...forAll, ...own]))) {
+      leftOut.push(reason);
+      for (const name of names) if (!own.delete(name)) forAll.delete(name);
+    }
     for (;;) {
       const layers = { ...this.#layers, dynamicDefault: new Map(forAll), dynamicNode: new Map(own), leftOut };
       const config = new BrokerConfig(layers);
@@ -212,6 +225,34 @@ export class BrokerConfig {
       leftOut.push(wrong.text);
       for (const name of wrong.names) if (!own.delete(name)) forAll.delete(name);
     }
+  }
+
+  /** Of these stored values, the security settings that would break a listener or weaken it. */
+  #unusable(stored: Texts): UnusableSettings[] {
+    const { fixed, listeners } = this.#layers;
+    if (listeners.security.size === 0) return [];
+    const providers = listOf(fixed.get("config.providers"));
+    const all = [...stored.keys()].filter(isSecurityConfig);
+    // Taken as it stands, a placeholder would be a password that anybody can guess.
+    const indirect = all.filter((name) =>
+      providersNamedIn(stored.get(name)!).some((provider) => providers.includes(provider)));
+    const textsWith = (applied: readonly string[]) => (name: string) =>
+      (applied.includes(name) ? stored : fixed).get(name) ?? findBrokerConfig(name)?.fallback ?? null;
+    const advice = "config providers are read only for the properties of the start: set the value itself";
+    return [
+      ...indirect.map((name) => ({ names: [name], reason: `${name}: ${advice}` })),
+      ...unusableSecurity(listeners, all.filter((name) => !indirect.includes(name)), textsWith),
+    ];
+  }
+
+  /** Settings that were taken and do not do what they seem to, a line for each. */
+  get ineffective(): readonly string[] {
+    const names = [...this.setNames, ...this.#layers.strays];
+    const literal = [...this.setNames].filter((name) => providersNamedIn(this.effectiveText(name)!).length > 0)
+      .map((name) => `${name} holds a \${...} placeholder as text: name its provider in config.providers`);
+    // Most starts set none of these, and need not load the table of all configs.
+    if (!names.some((name) => /^(ssl|sasl|security|listener\.name)\./.test(name))) return literal;
+    return [...literal, ...ineffectiveSecurity(this, names)];
   }
 
   /** Why dynamic values are not in force although they were set, a line for each. */

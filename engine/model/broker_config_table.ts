@@ -138,7 +138,6 @@ export const REFUSED_BROKER_CONFIGS: ReadonlyMap<string, { allowed: RegExp; reas
   ["create.topic.policy.class.name", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
   ["alter.config.policy.class.name", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
   ["client.quota.callback.class", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
-  ["config.providers", { allowed: /^$/, reason: "values from elsewhere are not looked up; write them out" }],
   ["cordoned.log.dirs", { allowed: /^$/, reason: "data directories cannot be cordoned yet" }],
   ["remote.log.storage.system.enable", { allowed: /^(false)?$/i, reason: "tiered storage is not available here" }],
 ]);

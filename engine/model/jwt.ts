@@ -26,7 +26,8 @@ export interface TokenHolder {
   readonly expiresAtMs: number;
 }
 
-const PART = /^[A-Za-z0-9_-]*$/;
+/** Some providers pad the parts, or use plain base64; Kafka takes both. */
+const PART = /^[\w+/-]*={0,2}$/;
 
 /** Null: it is no token. `crit` names rules that nobody here knows. */
 export function parseJwt(token: string): Jwt | null {
@@ -65,18 +66,18 @@ export function judgeClaims(
   const { aud, exp, iat, iss, nbf } = claims;
   if (!isTime(exp) || !isTime(iat)) return "it does not say when it was made and when it ends (exp, iat)";
   if (exp * 1000 + clockSkewMs <= nowMs) return "it has ended";
-  const holdsNow = nbf === undefined || (isTime(nbf) && nbf * 1000 - clockSkewMs <= nowMs);
+  const holdsNow = nbf == null || (isTime(nbf) && nbf * 1000 - clockSkewMs <= nowMs);
   if (!holdsNow) return "it does not hold yet (nbf)";
   if (issuer !== null && iss !== issuer) {
     return "another issuer made it than sasl.oauthbearer.expected.issuer";
   }
-  const isFor = aud === undefined ? [] : Array.isArray(aud) ? aud : [aud];
+  const isFor = aud == null ? [] : Array.isArray(aud) ? aud : [aud];
   const isMeant = isFor.some((one) => audiences.includes(one as string));
   if (audiences.length + isFor.length > 0 && !isMeant) {
     return "it is for somebody else than sasl.oauthbearer.expected.audience";
   }
-  const scope = claims[scopeClaim] ?? [];
-  if (!(Array.isArray(scope) ? scope : [scope]).every((one) => typeof one === "string")) {
+  const scope = claims[scopeClaim];
+  if (Array.isArray(scope) && !scope.every((one) => typeof one === "string")) {
     return `its ${scopeClaim} is no list of texts`;
   }
   const subject = claims[subjectClaim];

@@ -63,6 +63,12 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || /^127\.\d+\.\d+\.\d+$/.test(host);
 }
 
+/** Whether 0.0.0.0 may take the IPv6 side of its port: not if another listener has that. */
+export function mayServeIpv6({ name, port }: Listener, settings: ListenerSettings): boolean {
+  const { controllers, listeners } = settings;
+  return port === 0 || [...listeners, ...controllers].every((one) => one.name === name || one.port !== port);
+}
+
 /** Which of its listeners a process opens: those of clients, those of a controller, or both. */
 export interface OpenedListeners {
   readonly ofClients: boolean;
@@ -87,11 +93,15 @@ export function parseListeners(
   }
   checkDistinct(all, problems);
   const security = new Map<string, ListenerSecurity>();
+  // A controller listener that the map leaves out is PLAINTEXT only where nothing else is secured.
+  const isSecured = [...protocols].some(([name, protocol]) =>
+    protocol !== "PLAINTEXT" && (name !== protocol || all.some((listener) => listener.name === name)));
   for (const { name } of ofControllers ? all : listeners) {
-    // Kafka, too, takes a controllers' listener for PLAINTEXT when the map does not name it.
-    const protocol = protocols.get(name) ?? (controllerNames.has(name) ? "PLAINTEXT" : undefined);
+    const isOfController = controllerNames.has(name);
+    const protocol = protocols.get(name) ?? (isOfController && !isSecured ? "PLAINTEXT" : undefined);
     if (protocol === undefined) {
-      problems.push(`listeners: no protocol for ${name} in listener.security.protocol.map`);
+      const advice = isOfController ? `: add ${name}:SASL_SSL or ${name}:SSL, or ${name}:PLAINTEXT` : "";
+      problems.push(`listeners: no protocol for ${name} in listener.security.protocol.map${advice}`);
     } else if (protocol !== "PLAINTEXT") {
       security.set(name, readListenerSecurity(name, protocol, texts.textOf, problems));
     }

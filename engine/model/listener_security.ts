@@ -46,6 +46,8 @@ export interface TokenRules extends JwtRules {
   /** Null: tokens are not signed. */
   readonly keysUrl: string | null;
   readonly keysRefreshMs: number;
+  /** How the provider is reached: the `ssl.*` options of the JAAS line. */
+  readonly keysTls: TlsSettings;
 }
 
 /** Those of a password. */
@@ -197,8 +199,14 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
     const text = "set it to where the keys of your identity provider are: https://..., or file:///...";
     problems.push(`sasl.oauthbearer.jwks.endpoint.url: ${text}`);
   }
+  const jaasKey = `${ofMechanism}sasl.jaas.config`;
+  const jaasText = textOf(jaasKey);
+  const jaas = jaasText === null ? null : parseJaas(jaasText);
+  if (typeof jaas === "string" && jaasText!.includes("ssl.")) problems.push(`${jaasKey}: ${jaas}`);
+  const optionOf = (name: string) => (typeof jaas === "string" ? null : jaas?.options.get(name) ?? null);
   const tokens = {
     keysUrl,
+    keysTls: readTlsSettings(optionOf, problems),
     keysRefreshMs: Number(own("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
     issuer: own("sasl.oauthbearer.expected.issuer"),
     audiences: listOf(own("sasl.oauthbearer.expected.audience")),

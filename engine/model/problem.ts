@@ -10,6 +10,8 @@ export const PROBLEM_LEVELS = {
   log_damaged: "error",
   topic_not_supported: "error",
   coordinator_not_loaded: "error",
+  certificate_expired: "error",
+  certificate_expires_soon: "warn",
   compaction_stopped: "warn",
   upkeep_failed: "warn",
   checkpoint_not_written: "warn",

@@ -18,7 +18,8 @@ export function parsePropertyList(text: string): Property[] {
     if (line[valueStart] === "=" || line[valueStart] === ":") {
       valueStart = skipBlanks(line, valueStart + 1);
     }
-    properties.push([unescape(line.slice(0, keyEnd)), unescape(line.slice(valueStart))]);
+    const key = unescape(line.slice(0, keyEnd), "a name");
+    properties.push([key, unescape(line.slice(valueStart), key)]);
   }
   return properties;
 }
@@ -76,7 +77,8 @@ function endOfKey(line: string): number {
 
 const ESCAPED: Readonly<Record<string, string>> = { t: "\t", n: "\n", r: "\r", f: "\f" };
 
-function unescape(text: string): string {
+/** `place` is named in an error, because the text may be a password. */
+function unescape(text: string, place: string): string {
   if (!text.includes("\\")) return text;
   let result = "";
   for (let at = 0; at < text.length; at++) {
@@ -89,7 +91,9 @@ function unescape(text: string): string {
     if (next === undefined) break;
     if (next === "u") {
       const hex = text.slice(at + 1, at + 5);
-      if (!/^[0-9a-fA-F]{4}$/.test(hex)) throw new SyntaxError(`malformed \\u escape in "${text}"`);
+      if (!/^[0-9a-fA-F]{4}$/.test(hex)) {
+        throw new SyntaxError(`malformed \\u escape in ${place}: write a backslash as \\\\`);
+      }
       result += String.fromCharCode(Number.parseInt(hex, 16));
       at += 4;
     } else {

@@ -25,7 +25,7 @@ export type SettingText = (name: string) => string | null;
 const VERSIONS: readonly TlsVersion[] = ["TLSv1.2", "TLSv1.3"];
 const STORE_TYPES = /^(JKS|PKCS12|PEM)$/i;
 
-/** Those of TLS 1.2. The three of TLS 1.3 are always there. */
+/** Those of TLS 1.2. BoringSSL offers either all suites of TLS 1.3 or none. */
 const CIPHERS: ReadonlyMap<string, string> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
@@ -34,7 +34,7 @@ const CIPHERS: ReadonlyMap<string, string> = new Map([
   ["TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", "ECDHE-RSA-AES256-GCM-SHA384"],
   ["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256", "ECDHE-RSA-CHACHA20-POLY1305"],
 ]);
-const NEW_CIPHER = /^TLS_(AES|CHACHA20)_/;
+const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
 /** Settings that name a Java class, or something else that only Java has. */
 const JAVA_ONLY = ["ssl.engine.factory.class", "ssl.provider"];
@@ -46,19 +46,33 @@ export function readTlsSettings(textOf: SettingText, problems: string[]): TlsSet
   }
   const keystore = storeOf(textOf, "ssl.keystore", ["key", "certificate.chain"], problems);
   const truststore = storeOf(textOf, "ssl.truststore", ["certificates"], problems);
-  const ciphers = listOf(textOf("ssl.cipher.suites"));
-  for (const name of ciphers.filter((each) => !CIPHERS.has(each) && !NEW_CIPHER.test(each))) {
-    problems.push(`ssl.cipher.suites: ${name} is not available; there are ${[...CIPHERS.keys()].join(", ")}`);
-  }
+  const suites = listOf(textOf("ssl.cipher.suites"));
+  const ciphers = suites.flatMap((name) => CIPHERS.get(name) ?? []);
   const named = listOf(textOf("ssl.enabled.protocols"));
-  const versions = VERSIONS.filter((version) => named.length === 0 || named.includes(version));
-  const old = ciphers.map((name) => CIPHERS.get(name)).filter((name) => name !== undefined);
-  const hasOld = ciphers.length === 0 || old.length > 0;
-  const usable = versions.filter((version) => hasOld || version === "TLSv1.3");
-  if (usable.length === 0) {
+  const hasSuite = (version: TlsVersion) => suites.length === 0 ||
+    (version === "TLSv1.2" ? ciphers.length > 0 : suites.some((name) => TLS13_SUITES.includes(name)));
+  const versions = VERSIONS.filter((one) => (named.length === 0 || named.includes(one)) && hasSuite(one));
+  if (!VERSIONS.some(hasSuite)) {
+    const available = [...TLS13_SUITES, ...CIPHERS.keys()].join(", ");
+    problems.push(`ssl.cipher.suites: ${suites.join(", ")} is not available; there are ${available}`);
+  } else if (versions.length === 0) {
     problems.push(`ssl.enabled.protocols: there are ${VERSIONS.join(" and ")}, with ciphers for them`);
   }
-  return { keystore, keyPassword: textOf("ssl.key.password"), truststore, versions: usable, ciphers: old };
+  return { keystore, keyPassword: textOf("ssl.key.password"), truststore, versions, ciphers };
+}
+
+/** Where the TLS in force differs from what `ssl.cipher.suites` and `ssl.enabled.protocols` ask for. */
+export function* tlsDeviations(textOf: SettingText, { versions }: TlsSettings): Generator<string> {
+  const suites = listOf(textOf("ssl.cipher.suites"));
+  const unknown = suites.filter((name) => !CIPHERS.has(name) && !TLS13_SUITES.includes(name));
+  if (unknown.length > 0) yield `ssl.cipher.suites: not available, and skipped: ${unknown.join(", ")}`;
+  const unlisted = TLS13_SUITES.filter((name) => !suites.includes(name));
+  if (suites.length > 0 && unlisted.length > 0 && versions.includes("TLSv1.3")) {
+    const advice = "to exclude them, list TLS 1.2 suites only";
+    yield `ssl.cipher.suites cannot restrict TLS 1.3, which also allows ${unlisted.join(", ")}: ${advice}`;
+  }
+  const old = listOf(textOf("ssl.enabled.protocols")).filter((one) => !VERSIONS.includes(one as TlsVersion));
+  if (old.length > 0) yield `ssl.enabled.protocols: not available, and skipped: ${old.join(", ")}`;
 }
 
 function storeOf(
@@ -68,7 +82,7 @@ function storeOf(
   problems: string[],
 ): TlsStore | null {
   const type = textOf(`${prefix}.type`) ?? "JKS";
-  if (!STORE_TYPES.test(type)) problems.push(`${prefix}.type=${type}: there are PEM and PKCS12`);
+  if (!STORE_TYPES.test(type)) problems.push(`${prefix}.type=${type}: there are PEM, PKCS12 and JKS`);
   const location = textOf(`${prefix}.location`);
   const given = pemNames.map((name) => textOf(`${prefix}.${name}`));
   const pem = given.filter(hasText);

@@ -1,10 +1,13 @@
 import { ADMINISTRATORS_APIS } from "./controller_apis.ts";
 import type { Administered } from "./administered_store.ts";
+import { Admission } from "../broker/admission.ts";
+import type { Visitor } from "../broker/admission.ts";
 import { SWEEP_MS, TOTAL_REQUEST_BYTES_MAX } from "../broker/broker_limits.ts";
 import { accessTo } from "../broker/access_to.ts";
 import type { Access, Call, Caller, RequestMeter, ServedApi, Services } from "../broker/call.ts";
 import { Connection } from "../broker/connection.ts";
 import type { ConnectionHost } from "../broker/connection.ts";
+import type { ConnectionLimits } from "../broker/connection_limits.ts";
 import { ListenerGate } from "../broker/listener_gate.ts";
 import { MutationQuotas } from "../broker/quotas/mutation_quotas.ts";
 import { Router } from "../broker/router.ts";
@@ -15,7 +18,7 @@ import { NetError, SYSTEM_BUFFERS } from "../io/net.ts";
 import type { Listener, Net, Socket } from "../io/net.ts";
 import type { Random } from "../io/random.ts";
 import { UsageError } from "../model/errors.ts";
-import { formatHostAndPort } from "../model/listener.ts";
+import { formatHostAndPort, isLoopback, mayServeIpv6 } from "../model/listener.ts";
 import type { Listener as ListenerConfig } from "../model/listener.ts";
 import type { MonotonicMs } from "../model/offsets.ts";
 import type { Frame } from "../wire/frame_splitter.ts";
@@ -47,12 +50,14 @@ export class ControllerListener implements ConnectionHost {
   readonly services: Services;
   readonly writer = new Writer();
   readonly frameBytesMax: number;
+  /** By listener: those that authenticate or encrypt. */
+  readonly gates: ReadonlyMap<string, ListenerGate>;
   sweptAt: MonotonicMs;
   readonly #options: ControllerListenerOptions;
   readonly #router: Router;
   readonly #listeners: Listener[] = [];
-  readonly #gates: ReadonlyMap<string, ListenerGate>;
-  readonly #connections = new Set<Connection>();
+  readonly #admission: Admission;
+  readonly #connections = new Map<Connection, Visitor>();
   readonly #starved = new Set<Connection>();
   readonly #cancelSweep: Cancel;
   #heldBytes = 0;
@@ -64,8 +69,16 @@ export class ControllerListener implements ConnectionHost {
     const { controllers, security } = store.config.listeners;
     const gate = { clock, logger: options.logger, image: () => store.image, configNow: () => store.config };
     const secured = controllers.filter(({ name }) => security.has(name));
-    this.#gates = new Map(secured.map(({ name }) =>
+    this.gates = new Map(secured.map(({ name }) =>
       [name, new ListenerGate(name, security.get(name)!, gate)]));
+    const limits = limitsOf(store);
+    this.#admission = new Admission({
+      ...options,
+      config: () => limits,
+      listeners: controllers.map(({ name }) => name),
+      serve: (socket, visitor) => this.#serve(socket, visitor),
+      closeIdlest() {}, // max.connections is never lowered here
+    });
     this.frameBytesMax = store.config.number("socket.request.max.bytes");
     this.sweptAt = clock.monotonicMs();
     const ofQuorum = apis.filter(({ api }) => OF_QUORUM.has(api.name));
@@ -80,13 +93,22 @@ export class ControllerListener implements ConnectionHost {
 
   /** Returns the port that was taken. */
   listen({ host, name, port }: ListenerConfig): number {
-    const { net } = this.#options;
+    const { logger, net, store } = this.#options;
     try {
-      const accept = (socket: Socket) => this.#accept(socket, name);
-      const tls = this.#gates.get(name)?.tls ?? null;
-      const options = { host, port, buffers: SYSTEM_BUFFERS, accept };
-      const listener = net.listen(tls === null ? options : { ...options, tls });
+      const accept = (socket: Socket) => this.#admission.arrive(socket, name);
+      const gate = this.gates.get(name);
+      const withIpv6 = mayServeIpv6({ host, name, port }, store.config.listeners);
+      const options = { host, port, withIpv6, buffers: SYSTEM_BUFFERS, accept };
+      const listener = net.listen(gate?.tls == null ? options : { ...options, tls: gate.tls });
       this.#listeners.push(listener);
+      if (host === "0.0.0.0" && listener.isDualStack === true) {
+        logger.info("0.0.0.0 serves IPv6 too, as in Kafka", { listener: name });
+      }
+      const isOtherSecured = store.config.listeners.security.size > 0;
+      if (isOtherSecured && gate?.asks !== true && !isLoopback(host)) {
+        const text = "the controller listener has no authentication: anybody who reaches it can connect";
+        logger.warn(text, { listener: name, address: formatHostAndPort(host, listener.port) });
+      }
       return listener.port;
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
@@ -101,13 +123,14 @@ export class ControllerListener implements ConnectionHost {
   /** Answers what is in flight, and closes every connection. */
   async stop(): Promise<void> {
     for (const listener of this.#listeners) listener.stop();
+    this.#admission.stop();
     const allClosed = new Promise<void>((resolve) => {
       this.#allClosed = resolve;
     });
-    for (const connection of [...this.#connections]) connection.end();
+    for (const connection of [...this.#connections.keys()]) connection.end();
     if (this.#connections.size > 0) {
       const cancel = this.#options.clock.after(STOP_ANSWERS_MS_MAX, () => {
-        for (const connection of [...this.#connections]) connection.close();
+        for (const connection of [...this.#connections.keys()]) connection.close();
       });
       await allClosed;
       cancel();
@@ -115,13 +138,12 @@ export class ControllerListener implements ConnectionHost {
     this.#cancelSweep();
   }
 
-  #accept(socket: Socket, listenerName: string): Connection | null {
-    if (this.#connections.size >= this.#options.net.connectionsMax) return null;
-    const endpoint = { host: socket.localAddress, port: socket.localPort, listenerName };
-    const guard = this.#gates.get(listenerName)?.guard(this, socket) ?? null;
+  #serve(socket: Socket, visitor: Visitor): Connection {
+    const endpoint = { host: socket.localAddress, port: socket.localPort, listenerName: visitor.listener };
+    const guard = this.gates.get(visitor.listener)?.guard(this, socket) ?? null;
     const connection = new Connection(guard ?? this, socket, endpoint);
     guard?.watch(connection);
-    this.#connections.add(connection);
+    this.#connections.set(connection, visitor);
     return connection;
   }
 
@@ -152,8 +174,10 @@ export class ControllerListener implements ConnectionHost {
   }
 
   closed(connection: Connection): void {
+    const visitor = this.#connections.get(connection);
     this.#connections.delete(connection);
     this.#starved.delete(connection);
+    if (visitor !== undefined) this.#admission.left(visitor);
     if (this.#connections.size === 0) this.#allClosed?.();
   }
 
@@ -164,8 +188,24 @@ export class ControllerListener implements ConnectionHost {
   #sweep(): void {
     this.sweptAt = this.#options.clock.monotonicMs();
     const idleMsMax = this.#options.store.config.number("connections.max.idle.ms");
-    for (const connection of [...this.#connections]) connection.sweep(this.sweptAt, idleMsMax);
+    for (const connection of [...this.#connections.keys()]) connection.sweep(this.sweptAt, idleMsMax);
+    this.#admission.sweep();
+    for (const gate of this.gates.values()) gate.sweep();
   }
+}
+
+/**
+ * The limits of the properties, and those set at run time for a controller listener by name. A general limit
+ * set at run time is for brokers: if it kept the voters apart, no quorum would be left to take it back.
+ */
+function limitsOf(store: Administered): ConnectionLimits {
+  const fixed = store.config.withDynamic(new Map(), new Map());
+  return {
+    number: (name) => fixed.number(name),
+    text: (name) => fixed.text(name),
+    effectiveText: (name) => fixed.effectiveText(name),
+    listenerNumber: (listener, name) => store.config.listenerNumber(listener, name),
+  };
 }
 
 /** What the quorum answers, and brokers pass on. */

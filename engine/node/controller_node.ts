@@ -3,7 +3,7 @@ import type { RequestMeter } from "../broker/call.ts";
 import type { Client } from "../client/client.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import { connectPeer, securityTowardsControllers } from "../client/peer_security.ts";
+import { connectPeer, followSecurity, securityTowardsControllers } from "../client/peer_security.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Net } from "../io/net.ts";
@@ -22,6 +22,7 @@ import { metadataLogSettings } from "../store/store_settings.ts";
 import { AdministeredStore } from "./administered_store.ts";
 import { controllerApis } from "./controller_apis.ts";
 import { controllerEndpoints } from "./controller_endpoints.ts";
+import { withDynamicConfigs } from "../store/served_topics.ts";
 import { ControllerListener } from "./controller_listener.ts";
 import { ControllerRole } from "./controller_role.ts";
 import { DeathWatch } from "./death_watch.ts";
@@ -72,9 +73,11 @@ export class ControllerNode {
   constructor(options: ControllerNodeOptions) {
     const { clusterId, config, dir, environment } = options;
     this.#options = options;
-    const security = securityTowardsControllers(config);
-    const connect = (address: HostAndPort) => connectController(options, security, address);
+    let configNow = () => config; // until the metadata log is open
+    const security = followSecurity(securityTowardsControllers, config, () => configNow());
+    const connect = (address: HostAndPort) => connectController(options, security(), address);
     const quorum = this.quorum = openQuorum(options, connect);
+    configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
     const role: ControllerRole = new ControllerRole({
       ...options,
@@ -142,6 +145,11 @@ export class ControllerNode {
   /** Rejects when this node can be no controller of its cluster, or not any more. */
   get failed(): Promise<never> {
     return Promise.race([this.quorum.failed, this.#sameCluster.failed]);
+  }
+
+  /** Of its listeners that authenticate or encrypt. */
+  get gates(): ControllerListener["gates"] {
+    return this.#listener.gates;
   }
 
   /** Listens before it returns, and takes part in the quorum from then on. */

@@ -84,7 +84,9 @@ export class Link {
     const { config, nodeId } = this.#broker.store;
     const { tls } = this.#entrance;
     // Without the key of this node: with it, the user would be taken for a broker.
-    const identity = tls === null ? null : new TlsIdentity({ ...tls, keystore: null });
+    const settings = tls && { ...tls, keystore: null };
+    // With a trust store that cannot be loaded, this node is still reached.
+    const identity = settings && new TlsIdentity(settings, { fallback: { ...settings, truststore: null } });
     const checksHost = config.effectiveText("ssl.endpoint.identification.algorithm") !== "";
     const toSelf = identity === null ? SYSTEM_DIALER : ownTlsDialer(identity);
     const toOthers = identity === null ? SYSTEM_DIALER : tlsDialer(identity, checksHost);

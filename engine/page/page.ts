@@ -17,6 +17,7 @@ import { brokersOf } from "./nodes.ts";
 import { Pulse } from "./pulse.ts";
 import type { ProcessUse } from "./pulse.ts";
 import { Refusal } from "./refusal.ts";
+import { parsed } from "./request_body.ts";
 import { LOGIN, ROUTES } from "./routes.ts";
 import type { Kind, Route } from "./routes.ts";
 import { SAFE_HEADERS, checkCall, checkHost } from "./same_site.ts";
@@ -101,10 +102,7 @@ export class Page {
     const visitor = this.#visitors.find(token);
     if (name === "session") return this.#session(visitor, request);
     if (name === "logout") return this.#visitors.logOut(token);
-    if (name === "login") {
-      const ask = LOGIN(parsed(request.body.subarray(0, LOGIN_BYTES_MAX)), "the request");
-      return { token: await this.#counted("login", () => this.#visitors.logIn(ask)) };
-    }
+    if (name === "login") return { token: await this.#logIn(request) };
     if (visitor === null) throw new Refusal("stranger", "sign in first");
     if (!Object.hasOwn(ROUTES, name)) throw new Refusal("missing", "there is no such call");
     const route: Route = ROUTES[name as keyof typeof ROUTES];
@@ -112,6 +110,17 @@ export class Page {
       return await this.#counted(route.kind, () => this.#serve(name, route, visitor, request));
     } catch (error) {
       if (isWrongPassword(error)) this.#visitors.logOut(token);
+      throw error;
+    }
+  }
+
+  async #logIn({ body, remoteAddress: peer }: HttpRequest): Promise<string> {
+    const ask = LOGIN(parsed(body.subarray(0, LOGIN_BYTES_MAX)), "the request");
+    try {
+      return await this.#counted("login", () => this.#visitors.logIn(ask));
+    } catch (error) {
+      // The listener sees this node's own address; whoever bans guessers needs the browser's.
+      if (isWrongPassword(error)) this.#options.broker.logger.warn("a login failed on the page", { peer });
       throw error;
     }
   }
@@ -179,14 +188,6 @@ export class Page {
     }
     this.#options.broker.logger.error(`the page failed: ${describeError(error)}`);
     return { status: "500 Internal Server Error", message: "the page failed: the broker's log says why" };
-  }
-}
-
-function parsed(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder().decode(body));
-  } catch {
-    throw new Refusal("bad", "the request is no JSON");
   }
 }
 

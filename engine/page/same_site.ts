@@ -1,4 +1,5 @@
 /** What keeps other sites, which the user's browser shows too, away from the page. */
+import { isForOwnHost } from "../broker/http.ts";
 import type { HttpRequest } from "../broker/http.ts";
 import { Refusal } from "./refusal.ts";
 
@@ -13,14 +14,9 @@ export const SAFE_HEADERS = {
   "Cache-Control": "no-store",
 } as const;
 
-/**
- * Any site can make its own name point to this machine (DNS rebinding); none can do that with an address.
- * The port is not looked at: tunnels and containers change it. Throws Refusal.
- */
-export function checkHost({ headers }: HttpRequest, names: readonly string[]): void {
-  const host = (headers.get("host") ?? "").toLowerCase().replace(/:\d+$/, "");
-  const isNamed = host !== "" && names.some((name) => name.toLowerCase() === host);
-  if (isNamed || /^(localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/.test(host)) return;
+/** Against DNS rebinding. Throws Refusal. */
+export function checkHost(request: HttpRequest, names: readonly string[]): void {
+  if (isForOwnHost(request, names)) return;
   throw new Refusal(
     "forbidden",
     "the page has another name: use its address, or add this one by --page-name",

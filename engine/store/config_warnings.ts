@@ -36,6 +36,7 @@ export class ConfigWarnings {
     const contradiction = "broker configs do not go together: Apache Kafka would not start with them";
     this.#ofBroker = [
       ...config.leftOut.map((reason) => ({ what: leftOut, reason })),
+      ...config.ineffective.map((reason) => ({ what: "a setting is not in force as it stands", reason })),
       ...config.contradictions().map(({ text }) => ({ what: contradiction, reason: text })),
     ];
     for (const wrong of this.#ofBroker) this.#tell(wrong);

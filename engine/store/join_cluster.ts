@@ -2,7 +2,9 @@ import type { Uuid } from "../base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import { connectPeer, securityTowardsBrokers, securityTowardsControllers } from "../client/peer_security.ts";
+import {
+  connectPeer, followSecurity, securityTowardsBrokers, securityTowardsControllers,
+} from "../client/peer_security.ts";
 import type { Disk } from "../io/disk.ts";
 import { keepProcessAlive } from "../io/keep_alive.ts";
 import type { Dialer } from "../io/tcp.ts";
@@ -29,6 +31,7 @@ import { EpochRepair } from "./epoch_repair.ts";
 import { FollowedMetadata } from "./followed_metadata.ts";
 import { RemoteController } from "./remote_controller.ts";
 import type { BrokerDirectories } from "./several_directories.ts";
+import { withDynamicConfigs } from "./served_topics.ts";
 import { Store } from "./store.ts";
 import type { Joined, Joining, StoreOptions } from "./store.ts";
 import { metadataLogSettings, registeredEndpoints } from "./store_settings.ts";
@@ -92,8 +95,8 @@ class ClusterConnection {
   member: ClusterMember | null = null;
   readonly #options: JoinOptions;
   readonly #clusterId: string;
-  readonly #towardsControllers: ClientSecurity;
-  readonly #towardsBrokers: ClientSecurity;
+  readonly #towardsControllers: () => ClientSecurity;
+  readonly #towardsBrokers: () => ClientSecurity;
   readonly #leader: QuorumLeader;
   #source: MetadataSource | null = null;
   #controller: RemoteController | null = null;
@@ -103,9 +106,11 @@ class ClusterConnection {
   constructor(options: JoinOptions, clusterId: string) {
     this.#options = options;
     this.#clusterId = clusterId;
-    this.#towardsControllers = securityTowardsControllers(options.config);
-    this.#towardsBrokers = securityTowardsBrokers(options.config);
-    const { servers, voters } = quorumPlace(options.config);
+    const { config } = options;
+    const configNow = () => (this.#source === null ? config : withDynamicConfigs(config, this.#source.image));
+    this.#towardsControllers = followSecurity(securityTowardsControllers, config, configNow);
+    this.#towardsBrokers = followSecurity(securityTowardsBrokers, config, configNow);
+    const { servers, voters } = quorumPlace(config);
     this.#leader = new QuorumLeader(servers, voters);
   }
 
@@ -277,7 +282,7 @@ class ClusterConnection {
     security = this.#towardsControllers,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
-    return connectPeer({ host, port, clientId, clock, dialer, answerMsMax }, security);
+    return connectPeer({ host, port, clientId, clock, dialer, answerMsMax }, security());
   }
 }
 

@@ -28,7 +28,13 @@ import {
   assignReplicasToDirsRequest,
   assignReplicasToDirsResponse,
 } from "../wire/api/73_assign_replicas_to_dirs.ts";
+import { findApi, requestHeaderVersion, responseHeaderVersion } from "../wire/apis.ts";
+import { decode, decodeFrom, encode } from "../wire/codec.ts";
+import { requestHeader, responseHeader } from "../wire/headers.ts";
+import { Reader } from "../wire/reader.ts";
+import type { InputOf } from "../wire/schema.ts";
 import type { VersionRange } from "../wire/version_range.ts";
+import { REQUEST_HEAP_BYTES_MAX } from "../wire/wire_limits.ts";
 import type { ReplicaPlace } from "./directory_assignments.ts";
 import type { Validation } from "./store_metadata.ts";
 
@@ -65,9 +71,14 @@ const HEARTBEATS_WAITED = 2;
 const FOLLOW_MS_MAX = 5_000;
 
 /** A request of a client, as it came, and who sent it. */
-export interface ForwardedRequest {
+export interface ForwardedRequest extends Omit<Requester, "clientId"> {
   /** Header and body. */
   readonly bytes: Uint8Array;
+}
+
+/** The client on whose behalf the controller is asked, in the terms of an Envelope. */
+export interface Requester {
+  readonly clientId: string | null;
   readonly principal: Uint8Array;
   readonly clientAddress: Uint8Array;
 }
@@ -246,6 +257,7 @@ export class RemoteController {
     requests: readonly TopicRequest[],
     config: BrokerConfig,
     { validateOnly }: Validation,
+    requester?: Requester,
   ): Promise<readonly CreatedTopic[]> {
     const topics = requests.map((topic) => topic.assignments.length > 0 ? topic : {
       ...topic,
@@ -255,14 +267,28 @@ export class RemoteController {
         : topic.replicationFactor,
     });
     const { answerMsMax: timeoutMs } = this.#options.settings;
-    const answer = await this.#requests.call(
-      { request: createTopicsRequest, response: createTopicsResponse },
-      { topics, timeoutMs, validateOnly },
-    );
+    const wanted = { topics, timeoutMs, validateOnly };
+    const answer = requester === undefined
+      ? await this.#requests.call({ request: createTopicsRequest, response: createTopicsResponse }, wanted)
+      : await this.#createAs(requester, wanted);
     const created = answer.topics.map((topic): CreatedTopic =>
       ({ ...topic, errorCode: topic.errorCode as ErrorCode, configs: [] }));
     if (!validateOnly) await this.#followed(created);
     return created;
+  }
+
+  async #createAs(requester: Requester, wanted: InputOf<typeof createTopicsRequest>) {
+    const [api, version] = [findApi(createTopicsRequest.apiKey)!, ENVELOPED_CREATE_VERSION];
+    const { clientId } = requester;
+    const header = { requestApiKey: api.key, requestApiVersion: version, correlationId: 0, clientId };
+    const bytes = Buffer.concat([
+      encode(requestHeader, requestHeaderVersion(api, version), header),
+      encode(createTopicsRequest, version, wanted),
+    ]);
+    const answer = await this.forward({ ...requester, bytes });
+    const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
+    decodeFrom(responseHeader, responseHeaderVersion(api, version), reader);
+    return decode(createTopicsResponse, version, answer, reader.at, answer.length);
   }
 
   /** Who asked for a topic wants to find it here. */
@@ -304,6 +330,8 @@ export class RemoteController {
   }
 }
 
+/** Every KRaft controller has it, and refuses what is over a quota in it. */
+const ENVELOPED_CREATE_VERSION = 7;
 const ASSIGN_DIRECTORIES = { request: assignReplicasToDirsRequest, response: assignReplicasToDirsResponse };
 const HEARTBEAT = { request: brokerHeartbeatRequest, response: brokerHeartbeatResponse };
 

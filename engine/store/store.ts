@@ -35,7 +35,7 @@ import type { LazyPartitions } from "./lazy_partitions.ts";
 import { refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
 import type { Peers } from "./peers.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
-import type { RemoteController } from "./remote_controller.ts";
+import type { RemoteController, Requester } from "./remote_controller.ts";
 import { replicaCopies } from "./replica_copies.ts";
 import { ReplicaMoves } from "./replica_moves.ts";
 import { ServedTopics, withDynamicConfigs } from "./served_topics.ts";
@@ -397,8 +397,13 @@ export class Store extends Administration {
     return () => this.#listeners.delete(listener);
   }
 
-  async createTopics(requests: readonly TopicRequest[], how: Validation): Promise<readonly CreatedTopic[]> {
-    if (this.controller !== null) return this.controller.createTopics(requests, this.config, how);
+  /** A controller elsewhere judges `requester`; without one, this node. */
+  async createTopics(
+    requests: readonly TopicRequest[],
+    how: Validation,
+    requester?: Requester,
+  ): Promise<readonly CreatedTopic[]> {
+    if (this.controller !== null) return this.controller.createTopics(requests, this.config, how, requester);
     const plan = (context: PlanContext) => planCreateTopics(context, requests);
     try {
       if (!how.validateOnly) await this.#forgetDeleted(requests.map(({ name }) => name));
@@ -425,7 +430,10 @@ export class Store extends Administration {
    * Creates a topic that a client asked for, with the broker's defaults (auto.create.topics.enable is the
    * caller's to ask). An internal topic is not created this way.
    */
-  ensureTopic(name: string): Promise<Outcome> {
+  ensureTopic(
+    name: string,
+    create = (requests: TopicRequest[]): Promise<readonly Outcome[]> => this.createTopics(requests, CHANGE),
+  ): Promise<Outcome> {
     if (this.image.topic(name) !== undefined) return Promise.resolve(DONE);
     if (isInternalTopic(name)) {
       const text = `${name} is an internal topic and is not created on demand`;
@@ -434,7 +442,7 @@ export class Store extends Administration {
     const underWay = this.#creating.get(name);
     if (underWay !== undefined) return underWay;
     const request = { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] };
-    const created = this.createTopics([request], CHANGE).then(([result]) => {
+    const created = create([request]).then(([result]) => {
       const isThere = result!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
       return isThere ? DONE : { errorCode: result!.errorCode, errorMessage: result!.errorMessage };
     }, (error: unknown) => {

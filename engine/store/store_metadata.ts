@@ -1,5 +1,6 @@
 import type { Logger } from "../io/logger.ts";
 import type { Random } from "../io/random.ts";
+import { tryTls } from "../io/tls_trial.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { CommitListener, MetadataLog } from "../metadata/metadata_log.ts";
 import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
@@ -89,6 +90,7 @@ export class OwnMetadata implements StoreMetadata {
       config: config(),
       newId: () => random.uuid(),
       below: (bound) => random.below(bound),
+      tryTls,
     });
     if (how.validateOnly || planned.records.length === 0) return planned.results;
     const { latest } = this.#log;

@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { OauthExchange } from "../../engine/broker/oauth_exchange.ts";
 import { PlainUsers, ScramExchange } from "../../engine/broker/sasl_exchange.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
-import { Jwks } from "../../engine/io/jwks.ts";
 import { clientKeyOf, keptKeysOf, maskedKey } from "../../engine/io/scram_keys.ts";
 import { trustedOf } from "../../engine/io/trust_store.ts";
 import { parseJaas } from "../../engine/model/jaas.ts";
@@ -17,7 +16,7 @@ import { judgeClaims } from "../../engine/model/jwt.ts";
 import { parsePrincipalRules } from "../../engine/model/principal_rules.ts";
 import { escapedName } from "../../engine/model/scram_message.ts";
 import { Chance } from "../support/chance.ts";
-import { identityProvider } from "../support/identity_provider.ts";
+import { identityProvider, keysAt } from "../support/identity_provider.ts";
 
 const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 1_000);
 const SEED = Number(process.env["MILLRACE_SEED"] ?? 1);
@@ -100,7 +99,7 @@ test("SCRAM takes its nonce, also behind the client's as old librdkafka sends it
 });
 
 const provider = identityProvider(dir);
-const keys = new Jwks(provider.keysUrl, Infinity, () => {});
+const keys = keysAt(provider.keysUrl);
 const tokens = [provider.tokenOf("alice", "RS256"), provider.tokenOf("alice", "ES256")];
 
 fuzz("OAUTHBEARER lets in by what was signed alone", async (chance) => {
@@ -135,7 +134,9 @@ fuzz("a JAAS line gives back any password, and no complaint holds it", (chance) 
 fuzz("a mapping rule fits whole names alone, and takes them as text", (chance) => {
   const name = anyText(chance);
   const right = parsePrincipalRules("RULE:CN=(.*),O=x/$1@x/,DEFAULT");
-  expect(typeof right === "string" ? right : right(`CN=${name},O=x`)).toBe(`${name}@x`);
+  // In Java a dot matches no line break.
+  const wanted = /[\n\r\x85\u2028\u2029]/.test(name) ? `CN=${name},O=x` : `${name}@x`;
+  expect(typeof right === "string" ? right : right(`CN=${name},O=x`)).toBe(wanted);
   const pattern = changed(chance, "(CN=a)|(CN=b)").toString();
   const mapping = parsePrincipalRules(`RULE:${pattern}/${changed(chance, "$1$2").toString()}/L`);
   if (typeof mapping === "string") return;

@@ -3,11 +3,14 @@ import { afterEach, expect, test } from "bun:test";
 import { Client } from "../../engine/client/client.ts";
 import { planClientQuotas } from "../../engine/metadata/client_quotas.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
+import type { Offset } from "../../engine/model/offsets.ts";
 import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
 import { listGroupsRequest, listGroupsResponse } from "../../engine/wire/api/16_list_groups.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
 import { createPartitionsRequest, createPartitionsResponse } from "../../engine/wire/api/37_create_partitions.ts";
+import { shareFetchRequest, shareFetchResponse } from "../../engine/wire/api/78_share_fetch.ts";
 import { LeapingClock } from "../support/leaping_clock.ts";
 import { batchOf, startTestBroker, until } from "./harness.ts";
 import type { TestBroker } from "./harness.ts";
@@ -162,6 +165,43 @@ test("changes of topics over their rate are refused, or done and paid for where 
   const grown = await other.call(grow, { topics: [{ name: "a", count: 9, assignments: null }], timeoutMs: 1, validateOnly: false }, 3);
   expect(grown.results[0]!.errorCode).toBe(ErrorCode.THROTTLING_QUOTA_EXCEEDED);
   expect(broker.store.image.topic("a")!.partitions.length).toBe(8);
+});
+
+test("topics that Metadata creates count against the rate of changes", async () => {
+  const { broker, clock, connect } = await limited({ controller_mutation_rate: 0.1 });
+  const create = async (client: Client, prefix: string) => {
+    const topics = Array.from({ length: 10 }, (_, index) => ({ name: `${prefix}${index}` }));
+    const answer = await client.call({ request: metadataRequest, response: metadataResponse }, { topics, allowAutoTopicCreation: true });
+    return answer.topics.map(({ errorCode }) => errorCode).join("");
+  };
+  expect(await create(await connect("busy"), "a")).toBe("0033333333");
+  expect(await create(await connect("calm"), "b")).toBe("0000000000");
+  clock.leap(10_000);
+  expect(await create(await connect("busy"), "a")).toBe("0003333333");
+  expect(broker.store.image.topicCount).toBe(14);
+});
+
+test("a share consumer pays for all that it gets, and gets nothing by a new connection meanwhile", async () => {
+  const { broker, clock, connect } = await limited({ consumer_byte_rate: 100_000 }, BUSY, { "share.coordinator.state.topic.num.partitions": "1" });
+  const producer = await connect("calm");
+  for (let batch = 0; batch < 8; batch++) await produce(producer, 600_000);
+  const topicId = broker.store.image.topic("t")!.id;
+  const { coordinator } = broker.broker.shares;
+  await coordinator.ensureTopic();
+  await coordinator.initialize({ groupId: "g", topicId, partition: 0 }, 0, 0 as Offset);
+  let members = 0;
+  const take = async () => {
+    const { responses, throttleTimeMs } = await (await connect("busy")).call({ request: shareFetchRequest, response: shareFetchResponse }, {
+      groupId: "g", memberId: `m${members++}`, shareSessionEpoch: 0, maxWaitMs: 0, minBytes: 0, maxBytes: 50 * MB, maxRecords: 1, batchSize: 1,
+      topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }], forgottenTopicsData: [],
+    });
+    return { count: responses[0]!.partitions[0]!.acquiredRecords.length, isThrottled: throttleTimeMs > 0 };
+  };
+  expect([await take(), await take(), await take()]).toEqual([
+    { count: 1, isThrottled: false }, { count: 1, isThrottled: true }, { count: 0, isThrottled: true },
+  ]);
+  clock.leap(12_000);
+  expect((await take()).count).toBe(1);
 });
 
 test("an address that connects too often is held, and turned away", async () => {

@@ -9,9 +9,9 @@ import { Kafka, logLevel } from "kafkajs";
 import { OauthExchange } from "../../engine/broker/oauth_exchange.ts";
 import { Client } from "../../engine/client/client.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
-import { Jwks } from "../../engine/io/jwks.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../engine/wire/api/17_sasl_handshake.ts";
 import { saslAuthenticateRequest, saslAuthenticateResponse } from "../../engine/wire/api/36_sasl_authenticate.ts";
+import { keysAt } from "../support/identity_provider.ts";
 import type { TestBroker } from "./harness.ts";
 import { connectAs, portOf, startSecured } from "./secured.ts";
 
@@ -127,7 +127,7 @@ describe("is refused", () => {
   const RULES = {
     issuer: "https://issuer.example", audiences: ["kafka"], subjectClaim: "sub", scopeClaim: "scope", clockSkewMs: 30_000,
   };
-  const keys = new Jwks(new URL(`http://127.0.0.1:${provider.port}/keys`), 3_600_000, () => {});
+  const keys = keysAt(new URL(`http://127.0.0.1:${provider.port}/keys`));
 
   test.each([
     ["signed by somebody else", () => rsa(claims(), undefined, OTHER.privateKey), "none of the keys"],

@@ -18,6 +18,7 @@ test.each([
   ["cluster AT remvoe 3", "remove"],
   ["quorum AT descibe", "describe"],
   ["features AT descibe", "describe"],
+  ["transactions AT descibe", "describe"],
   ["topics AT --create --topic t --config retension.ms=1", "retention.ms"],
   ["configs AT --alter --topic orders --add-config cleanup_policy=compact", "cleanup.policy"],
   ["configs AT --alter --group g --add-config consumer.session.timeout=50000", "consumer.session.timeout.ms"],

@@ -1,6 +1,6 @@
 /** Encrypted connections of this machine's network: who gets in, and that every byte arrives. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { copyFileSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -13,6 +13,7 @@ import { SYSTEM_BUFFERS } from "../../engine/io/net.ts";
 import type { Listener, Socket, SocketHandler, TlsListening } from "../../engine/io/net.ts";
 import { SystemNet } from "../../engine/io/net_system.ts";
 import { TlsIdentity } from "../../engine/io/tls_context.ts";
+import { tlsDialer } from "../../engine/io/tls_dialer.ts";
 import { readTlsSettings } from "../../engine/model/tls_settings.ts";
 import { certificatePath, certificateText } from "../support/certificates.ts";
 
@@ -159,6 +160,77 @@ describe("a client's certificate", () => {
   });
 });
 
+describe("only the trust store decides", () => {
+  const P12 = { "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "secret" };
+  const trusting = (name: string) => ({ "ssl.truststore.location": certificatePath(name) });
+  const dial = async (port: number, properties: Record<string, string>, checksHost = true) =>
+    (await tlsDialer(identityOf(properties), checksHost).connect("127.0.0.1", port, { onData() {}, onEnd() {} })).close();
+
+  test.each([
+    ["PKCS12", P12],
+    ["JKS", { ...P12, "ssl.keystore.location": certificatePath("server.jks"), "ssl.key.password": "of-the-key" }],
+  ])("the CA in a %s key store vouches for no client and no server", async (_, keystore) => {
+    const port = listen(tellSubject, "required", identityOf({ ...keystore, ...trusting("stranger") }));
+    expect((await visit(port, shown("stranger"))).answer).toBe("CN=stranger");
+    await expect(visit(port, shown("client"))).rejects.toThrow();
+    const open = listen(tellSubject);
+    await dial(open, { ...keystore, ...TRUST });
+    await expect(dial(open, { ...keystore, ...trusting("stranger") })).rejects.toThrow("not trusted");
+    await expect(dial(open, keystore)).rejects.toThrow("not trusted");
+  });
+
+  test("the chain of a PKCS12 key store is still sent, in its order", async () => {
+    const identity = identityOf({ ...P12, "ssl.keystore.location": certificatePath("employee.p12") });
+    expect((await visit(listen(tellSubject, "none", identity))).server).toBe("employee");
+  });
+
+  test.each([["issuing", "employee"], ["client", "client"]])("%s alone is an anchor for %s, and not for its root", async (anchor, peer) => {
+    const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...trusting(anchor) }));
+    expect((await visit(port, shown(peer))).answer).toStartWith("CN=");
+    await expect(visit(port, shown("renewed"))).rejects.toThrow();
+    const serving = (name: string) => listen(tellSubject, "none", identityOf({ "ssl.keystore.location": certificatePath(name) }));
+    await dial(serving(peer), trusting(anchor));
+    await expect(dial(serving("renewed"), trusting(anchor))).rejects.toThrow("not trusted");
+    await expect(dial(serving("elsewhere"), trusting(anchor), false)).rejects.toThrow("not trusted");
+  });
+
+  test("a pinned certificate does not outlast its expiry", async () => {
+    const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...trusting("expired") }));
+    await expect(visit(port, shown("expired"))).rejects.toThrow();
+  });
+});
+
+test("a cipher list without a suite of TLS 1.3 turns that version off, and skips an unknown suite", async () => {
+  const suites = { "ssl.cipher.suites": "TLS_DHE_DSS_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384" };
+  const port = listen(tellSubject, "none", identityOf({ ...SERVER, ...suites }));
+  expect((await visit(port)).version).toBe("TLSv1.2");
+  await expect(visit(port, { minVersion: "TLSv1.3" })).rejects.toThrow();
+});
+
+test("while the key's folder cannot be read the old key stays, and a renewed trust store is picked up", async () => {
+  const [keys, trust] = [join(folder, "keys"), join(folder, "trust.pem")];
+  mkdirSync(keys);
+  copyFileSync(certificatePath("server"), join(keys, "own.pem"));
+  copyFileSync(certificatePath("authority"), trust);
+  const identity = identityOf({ "ssl.keystore.location": join(keys, "own.pem"), "ssl.truststore.location": trust });
+  const changes: (string | null)[] = [];
+  identity.onChanged = (problem) => void changes.push(problem);
+  const port = listen(tellSubject, "required", identity);
+  // Permissions do not hinder root; a link to itself hinders everybody.
+  renameSync(keys, `${keys}.away`);
+  symlinkSync(keys, keys);
+  copyFileSync(certificatePath("stranger"), trust);
+  while (changes.length < 1) await visit(port, shown("stranger")).catch(() => {});
+  expect(changes).toEqual([expect.stringContaining("cannot be read (ELOOP)")]);
+  expect(await visit(port, shown("stranger"))).toMatchObject({ server: "server", answer: "CN=stranger" });
+  await expect(visit(port, shown("client"))).rejects.toThrow();
+  rmSync(keys);
+  copyFileSync(certificatePath("renewed"), join(`${keys}.away`, "own.pem"));
+  renameSync(`${keys}.away`, keys);
+  while (changes.length < 2) await visit(port, shown("stranger"));
+  expect((await visit(port, shown("stranger"))).server).toBe("renewed");
+}, 30_000);
+
 test.each(["trusted.p12", "trusted.jks"])("Java's %s tells whose certificates are good", async (name) => {
   const store = { "ssl.truststore.location": certificatePath(name), "ssl.truststore.password": "secret" };
   const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...store }));
@@ -247,11 +319,16 @@ describe.each([true, false])("stores, where peers are checked: %p", (checksPeers
     ["PEM texts on one line", {
       "ssl.keystore.type": "PEM", "ssl.keystore.key": one(key), "ssl.keystore.certificate.chain": one(chain),
     }],
+    ["JKS, whose key has a password of its own", {
+      "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "secret", "ssl.key.password": "of-the-key",
+    }],
     ["PKCS12", { "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "secret" }],
   ])("%s", async (_, properties) => {
     expect((await visit(listen(tellSubject, "none", identityOf(properties, checksPeers)))).server).toBe("server");
   });
 
+  const jceks = join(folder, "store.jceks");
+  writeFileSync(jceks, Buffer.from("cececece00000002", "hex"));
   const jks = join(folder, "store.jks");
   writeFileSync(jks, Buffer.from("feedfeed00000002", "hex"));
   const mixed = join(folder, "mixed.pem");
@@ -259,7 +336,15 @@ describe.each([true, false])("stores, where peers are checked: %p", (checksPeers
 
   test.each([
     ["no file", { "ssl.keystore.location": join(folder, "none") }, /ssl.keystore.location=.*cannot be read \(ENOENT\)/],
-    ["Java's own format", { "ssl.keystore.location": jks }, /keytool -importkeystore/],
+    ["JCEKS", { "ssl.keystore.location": jceks }, /keytool -importkeystore/],
+    ["a truncated JKS", { "ssl.keystore.location": jks }, /cannot be read as JKS/],
+    ["a wrong password of JKS", {
+      "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "other",
+    }, /password does not fit/],
+    ["a wrong password of the key in a JKS", {
+      "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "secret", "ssl.key.password": "other",
+    }, /password does not fit/],
+    ["a key in the place of its path", { "ssl.keystore.location": key }, /location holds PEM text/],
     ["no key", { "ssl.keystore.location": certificatePath("authority") }, /no private key/],
     ["another key", { "ssl.keystore.location": mixed }, /does not belong/],
     ["a wrong password", {

@@ -38,3 +38,30 @@ test("a listener that is named like a protocol needs no entry in the map, and on
 test("advertised addresses are parted by whether their listener is there", () => {
   expect(partAdvertised("A://a:1, B://b:2,nonsense", "b://:3")).toEqual({ kept: "B://b:2,nonsense", leftOut: "A://a:1" });
 });
+
+test.each([
+  ["LOCAL://127.0.0.1:1,SECRET://:2", "10.0.0.1", "SECRET"],
+  ["LOCAL://127.0.0.1:1,SECRET://:2", "0.0.0.0", "SECRET"],
+  ["LOCAL://10.0.0.2:1,SECRET://:2", "10.0.0.1", "SECRET"],
+  ["LOCAL://127.0.0.1:1,SECRET://:2", "127.0.0.1", "LOCAL"],
+  ["LOCAL://0.0.0.0:1,SECRET://:2", "10.0.0.1", "LOCAL"],
+  ["LOCAL://127.0.0.1:1", "10.0.0.1", "LOCAL"],
+])("of %s, the host %s opens %s: a plaintext listener is not exposed in the place of a secured one", (listeners, host, name) => {
+  const properties = new Map([["listeners", listeners], ["listener.security.protocol.map", "LOCAL:PLAINTEXT,SECRET:SASL_SSL"]]);
+  expect(chosenListener(properties, host, 7)).toBe(`${name}://${host}:7`);
+});
+
+test.each([
+  ["broker,controller", "SSL://:1,CONTROLLER://:2", "SSL:SSL", true],
+  ["broker,controller", "C://:1,CONTROLLER://:2", "C:SSL", true],
+  ["controller", "CONTROLLER://:2", "C:SSL", true],
+  ["broker,controller", "C://:1,CONTROLLER://:2", "C:SSL,CONTROLLER:PLAINTEXT", false],
+  ["broker,controller", "C://:1,CONTROLLER://:2", "C:PLAINTEXT,SSL:SSL", false],
+])("a %s with %s and the map %s must name its controller listener's protocol: %p", (roles, listeners, map, isRefused) => {
+  const { problems } = parseBrokerConfig(new Map(Object.entries({
+    "process.roles": roles, "node.id": "1", "controller.quorum.voters": "1@a:2,2@b:2", "controller.listener.names": "CONTROLLER",
+    listeners, "listener.security.protocol.map": map, "inter.broker.listener.name": listeners.split(":")[0]!,
+    "ssl.keystore.location": "server.pem",
+  })));
+  expect(problems).toEqual(isRefused ? [expect.stringContaining("no protocol for CONTROLLER")] : []);
+});

@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { parseBrokerConfig } from "../../engine/model/broker_config.ts";
 import { entranceOf } from "../../engine/page/entrance.ts";
 import { ROUTES } from "../../engine/page/routes.ts";
-import { SECURED } from "../broker/secured.ts";
+import { until } from "../broker/harness.ts";
+import { SECURED, TRUST } from "../broker/secured.ts";
 import { Program, freePort, hasProgram, mustRun } from "../foreign/support/process.ts";
 import { Operation, PatternType, Permission, ResourceType } from "../../engine/model/acl.ts";
 import { createAclsRequest, createAclsResponse } from "../../engine/wire/api/30_create_acls.ts";
@@ -19,9 +20,10 @@ setDefaultTimeout(WAIT_MS);
 const root = mkdtempSync(join(tmpdir(), "millrace-page-"));
 const HELLO = { partition: null, key: null, value: "hello", headers: [] };
 let [site, alice, bob]: Site[] = [];
+let program: Program;
 
 beforeAll(async () => {
-  ({ site } = await startSite(join(root, "data"), ["--page-port", `0.0.0.0:${freePort()}`, ...settings({
+  ({ program, site } = await startSite(join(root, "data"), ["--page-port", `0.0.0.0:${freePort()}`, ...settings({
     ...SECURED,
     ...QUICK_GROUPS,
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -52,6 +54,28 @@ test("a stranger gets nothing; beyond this machine it is encrypted", async () =>
   for (const name of Object.keys(ROUTES)) expect((await site.post(name, "{}")).status, name).toBe(401);
   expect((await site.call("session", {})).node).toBeNull();
   expect(await site.refusal("login", { user: "alice", password: "no", mechanism: "PLAIN" })).toStartWith("401");
+});
+
+test("a wrong password is logged with the browser's address", async () => {
+  await site.refusal("login", { user: "alice", password: "no", mechanism: "PLAIN" });
+  await until(() => program.output.includes("a login failed on the page peer=127.0.0.1"), "the line");
+});
+
+test("a deeply nested request is refused before it is parsed; brackets in a text do not count", async () => {
+  const response = await alice.post("topic", "[".repeat(2_000_000));
+  expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("nested deeper")]);
+  await alice.create("brackets");
+  await alice.call("produce", { topic: "brackets", ...HELLO, value: `\\"${"[".repeat(100)}` });
+  await alice.call("deleteTopic", { topic: "brackets" });
+});
+
+test("an open page closes when its listener begins to require certificates", async () => {
+  const { site: open } = await startSite(join(root, "open"), ["--page-port", String(freePort()), ...settings({
+    "listeners": "SSL://127.0.0.1:0", "ssl.keystore.location": SECURED["ssl.keystore.location"], ...TRUST,
+  })]);
+  await open.create("t");
+  await open.call("set", { kind: "broker", name: "1", setting: "listener.name.ssl.ssl.client.auth", value: "required" });
+  expect(await open.refusal("createTopic", { topic: "u", partitions: 1, replicas: 1, policy: "" })).toStartWith("401");
 });
 
 test("a login without a mechanism finds the one that knows the password", async () => {

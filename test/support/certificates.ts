@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 const FOLDER = join(import.meta.dir, "certificates");
 
-/** `server`, `renewed`, `client`, `elsewhere` and `stranger` hold a key and its certificate; `authority` has no key. */
+/** Each holds a key and its certificate, but for `authority` and `issuing`, which has signed `employee`. */
 export function certificatePath(name: string): string {
   return join(FOLDER, name.includes(".") ? name : `${name}.pem`);
 }

@@ -2,6 +2,15 @@ import { generateKeyPairSync, sign } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { SystemClock } from "../../engine/io/clock.ts";
+import { Jwks } from "../../engine/io/jwks.ts";
+import type { JwksOptions } from "../../engine/io/jwks.ts";
+import { readTlsSettings } from "../../engine/model/tls_settings.ts";
+
+export function keysAt(url: URL, options: Partial<JwksOptions> = {}): Jwks {
+  const tls = readTlsSettings(() => null, []);
+  return new Jwks({ url, refreshMs: 3_600_000, tls, clock: new SystemClock(), onProblem() {}, ...options });
+}
 
 export interface IdentityProvider {
   readonly keysUrl: URL;

@@ -18,6 +18,7 @@ import { isInternalTopic, topicNameInvalidReason } from "../../model/topic_name.
 import { metadataRequest, metadataResponse } from "../../wire/api/03_metadata.ts";
 import { findApi } from "../../wire/apis.ts";
 import type { ValueOf } from "../../wire/schema.ts";
+import { ensureTopicFor } from "../automatic_topics.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { once } from "../turns.ts";
@@ -64,8 +65,7 @@ async function createThenRespond(
   missing: readonly string[],
   call: Call,
 ): Promise<Response> {
-  const { store } = call.services;
-  const results = await Promise.all(missing.map((name) => store.ensureTopic(name)));
+  const results = await Promise.all(missing.map((name) => ensureTopicFor(call, name)));
   const refused = new Map<string, ErrorCode>();
   results.forEach(({ errorCode }, index) => {
     if (errorCode !== ErrorCode.NONE) refused.set(missing[index]!, errorCode);
@@ -80,7 +80,7 @@ function topicsToCreate(request: Request, topics: readonly Wanted[], call: Call)
   const missing = new Set<string>();
   for (const { name, topicId } of topics) {
     if (name === null || topicId !== ZERO_UUID || store.image.topic(name) !== undefined) continue;
-    if (topicNameInvalidReason(name) === null && !deletedTopics.hides(name)) missing.add(name);
+    if (topicNameInvalidReason(name) === null && !deletedTopics.hides(name, call)) missing.add(name);
     if (missing.size === CREATED_TOPICS_MAX) break;
   }
   return [...missing];

@@ -25,6 +25,7 @@ import {
 import { findApi } from "../../wire/apis.ts";
 import type { ValueOf } from "../../wire/schema.ts";
 import { CREATE_IN_CLUSTER, CREATE_TOPIC } from "../needs.ts";
+import { topicCreatorFor } from "../automatic_topics.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { clientHostOf } from "../client_host.ts";
@@ -125,6 +126,7 @@ function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | 
     clientId: call.clientId ?? "",
     clientHost: clientHostOf(call.caller.remoteAddress),
     ...creationRight(call),
+    createTopics: topicCreatorFor(call),
   };
 }
 

@@ -5,7 +5,8 @@ import { ErrorCode, errorName } from "../../model/error_code.ts";
 import { KafkaError } from "../../model/errors.ts";
 import type { InternalTopic } from "./configure.ts";
 
-export type CreateTopics = (requests: readonly TopicRequest[]) => Promise<readonly CreatedTopic[]>;
+type Created = Pick<CreatedTopic, "errorCode" | "errorMessage" | "name">;
+export type CreateTopics = (requests: readonly TopicRequest[]) => Promise<readonly Created[]>;
 
 interface Failure {
   readonly reason: string;
@@ -35,11 +36,11 @@ export class InternalTopics {
   }
 
   /** Those that failed less than `pauseMs` ago are not tried again yet; the text says why they failed. */
-  ensure(topics: readonly InternalTopic[], pauseMs: number): string | null {
+  ensure(topics: readonly InternalTopic[], pauseMs: number, create = this.#create): string | null {
     const nowMs = this.#clock.monotonicMs();
     for (const [name, { untilMs }] of this.#failures) if (untilMs <= nowMs) this.#failures.delete(name);
     const wanted = topics.filter(({ name }) => !this.#underWay.has(name) && !this.#failures.has(name));
-    if (wanted.length > 0) void this.#createAll(wanted, pauseMs);
+    if (wanted.length > 0) void this.#createAll(wanted, pauseMs, create);
     const failed = topics.filter(({ name }) => this.#failures.has(name)).map(({ name }) => name);
     if (failed.length === 0) return null;
     const reasonOf = (name: string): string => `${name} (${this.#failures.get(name)!.reason})`;
@@ -47,9 +48,9 @@ export class InternalTopics {
     return failed.length > TOLD_MAX ? `${told} and ${failed.length - TOLD_MAX} more` : told;
   }
 
-  async #createAll(topics: readonly InternalTopic[], pauseMs: number): Promise<void> {
+  async #createAll(topics: readonly InternalTopic[], pauseMs: number, create: CreateTopics): Promise<void> {
     for (const { name } of topics) this.#underWay.add(name);
-    const outcomes = await this.#outcomes(topics);
+    const outcomes = await this.#outcomes(topics, create);
     for (const { name } of topics) this.#underWay.delete(name);
     for (const { errorCode, errorMessage, name } of outcomes) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue;
@@ -60,11 +61,9 @@ export class InternalTopics {
   }
 
   /** In any order: a controller elsewhere has its own. */
-  async #outcomes(
-    topics: readonly InternalTopic[],
-  ): Promise<readonly Pick<CreatedTopic, "errorCode" | "errorMessage" | "name">[]> {
+  async #outcomes(topics: readonly InternalTopic[], create: CreateTopics): Promise<readonly Created[]> {
     try {
-      return await this.#create(topics.map(({ name, partitions, replicationFactor, topicConfigs }) => ({
+      return await create(topics.map(({ name, partitions, replicationFactor, topicConfigs }) => ({
         name,
         numPartitions: partitions,
         replicationFactor: replicationFactor === 0 ? DEFAULT_REPLICATION : replicationFactor,

@@ -165,7 +165,7 @@ export class StreamsGroups {
     const endpoints = knowsEndpoints
       ? null
       : endpointPartitions(members.values(), configured, this.#context.image());
-    const told = this.#withFailures(statuses, configured, heartbeatIntervalMs, request.mayCreate);
+    const told = this.#withFailures(statuses, configured, heartbeatIntervalMs, request);
     return {
       memberId: member.memberId,
       memberEpoch: member.epoch,
@@ -181,12 +181,12 @@ export class StreamsGroups {
     statuses: readonly StatusAnswer[],
     { missing }: ConfiguredTopology,
     heartbeatIntervalMs: number,
-    mayCreate: StreamsHeartbeatRequest["mayCreate"],
+    { createTopics, mayCreate }: StreamsHeartbeatRequest,
   ): readonly StatusAnswer[] {
     if (missing.length === 0) return statuses;
     const denied = mayCreate === undefined ? [] : missing.filter(({ name }) => !mayCreate(name));
     const failures = denied.length === 0
-      ? this.#internalTopics.ensure(missing, HEARTBEATS_BEFORE_RETRY * heartbeatIntervalMs)
+      ? this.#internalTopics.ensure(missing, HEARTBEATS_BEFORE_RETRY * heartbeatIntervalMs, createTopics)
       : `no right to CREATE ${denied.map(({ name }) => name).join(", ")}`;
     if (failures === null) return statuses;
     return statuses.map(({ statusCode, statusDetail }) => ({

@@ -5,6 +5,7 @@ import { hashNumber, metadataHash } from "../consumer/metadata_hash.ts";
 import type { Plan, TimerChange } from "../consumer/plan.ts";
 import { refuse } from "../consumer/plan.ts";
 import type { Topics } from "../consumer/topics.ts";
+import type { CreateTopics } from "./internal_topics.ts";
 import { Status, configuredTopology } from "./configure.ts";
 import type { ConfiguredTopology, StatusAnswer } from "./configure.ts";
 import type { StreamsGroup } from "./streams_group.ts";
@@ -57,6 +58,8 @@ export interface StreamsHeartbeatRequest {
   readonly clientHost: string;
   /** Internal topics are created for whoever may do so himself; absent: for everybody. */
   readonly mayCreate?: (topic: string) => boolean;
+  /** Creates internal topics as the member's client. Absent: as this node. */
+  readonly createTopics?: CreateTopics;
 }
 
 export interface StreamsPlanContext {

@@ -50,10 +50,18 @@ sign elsewhere "/CN=elsewhere" elsewhere "${by_authority[@]}"
 key stranger
 sign stranger "/CN=stranger" here -selfsign -keyfile "$work/stranger.key"
 cp "$work/authority.crt" authority.pem
+for name in issuing employee expired; do key "$name"; done
+sign issuing "/CN=Millrace test issuing CA" authority "${by_authority[@]}"
+cp "$work/issuing.crt" issuing.pem
+sign employee "/CN=employee" here -keyfile "$work/issuing.key" -cert "$work/issuing.crt"
+sign expired "/CN=expired" here "${by_authority[@]}" -enddate 20210101000000Z
 
 openssl pkcs8 -topk8 -in "$work/server.key" -passout pass:secret -out "$work/locked.key"
 cat "$work/locked.key" "$work/server.crt" > locked.pem
 openssl pkcs12 -export -in server.pem -certfile authority.pem -passout pass:secret -out server.p12
+
+cat authority.pem issuing.pem > "$work/issuers.pem"
+openssl pkcs12 -export -legacy -in employee.pem -certfile "$work/issuers.pem" -passout pass:secret -out employee.p12
 
 # What Java's people have: needs a Java.
 for store in trusted.p12:PKCS12 trusted.jks:JKS; do
@@ -61,3 +69,6 @@ for store in trusted.p12:PKCS12 trusted.jks:JKS; do
   keytool -importcert -noprompt -alias authority -file authority.pem -keystore "${store%:*}" -storetype "${store#*:}" \
     -storepass secret 2> /dev/null
 done
+rm -f server.jks
+keytool -importkeystore -srckeystore server.p12 -srcstorepass secret -srcalias 1 -destkeystore server.jks -deststoretype JKS \
+  -deststorepass secret -destkeypass of-the-key 2> /dev/null
