@@ -26,7 +26,7 @@ export function parseServerProperties(properties: Texts): ParsedBrokerConfig {
 /** Log fields for a property that nobody knows. What looks like no name may be a line of a secret. */
 export function unknownProperty(name: string): { readonly hint: string; readonly name: string } {
   const hint = didYouMean(name, knownBrokerConfigs().keys());
-  const isName = hint !== "" || /^[a-z]+$|^[\w-]+(\.[\w-]+)+$|^[A-Z]+(_[A-Z]+)+$/.test(name);
+  const isName = hint !== "" || /^\W+$|^[a-z]+$|^[\w-]+(\.[\w-]+)+$|^[A-Z]+(_[A-Z]+)+$/.test(name);
   return { hint, name: isName ? name : "(not shown: it may be part of a secret)" };
 }
 
