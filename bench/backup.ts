@@ -1,8 +1,8 @@
 /** `bun bench/backup.ts [MB] [PARTITIONS]`: backup and restore beside `cp` and `sync` of the same files. */
 import { scratchDirectory } from "../engine/io/disk_scratch.ts";
-import { startNode } from "../test/backup/world.ts";
-import { batchOf } from "../test/broker/harness.ts";
-import { MAIN } from "../test/cli/harness.ts";
+import { startNode } from "../test/support/backup/world.ts";
+import { batchOf } from "../test/support/broker/harness.ts";
+import { MAIN } from "../test/support/cli/harness.ts";
 
 const [megabytes = 1000, partitions = 10] = process.argv.slice(2).map(Number);
 const BATCH_BYTES = 16_000;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { produceRequest, produceResponse } from "../engine/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../engine/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../engine/wire/api/19_create_topics.ts";
-import { Nodes, eventually } from "../test/node/nodes.ts";
+import { Nodes, eventually } from "../test/support/node/nodes.ts";
 import { makeBatch } from "../test/support/log_harness.ts";
 
 const TOPIC_PARTITIONS = 1_000;

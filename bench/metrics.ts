@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { Client } from "../engine/client/client.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../engine/wire/api/08_offset_commit.ts";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../engine/wire/api/10_find_coordinator.ts";
-import { freePort } from "../test/foreign/support/process.ts";
+import { freePort } from "../test/support/programs/process.ts";
 import { createTopic } from "./load/admin.ts";
 import { askProbe } from "./load/ask_probe.ts";
 import { generatorCommand, measureWith } from "./load/generator.ts";

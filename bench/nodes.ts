@@ -3,9 +3,9 @@ import { parseArgs } from "node:util";
 import { kafkaCommand, kafkaFormatCommand, kafkaLibs } from "../engine/bench/kafka_side.ts";
 import { median } from "../engine/bench/statistics.ts";
 import { SystemProcessHost } from "../engine/io/process_host.ts";
-import { kafkaLibraries } from "../test/foreign/kafka/kafka.ts";
-import { Program } from "../test/foreign/support/process.ts";
-import { CLUSTER_ID } from "../test/node/nodes.ts";
+import { kafkaLibraries } from "../test/support/kafka/kafka.ts";
+import { Program } from "../test/support/programs/process.ts";
+import { CLUSTER_ID } from "../test/support/node/nodes.ts";
 import { type Line, lineOf } from "./load/lines.ts";
 import { machineFacts, machineLine } from "./load/machine.ts";
 import { shortNumber } from "./load/report.ts";
@@ -47,7 +47,7 @@ function millrace(): Kind {
 async function kafka(): Promise<Kind> {
   const given = process.env["KAFKA_LIB"] ?? kafkaLibraries();
   const libs = await kafkaLibs({ host: new SystemProcessHost(), kafkaLibs: given, tell });
-  const logging = `-Dlog4j2.configurationFile=${import.meta.dir}/../test/foreign/kafka/log4j2.properties`;
+  const logging = `-Dlog4j2.configurationFile=${import.meta.dir}/../test/support/kafka/log4j2.properties`;
   return {
     name: "kafka",
     properties: {},

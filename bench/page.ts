@@ -12,10 +12,10 @@ import { chromium } from "playwright-core";
 import { quantile } from "../engine/bench/statistics.ts";
 import { Cluster } from "../engine/client/cluster.ts";
 import { createTopicsRequest, createTopicsResponse } from "../engine/wire/api/19_create_topics.ts";
-import { Program, mustRun } from "../test/foreign/support/process.ts";
-import { CHROMIUM, CHROMIUM_FLAGS } from "../test/page/chromium.ts";
-import { LIST, startSite } from "../test/page/site.ts";
-import type { Site } from "../test/page/site.ts";
+import { Program, mustRun } from "../test/support/programs/process.ts";
+import { CHROMIUM, CHROMIUM_FLAGS } from "../test/support/page/chromium.ts";
+import { LIST, startSite } from "../test/support/page/site.ts";
+import type { Site } from "../test/support/page/site.ts";
 import { processMemory } from "./load/machine.ts";
 import { bundledEntry } from "./load/targets.ts";
 

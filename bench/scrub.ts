@@ -10,7 +10,7 @@ import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
 } from "../engine/wire/api/44_incremental_alter_configs.ts";
-import { freePort } from "../test/foreign/support/process.ts";
+import { freePort } from "../test/support/programs/process.ts";
 import { scrape } from "../test/support/scrape.ts";
 import { createTopic } from "./load/admin.ts";
 import { generatorCommand, measureWith } from "./load/generator.ts";

@@ -8,9 +8,9 @@ import { KAFKA_JAVA, KAFKA_VERSION } from "../../engine/bench/kafka_side.ts";
 import type { Client } from "../../engine/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
-import { Member, brokerProperties, restartNode, startController, startNode } from "../../test/foreign/support/kafka_cluster.ts";
-import type { Controller } from "../../test/foreign/support/kafka_cluster.ts";
-import { Program, freePorts } from "../../test/foreign/support/process.ts";
+import { Member, brokerProperties, restartNode, startController, startNode } from "../../test/support/programs/kafka_cluster.ts";
+import type { Controller } from "../../test/support/programs/kafka_cluster.ts";
+import { Program, freePorts } from "../../test/support/programs/process.ts";
 import { connect } from "./many_partitions.ts";
 
 type Properties = Readonly<Record<string, string>>;

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bench, group, run, summary } from "mitata";
 import { loadNative } from "../../native/native.ts";
-import { tcpPair } from "../../test/native/tcp_pair.ts";
+import { tcpPair } from "../../test/support/native/tcp_pair.ts";
 
 const KIB = 1024;
 const HEAD_BYTES = 64;

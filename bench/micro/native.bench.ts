@@ -15,8 +15,8 @@ import { ATTRIBUTES_AT, CRC_AT } from "../../engine/model/record_batch.ts";
 import { crc32c } from "../../native/crc32c.ts";
 import { loadNative, type NativeBuild } from "../../native/native.ts";
 import { BatchScan, RunScan } from "../../native/scan.ts";
-import { encodeBatch } from "../../test/native/batches.ts";
-import { tcpPair } from "../../test/native/tcp_pair.ts";
+import { encodeBatch } from "../../test/support/native/batches.ts";
+import { tcpPair } from "../../test/support/native/tcp_pair.ts";
 
 const native = loadNative(process.argv[2] as NativeBuild | undefined);
 const KIB = 1024;

@@ -1,8 +1,8 @@
 /** How long an application waits while something happens to its cluster: see gap_probe.c. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { librdkafkaFolder, obtainLibrdkafka } from "../../test/conformance/librdkafka/obtain.ts";
-import { Program, mustRun } from "../../test/foreign/support/process.ts";
+import { librdkafkaFolder, obtainLibrdkafka } from "../../test/support/programs/obtain_librdkafka.ts";
+import { Program, mustRun } from "../../test/support/programs/process.ts";
 import type { Trio } from "./trio.ts";
 
 const REPORT_MS_MAX = 60_000;

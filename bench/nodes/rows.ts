@@ -2,7 +2,7 @@
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { ask, eventually } from "../../test/node/nodes.ts";
+import { ask, eventually } from "../../test/support/node/nodes.ts";
 import { deleteTopic } from "../load/admin.ts";
 import { STEADY, bringBack, failUnlessWhole, load } from "../load/cluster_scenario.ts";
 import type { Goal } from "../load/lines.ts";

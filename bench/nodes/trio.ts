@@ -7,8 +7,8 @@ import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_meta
 import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
 import { electLeadersRequest, electLeadersResponse } from "../../engine/wire/api/43_elect_leaders.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../engine/wire/api/55_describe_quorum.ts";
-import { Program, freePorts, mustRun } from "../../test/foreign/support/process.ts";
-import { ask, eventually } from "../../test/node/nodes.ts";
+import { Program, freePorts, mustRun } from "../../test/support/programs/process.ts";
+import { ask, eventually } from "../../test/support/node/nodes.ts";
 import { BenchCluster, type ClusterBroker } from "../load/clusters.ts";
 import { newDir } from "../load/targets.ts";
 

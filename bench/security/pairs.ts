@@ -1,5 +1,5 @@
 /** Brokers with a plain listener and a secured one, and measurements of several sides in turn. */
-import { freePorts } from "../../test/foreign/support/process.ts";
+import { freePorts } from "../../test/support/programs/process.ts";
 import { certificatePath } from "../../test/support/certificates.ts";
 import { createTopic, waitForLeader } from "../load/admin.ts";
 import { generatorCommand, measureWith } from "../load/generator.ts";

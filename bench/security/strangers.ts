@@ -4,9 +4,9 @@
  */
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import { USERS } from "../../test/broker/secured.ts";
-import { STRANGERS } from "../../test/broker/strangers.ts";
-import type { Stranger } from "../../test/broker/strangers.ts";
+import { USERS } from "../../test/support/broker/secured.ts";
+import { STRANGERS } from "../../test/support/broker/strangers.ts";
+import type { Stranger } from "../../test/support/broker/strangers.ts";
 import { identityProvider } from "../../test/support/identity_provider.ts";
 import { newDir } from "../load/targets.ts";
 import { SLICE_MS, load, median, newTopic, startSecured } from "./pairs.ts";

@@ -6,7 +6,7 @@
  *   node engine/cli/launcher.mjs <millrace arguments>
  *   node engine/cli/launcher.mjs --run-tests <arguments of bun test>
  *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/compile.ts>
- *   node engine/cli/launcher.mjs --run-conformance <arguments of test/conformance/run.ts>
+ *   node engine/cli/launcher.mjs --run-conformance <arguments of test/external/conformance/run.ts>
  *   node engine/cli/launcher.mjs --run-lint <arguments of test/lint/run.ts>
  *   node engine/cli/launcher.mjs --run-simulation <arguments of test/simulation/run.ts>
  *
@@ -54,7 +54,7 @@ const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGQUIT: 3, SIGTERM: 15 };
 
 /** Programs for work on the project itself, which need its development packages. */
 const DEVELOPMENT_PROGRAMS = {
-  "--run-conformance": "test/conformance/run.ts",
+  "--run-conformance": "test/external/conformance/run.ts",
   "--run-lint": "test/lint/run.ts",
   "--run-simulation": "test/simulation/run.ts",
 };

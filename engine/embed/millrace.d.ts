@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" />
 /* eslint-disable */
-// The types of `import "millrace"`, made from the sources by test/packaging/declarations.ts.
+// The types of `import "millrace"`, made from the sources by test/system/packaging/declarations.ts.
 
 /**
  * Opens one partition of a data directory that a broker can use as well. Opens of one directory in one

@@ -8,7 +8,7 @@ import type { PendingSyncs } from "./pending_syncs.ts";
 /**
  * Disk: every access to files goes through here. One Disk serves one data directory.
  *
- * Three implementations behind one contract (test/io/disk_contract.ts): NodeDisk over the native shim,
+ * Three implementations behind one contract (test/system/io/disk_contract.ts): NodeDisk over the native shim,
  * NodeDisk over its portable build, and SimulatedDisk, in memory, which can lose what was not synced.
  *
  * Invariants:

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" />
 /* eslint-disable */
-// The types of `import "millrace/testing"`, made from the sources by test/packaging/declarations.ts.
+// The types of `import "millrace/testing"`, made from the sources by test/system/packaging/declarations.ts.
 
 /** As in Kafka's protocol guide. */
 export type ErrorName = Exclude<keyof typeof ErrorCode, "NONE">;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
 import { ErrorCode } from "../../engine/model/error_code.ts";
 import { LAST_OFFSET_DELTA_AT } from "../../engine/model/record_batch.ts";
-import { ShareMemberClient } from "../share/wire_shares.ts";
+import { ShareMemberClient } from "../support/share/wire_shares.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const FIND = { request: findCoordinatorRequest, response: findCoordinatorResponse } as const;

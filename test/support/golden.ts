@@ -1,6 +1,6 @@
 /**
  * The golden data directories: what Apache Kafka 4.3.1 left on a disk, made by
- * test/foreign/kafka/golden.ts. Each archive holds NAME/ (the data directory) and NAME.json (every
+ * test/external/foreign/kafka/golden.ts. Each archive holds NAME/ (the data directory) and NAME.json (every
  * record by topic, as `kcat -J` prints it).
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -38,7 +38,7 @@ export interface Golden {
 /** Unpacks a copy that the caller may change, and removes with `remove`. */
 export function unpackGolden(name: GoldenName): Golden {
   const root = mkdtempSync(join(tmpdir(), "millrace-golden-"));
-  const archive = join(import.meta.dir, "../golden/kafka-4.3.1", `${name}.tar.gz`);
+  const archive = join(import.meta.dir, "golden/kafka-4.3.1", `${name}.tar.gz`);
   const unpacked = Bun.spawnSync(["tar", "-xzf", archive, "-C", root]);
   if (!unpacked.success) throw new Error(`unpacking ${archive}: ${unpacked.stderr.toString()}`);
   const records = JSON.parse(readFileSync(join(root, `${name}.json`), "utf8")) as Golden["records"];

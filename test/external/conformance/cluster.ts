@@ -1,0 +1,125 @@
+/**
+ * Three brokers below a controller of Apache Kafka's, for suites that want topics with several replicas: two of
+ * Millrace and one of Apache Kafka, or, to tell what the suite itself reaches, all three of Apache Kafka.
+ */
+import manifest from "../../../package.json" with { type: "json" };
+import { KAFKA_VERSION } from "../../support/kafka/kafka.ts";
+import { Member, brokerProperties, startController, startNode } from "../../support/programs/kafka_cluster.ts";
+import { Program, freePorts } from "../../support/programs/process.ts";
+import type { OwnedBroker } from "./brokers.ts";
+
+export const CLUSTER_BROKERS = 3;
+const OURS = [1, 2];
+
+type Properties = Readonly<Record<string, string>>;
+
+/** What a cluster has and one node has not. Topics that nobody gives a number of replicas have all. */
+const CLUSTER_PROPERTIES: Properties = {
+  // Five Java programs start at one time, maybe on a busy machine.
+  "initial.broker.registration.timeout.ms": "300000",
+  "default.replication.factor": "3",
+  "offsets.topic.replication.factor": "3",
+  "transaction.state.log.replication.factor": "3",
+  "transaction.state.log.min.isr": "2",
+  "share.coordinator.state.topic.replication.factor": "3",
+  "share.coordinator.state.topic.min.isr": "2",
+  "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+};
+
+interface Node {
+  readonly name: string;
+  readonly log: string;
+  readonly hasExited: boolean;
+  stop(): Promise<void>;
+}
+
+/** Starts them in `dir`; they get the same properties, the controller too. Where one does not start, none is left. */
+export async function startCluster(
+  kind: "millrace" | "kafka",
+  dir: string,
+  properties: Properties,
+): Promise<OwnedBroker> {
+  try {
+    return await startNodes(kind, dir, properties);
+  } catch (error) {
+    await Program.killAll();
+    throw error;
+  }
+}
+
+async function startNodes(kind: "millrace" | "kafka", dir: string, properties: Properties): Promise<Cluster> {
+  const all = { ...CLUSTER_PROPERTIES, ...properties };
+  const controller = await startController(dir, all);
+  const ids = Array.from({ length: CLUSTER_BROKERS }, (_, index) => index + 1);
+  const brokers = await Promise.all(ids.map(async (id) => {
+    // Named as librdkafka's test of racks wants them.
+    const own = { ...all, "broker.rack": `RACK${id}` };
+    if (kind === "kafka" || !OURS.includes(id)) {
+      const [port] = freePorts(1) as [number];
+      return { port, node: named(`kafka ${id}`, await startNode(`${dir}/kafka-${id}`, brokerProperties(controller, id, port, own))) };
+    }
+    const member = await Member.create(dir, controller, id, own);
+    await member.start();
+    return { port: member.port, node: named(`millrace ${id}`, member) };
+  }));
+  const title = kind === "kafka"
+    ? `three of Apache Kafka ${KAFKA_VERSION}`
+    : `two of Millrace ${manifest.version}, one of Apache Kafka ${KAFKA_VERSION}`;
+  const nodes = [...brokers.map(({ node }) => node), named("controller", controller.kafka)];
+  return new Cluster(kind, title, brokers.map(({ port }) => port), nodes);
+}
+
+function named(name: string, node: Omit<Node, "name">): Node {
+  return {
+    name,
+    get log() {
+      return node.log;
+    },
+    get hasExited() {
+      return node.hasExited;
+    },
+    stop: () => node.stop(),
+  };
+}
+
+class Cluster implements OwnedBroker {
+  readonly kind: "millrace" | "kafka";
+  readonly title: string;
+  readonly host = "127.0.0.1";
+  readonly port: number;
+  readonly address: string;
+  /** In the order in which they are stopped: the controller last. */
+  readonly #nodes: readonly Node[];
+
+  constructor(kind: "millrace" | "kafka", title: string, ports: readonly number[], nodes: readonly Node[]) {
+    this.kind = kind;
+    this.title = title;
+    this.port = ports[0]!;
+    this.address = ports.map((port) => `${this.host}:${port}`).join(",");
+    this.#nodes = nodes;
+  }
+
+  get hasDied(): boolean {
+    return this.#nodes.some(({ hasExited }) => hasExited);
+  }
+
+  log(): string {
+    return this.#nodes.map(({ log, name }) => `-- ${name} --\n${log}\n`).join("\n");
+  }
+
+  restart(): Promise<void> {
+    return this.down();
+  }
+
+  down(): Promise<void> {
+    return Promise.reject(new Error("a cluster is not restarted by a suite"));
+  }
+
+  up(): Promise<void> {
+    return this.down();
+  }
+
+  async stop(): Promise<void> {
+    for (const node of this.#nodes) if (!node.hasExited) await node.stop();
+  }
+}

@@ -1,0 +1,76 @@
+/** Who may do what: thousands of cases by chance, beside the authorizer of Apache Kafka. */
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { AclIndex } from "../../../../engine/metadata/acl_index.ts";
+import { planAclCreation } from "../../../../engine/metadata/acls.ts";
+import { EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
+import type { Operation, ResourceType } from "../../../../engine/model/acl.ts";
+import { includesOperation } from "../../../../engine/model/acl.ts";
+import { randomAcl, randomQuestion } from "../../../support/metadata/random_acls.ts";
+import { Chance } from "../../../support/chance.ts";
+import { planContext, replayed } from "../../../support/images.ts";
+import { seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
+import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
+
+/** Sets of ACLs. */
+const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 1_500);
+/** For one run of Java. */
+const ROUNDS_AT_ONCE = 50_000;
+/** For each set; a long run spends its time on more sets. */
+const QUESTIONS = ROUNDS > ROUNDS_AT_ONCE ? 3 : 20;
+const TIMEOUT_MS = 600_000;
+const WHY_NOT = whyNoKafka();
+if (WHY_NOT !== null) console.error(`skipped: decisions of the authorizer beside Kafka: ${WHY_NOT}`);
+
+/**
+ * A name like "*a" is left out: Kafka finds no ACL of "*" for it. Here "*" is every name: a denial of all holds for
+ * that, too.
+ */
+test.skipIf(WHY_NOT !== null)("every decision is that of Kafka's authorizer", async () => {
+  const seed = seedFromEnvironment();
+  const chance = new Chance(seed);
+  for (let sets = 0, decisions = 0; sets < ROUNDS; ) {
+    const rounds = Math.min(ROUNDS - sets, ROUNDS_AT_ONCE);
+    decisions += await compare(chance, rounds);
+    sets += rounds;
+    console.error(`seed ${seed}: ${decisions} decisions about ${sets} sets of ACLs are Kafka's`);
+  }
+}, TIMEOUT_MS * Math.ceil(ROUNDS / ROUNDS_AT_ONCE));
+
+/** Returns how many decisions were compared. */
+async function compare(chance: Chance, rounds: number): Promise<number> {
+  const lines: string[] = [];
+  const ours: { readonly about: string; readonly answer: string }[] = [];
+  for (let round = 0; round < rounds; round++) {
+    const isOpen = chance.is(0.3);
+    const acls = Array.from({ length: chance.below(12) }, () => randomAcl(chance));
+    // What cannot be created is in no metadata.
+    const { records, results } = planAclCreation(planContext(EMPTY_IMAGE), acls);
+    const stored = [...new Set(acls.filter((_, at) => results[at]!.errorCode === 0).map((acl) => [
+      "acl", acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host, acl.operation, acl.permissionType,
+    ].join("|")))];
+    lines.push(...stored, `load|${isOpen}`);
+    const index = new AclIndex({ isAllowedWithoutAcl: isOpen });
+    index.follow(replayed(EMPTY_IMAGE, records));
+    for (let question = 0; question < QUESTIONS; question++) {
+      const { host, name, operation, principal, resourceType } = randomQuestion(chance);
+      if (name === "*a") continue;
+      const isAny = chance.is(0.3);
+      const asked = [isAny ? "any" : "one", resourceType, name, principal, host, operation].join("|");
+      const [type, action] = [resourceType as ResourceType, operation as Operation];
+      const isAllowed = isAny
+        ? index.isAllowedOnAny({ principal, host }, type, action)
+        : includesOperation(index.allowed({ principal, host }, type, name), action);
+      lines.push(asked);
+      ours.push({ about: [...stored, `open: ${isOpen}`, asked].join("\n"), answer: isAllowed ? "yes" : "no" });
+    }
+  }
+  const input = `${lines.join("\n")}\n`;
+  const { stdout } = await kafkaTool(join(import.meta.dir, "Decisions.java"), [], { input, timeoutMs: TIMEOUT_MS });
+  const theirs = stdout.trimEnd().split("\n");
+  expect(theirs.length).toBe(ours.length);
+  const different = ours.filter(({ answer }, at) => answer !== theirs[at]);
+  expect(different.slice(0, 3)).toEqual([]);
+  expect(different.length).toBe(0);
+  return ours.length;
+}

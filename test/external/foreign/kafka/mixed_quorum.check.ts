@@ -1,0 +1,111 @@
+/**
+ * Three controllers, one of Apache Kafka 4.3.1 and two of ours, as one quorum: they elect each other, whoever leads
+ * dies again and again, and each takes over what the others have decided.
+ */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../../../engine/wire/api/55_describe_quorum.ts";
+import { ClusterNode, ask, eventually } from "../../../support/node/nodes.ts";
+import { startNode } from "../../../support/programs/kafka_cluster.ts";
+import { Program, freePort } from "../../../support/programs/process.ts";
+import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
+import type { Kafka } from "../../../support/kafka/kafka.ts";
+
+const TIMEOUT_MS = 900_000;
+const WHY_NOT = whyNoKafka();
+if (WHY_NOT !== null) console.error(`skipped: a quorum with kafka: ${WHY_NOT}`);
+
+const KAFKA = 1;
+const root = mkdtempSync(join(tmpdir(), "millrace-mixed-quorum-"));
+const ports = [freePort(), freePort(), freePort()];
+const shared = {
+  "controller.quorum.voters": ports.map((port, index) => `${index + 1}@127.0.0.1:${port}`).join(","),
+  "controller.listener.names": "CONTROLLER",
+  "controller.quorum.fetch.timeout.ms": "1000",
+  "controller.quorum.election.timeout.ms": "500",
+  "broker.session.timeout.ms": "4000",
+  "broker.heartbeat.interval.ms": "500",
+};
+// The broker is in a process of its own kind, and outlives the controllers.
+const place = (id: number, role: "broker" | "controller", port: number) => ({ id, role, port, controllerPort: port });
+const ours = [2, 3].map((id) => new ClusterNode(root, place(id, "controller", ports[id - 1]!), shared));
+const broker = new ClusterNode(root, place(4, "broker", freePort()), shared);
+let kafka: Kafka | null = null;
+
+afterAll(async () => {
+  await Program.killAll();
+  rmSync(root, { recursive: true, force: true });
+});
+
+async function startKafka(): Promise<void> {
+  kafka = await startNode(join(root, "kafka"), {
+    ...shared, "process.roles": "controller", "node.id": String(KAFKA), "listeners": `CONTROLLER://127.0.0.1:${ports[0]}`,
+  });
+}
+
+const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }] };
+
+/** As the leader itself tells it. */
+async function quorum() {
+  for (const port of ports) {
+    const answer = await ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);
+    const partition = answer?.topics[0]?.partitions[0];
+    if (partition?.errorCode === ErrorCode.NONE) return partition;
+  }
+  throw new Error("nobody leads");
+}
+
+async function create(name: string): Promise<void> {
+  const topics = [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }];
+  await eventually(
+    () => broker.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 5_000 }),
+    ({ topics: [topic] }) => topic!.errorCode === ErrorCode.NONE || topic!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
+  );
+}
+
+/** By Kafka's own tool, at whichever controller leads. */
+async function raiseVersion(): Promise<void> {
+  const server = ["--bootstrap-controller", ports.map((port) => `127.0.0.1:${port}`).join(",")];
+  await eventually(() => kafkaTool("org.apache.kafka.tools.FeatureCommand", [...server, "upgrade", "--feature", "kraft.version=1"]));
+  const { stdout } = await kafkaTool("org.apache.kafka.tools.MetadataQuorumCommand", [...server, "describe", "--status"]);
+  expect(stdout).toMatch(/CurrentVoters:.*"id": 1, "directoryId": "(?!A{22})/);
+}
+
+async function end(id: number, isClean: boolean): Promise<void> {
+  const node = id === KAFKA ? kafka! : ours[id - 2]!;
+  await (isClean ? node.stop() : node.kill());
+}
+
+describe.skipIf(WHY_NOT !== null)("a quorum of both kinds", () => {
+  test("goes on whoever leads it, and whoever dies", async () => {
+    await Promise.all([startKafka(), ...ours.map((node) => node.start())]);
+    await broker.start();
+    const led = new Set<boolean>();
+    const names: string[] = [];
+    const raiseAt = 3;
+    for (let round = 0; round < 12 && (round < 6 || led.size < 2); round++) {
+      // From here on the log says who has a vote, and both kinds read and write it.
+      if (round === raiseAt) await raiseVersion();
+      const { leaderId } = await eventually(quorum);
+      led.add(leaderId === KAFKA);
+      names.push(`round-${round}`);
+      await create(names.at(-1)!);
+      await end(leaderId, round % 2 === 0);
+      await eventually(quorum, (next) => next.leaderId !== leaderId);
+      await create(`${names.at(-1)!}-after`);
+      names.push(`${names.at(-1)!}-after`);
+      await (leaderId === KAFKA ? startKafka() : ours[leaderId - 2]!.start());
+      // Who was away has everything again before the next one goes.
+      await eventually(quorum, ({ currentVoters, highWatermark }) =>
+        currentVoters.length === 3 && currentVoters.every(({ logEndOffset }) => logEndOffset >= highWatermark - 5));
+    }
+    expect(led).toEqual(new Set([true, false]));
+    const known = await broker.ask(metadataRequest, metadataResponse, { topics: null, allowAutoTopicCreation: false });
+    expect(known.topics.map(({ name }) => name).toSorted()).toEqual(names.toSorted());
+  }, TIMEOUT_MS);
+});

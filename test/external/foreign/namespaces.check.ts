@@ -1,0 +1,66 @@
+/**
+ * Real nodes, each in a network namespace and on a disk of its own, under faults; what their clients were told is held
+ * against the logs. The machine's own network, firewall and mounts are not touched.
+ *
+ *   MILLRACE_ROUNDS=200 MILLRACE_NODES=5 MILLRACE_FAULTS=ring,kill npm test -- ./test/external/foreign/namespaces.check.ts
+ */
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { FAULTS } from "./namespaces/faults.ts";
+import { APART } from "./namespaces/network.ts";
+import type { Plan } from "./namespaces/rounds.ts";
+import { whyNoPowerCuts } from "../../support/programs/block_device.ts";
+import { hasProgram } from "../../support/programs/process.ts";
+import { seedFromEnvironment } from "../../support/programs/seeded_random.ts";
+
+const PLAN: Plan = {
+  seed: seedFromEnvironment(),
+  nodes: Number(process.env["MILLRACE_NODES"] ?? 3),
+  rounds: Number(process.env["MILLRACE_ROUNDS"] ?? 7),
+  faults: process.env["MILLRACE_FAULTS"]?.split(",") ?? Object.keys(FAULTS),
+  properties: {},
+};
+/** Only against hanging. */
+const ROUND_MS_MAX = 600_000;
+const WHY_NOT = whyNoPowerCuts() ?? whyNoNamespaces();
+if (WHY_NOT !== null) console.error(`skipped: network namespaces: ${WHY_NOT}`);
+
+function whyNoNamespaces(): string | null {
+  const absent = ["unshare", "nsenter", "setpriv", "fallocate", "ip", "nft"].find((name) => !hasProgram(name));
+  if (absent !== undefined) return `no ${absent} on this machine (packages util-linux, iproute2, nftables)`;
+  const trial = "ip link add type bridge && ip link add type veth && nft add table ip trial";
+  const { stderr, success } = Bun.spawnSync([...APART, "sh", "-c", trial]);
+  return success ? null : stderr.toString().trim();
+}
+
+/** The verdict in the first line; after a bad one, the logs of the nodes. */
+async function play(plan: Plan): Promise<string> {
+  const unknown = plan.faults.find((name) => !(name in FAULTS));
+  if (unknown !== undefined) throw new Error(`no fault ${unknown}: there are ${Object.keys(FAULTS).join(", ")}`);
+  const dir = mkdtempSync(join(tmpdir(), "millrace-namespaces-"));
+  try {
+    const program = [process.execPath, join(import.meta.dir, "namespaces/rounds.ts"), JSON.stringify(plan)];
+    const verdict = join(dir, "verdict");
+    await Bun.spawn(["setpriv", "--pdeathsig", "KILL", ...APART, ...program], {
+      env: { ...process.env, TMPDIR: dir }, stdout: Bun.file(verdict), stderr: "inherit",
+    }).exited;
+    return await Bun.file(verdict).text();
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+}
+
+test.skipIf(WHY_NOT !== null)(`${PLAN.rounds} rounds of faults on ${PLAN.nodes} nodes`, async () => {
+  console.error(`seed ${PLAN.seed}`);
+  expect(await play(PLAN)).toBe("no anomaly\n");
+}, PLAN.rounds * ROUND_MS_MAX);
+
+test.skipIf(WHY_NOT !== null)("a loss is noticed: nodes that do not wait for their disks lose power together", async () => {
+  // It ends at the first anomaly. More rounds are for the case that all had just been written back.
+  const plan = { ...PLAN, nodes: 3, rounds: 10, faults: ["blackout"], properties: { "flush.mode": "os" } };
+  const verdict = await play(plan);
+  console.error(verdict.split("\n", 1)[0]);
+  expect(verdict).toStartWith("anomaly: ");
+}, ROUND_MS_MAX);

@@ -1,0 +1,51 @@
+/** What a broker does right after the time of a backup, so that some logs have it and others do not. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { cpSync, readdirSync, rmSync } from "node:fs";
+import { LiveNode } from "../../../../engine/backup/live_node.ts";
+import { takeBackup } from "../../../../engine/backup/take_backup.ts";
+import { withBackups } from "../../../../engine/cli/backup_tools.ts";
+import { SystemClock } from "../../../../engine/io/clock.ts";
+import { systemDisk } from "../../../../engine/io/disk_system.ts";
+import { until } from "../../../support/broker/harness.ts";
+import { producerAt } from "../../../support/testing/clients.ts";
+import { SILENT, moment, newPaths, restored, startNode } from "../../../support/backup/world.ts";
+
+setDefaultTimeout(120_000);
+const path = newPaths();
+
+async function commit(dir: string, value: string, compacts: boolean): Promise<void> {
+  const t = { partitions: 2, config: { "cleanup.policy": "compact" } };
+  await using node = await startNode(dir, { t }, { "log.cleaner.backoff.ms": 10 });
+  await using producer = await producerAt(node.brokers, { transactionalId: "id" });
+  const transaction = await producer.transaction();
+  await transaction.send({ topic: "t", messages: [0, 1].map((partition) => ({ partition, key: "k", value })) });
+  await transaction.commit();
+  await until(() => node.values("t").filter((one) => one === value).length === 2, "the markers");
+  if (!compacts) return;
+  for (const index of [0, 1]) node.partition("t", index).log.roll();
+  await until(() => node.values("t").length === 2, "compaction");
+}
+
+test.each([
+  { what: "a commit that one partition lacks is left out", compacts: false, lagging: "t-0", value: "early" },
+  { what: "a compaction moves the time", compacts: true, lagging: "", value: "late" },
+])("$what", async ({ compacts, lagging, value }) => {
+  const [dir, later, backups] = [path(), path(), path()];
+  await commit(dir, "early", false);
+  const times = [await moment()];
+  cpSync(dir, later, { recursive: true });
+  await commit(later, "late", compacts);
+  const clock = Object.assign(new SystemClock(), {
+    wallMs() {
+      for (const name of times.length === 0 ? [] : readdirSync(later).filter((one) => one !== lagging && !one.startsWith("recovery-point"))) {
+        rmSync(`${dir}/${name}`, { recursive: true, force: true });
+        cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
+      }
+      return times.pop() ?? Date.now();
+    },
+  });
+  const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
+  await withBackups(backups, "write", SILENT, (tools) => takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }));
+  await using copy = await restored(backups, path());
+  expect(copy.values("t")).toEqual([value, value]);
+});

@@ -1,0 +1,46 @@
+/** A node that has joined before comes back on a machine with another address. Nothing is connected to. */
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { loadNative } from "../../../native/native.ts";
+import { placeOf } from "../../../engine/cli/cluster_flags.ts";
+import { parseCommand } from "../../../engine/cli/command.ts";
+import { readSeat, takePlace, writeSeat } from "../../../engine/cli/node_directory.ts";
+import { serveCommand } from "../../../engine/cli/serve.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { SystemNet } from "../../../engine/io/net_system.ts";
+import { parseBrokerConfig } from "../../../engine/model/broker_config.ts";
+import { freePorts } from "../../support/programs/process.ts";
+
+/** Reserved for documentation: no machine has it. */
+const GONE = "192.0.2.1";
+const root = mkdtempSync(join(tmpdir(), "millrace-returning-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+/** The host that the node advertises and remembers after a start on every address. */
+async function hostAfterStart(remembered: string, controller: string, advertised?: string): Promise<string> {
+  const [dir, [port]] = [mkdtempSync(join(root, "node-")), freePorts(1)];
+  takePlace([dir], { clusterId: null, nodeId: 2 });
+  writeSeat(dir, { address: { host: remembered, port: port! }, controllerPort: null, servers: [{ host: controller, port: 9093 }] });
+  const properties = new Map([["log.dirs", dir], ["listeners", `PLAINTEXT://0.0.0.0:${port}`]]);
+  if (advertised !== undefined) properties.set("advertised.listeners", `PLAINTEXT://${advertised}:${port}`);
+  const { flags } = parseCommand(serveCommand, []);
+  const place = await placeOf({ flags, config: parseBrokerConfig(properties).config!, logger: SILENT_LOGGER, net: new SystemNet(loadNative()) });
+  const { host } = readSeat(dir)!.address;
+  expect(place!.get("advertised.listeners")).toBe(`PLAINTEXT://${host}:${port}`);
+  return host;
+}
+
+test("an address that the machine has lost gives way to the one towards the controllers", async () => {
+  expect(await hostAfterStart(GONE, "127.0.0.1")).toBe("127.0.0.1");
+});
+
+test("a name stays, and so does an address that is advertised on purpose", async () => {
+  expect(await hostAfterStart("broker-2.invalid", "127.0.0.1")).toBe("broker-2.invalid");
+  expect(await hostAfterStart(GONE, "127.0.0.1", GONE)).toBe(GONE);
+});
+
+test("where the controllers had that address too, the node asks for --host", async () => {
+  await expect(hostAfterStart(GONE, GONE)).rejects.toThrow("name the new one with --host");
+});

@@ -1,0 +1,233 @@
+/** The metadata log of a cluster as one keeps it who has no vote: only what is committed is seen, whatever the disk does. */
+import { describe, expect, test } from "bun:test";
+import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
+import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
+import { featureLevelRecord } from "../../../../engine/metadata/image_records.ts";
+import { encodeRaftBatch, stampRaftBatch } from "../../../../engine/metadata/raft_batch.ts";
+import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
+import { configRecord } from "../../../../engine/metadata/topic_configs.ts";
+import { DataDirectoryError } from "../../../../engine/model/errors.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
+import { FollowedLog } from "../../../../engine/quorum/followed_log.ts";
+import { contentOf, imageSnapshot } from "../../../support/images.ts";
+import { DATA_DIR, NOW, codecs, crc32c, simulatedDisk } from "../../../support/log_harness.ts";
+import { CountingRandom, METADATA_SETTINGS, RecordingLogger, TickingClock, afterKill, afterPowerCut, openMetadataLog } from "../../../support/store_harness.ts";
+
+const set = (value: string): MetadataRecord => configRecord(4, "", "a", value);
+const batch = (offset: number, epoch: number, ...records: MetadataRecord[]) =>
+  stampRaftBatch(encodeRaftBatch(records, NOW, crc32c), offset, epoch as LeaderEpoch);
+const FIRST = batch(0, 1, featureLevelRecord("metadata.version", 30), set("1"));
+
+function open(disk: SimulatedDisk, cleanStop = false, settings = METADATA_SETTINGS) {
+  const clock = new TickingClock(NOW);
+  const environment = createLogEnvironment({ disk, clock, random: new CountingRandom(), codecs });
+  const logger = new RecordingLogger();
+  const told: (string | undefined)[] = [];
+  const options = { environment, logger, dir: DATA_DIR, cleanStop, settings };
+  const log = new FollowedLog(options, (image, delta) =>
+    told.push(`${image.configs(4, "").get("a")} ${[...delta.changedConfigs]}`));
+  return { log, told, logger };
+}
+
+const at = (offset: number) => offset as Offset;
+const end = (epoch: number, endOffset: number) => ({ epoch: epoch as LeaderEpoch, endOffset: at(endOffset) });
+
+describe("followed metadata", () => {
+  test("is seen once it is committed", () => {
+    const { log, told } = open(simulatedDisk());
+    expect([log.endOffset, log.lastEpoch]).toEqual([at(0), 0 as LeaderEpoch]);
+    log.append(Buffer.concat([FIRST, batch(2, 1, set("2"))]));
+    expect(log.endOffset).toBe(at(3));
+    log.commitTo(at(0));
+    expect(told).toEqual([]);
+    log.commitTo(at(2));
+    log.commitTo(at(2));
+    log.commitTo(at(3));
+    expect(told).toEqual(["1 4:", "2 4:"]);
+  });
+
+  test("of a transaction is seen when that has ended", () => {
+    const { log, told } = open(simulatedDisk());
+    log.append(FIRST);
+    log.append(batch(2, 1, { kind: "beginTransaction", version: 0, value: { name: null } }, set("2")));
+    log.commitTo(at(4));
+    expect(told).toEqual(["1 4:"]);
+    log.append(batch(4, 1, { kind: "endTransaction", version: 0, value: {} }));
+    log.commitTo(at(5));
+    expect(told).toEqual(["1 4:", "2 4:"]);
+  });
+
+  test("that was not committed gives way to another leader's, also on the disk", async () => {
+    const disk = simulatedDisk();
+    const { log, told } = open(disk);
+    log.append(FIRST);
+    log.append(batch(2, 2, set("lost")));
+    log.append(batch(3, 3, set("lost, too")));
+    log.commitTo(at(2));
+    await log.cutAt(end(1, 2));
+    expect([log.endOffset, log.lastEpoch]).toEqual([at(2), 1 as LeaderEpoch]);
+    log.append(batch(2, 4, set("2")));
+    log.commitTo(at(3));
+    expect(told).toEqual(["1 4:", "2 4:"]);
+    await log.close();
+    const again = open(disk, true);
+    again.log.commitTo(at(3));
+    expect(again.told).toEqual(["2 4:"]);
+    await expect(again.log.cutAt(end(1, 2))).rejects.toThrow("do not know committed metadata");
+  });
+
+  test("is there after a kill, and what a power cut took is fetched again", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(FIRST);
+    await Bun.sleep(0); // the end of the tick
+    log.append(batch(2, 1, set("2")));
+    await Bun.sleep(0);
+    const killed = open(afterKill(disk));
+    expect([killed.log.endOffset, killed.told]).toEqual([at(3), []]); // who knows whether it is committed
+    killed.log.commitTo(at(3));
+    expect(killed.told).toEqual(["2 4:"]);
+    const cut = open(afterPowerCut(disk));
+    expect(cut.log.endOffset).toBe(at(2));
+    cut.log.append(batch(2, 1, set("2")));
+    cut.log.commitTo(at(3));
+    expect(cut.told).toEqual(["2 4:"]);
+  });
+
+  test("goes on from the leader's snapshot, and tells what changed", async () => {
+    const other = open(simulatedDisk()).log;
+    other.append(Buffer.concat([FIRST, batch(2, 1, set("2")), batch(3, 2, set("3"))]));
+    other.commitTo(at(4));
+    const id = { endOffset: at(4), epoch: 2 as LeaderEpoch };
+    const bytes = imageSnapshot({ image: other.image, controls: [] }, id, NOW, crc32c);
+
+    const disk = simulatedDisk();
+    const { log, told } = open(disk);
+    log.append(FIRST);
+    log.commitTo(at(2));
+    await expect(log.beginWith(id, bytes.subarray(0, -1))).rejects.toThrow(DataDirectoryError);
+    await log.beginWith(id, bytes);
+    expect([log.endOffset, log.lastEpoch]).toEqual([at(4), 2 as LeaderEpoch]);
+    log.append(batch(4, 2, set("4")));
+    log.commitTo(at(5));
+    expect(told).toEqual(["1 4:", "3 4:", "4 4:"]);
+    await log.close();
+    const again = open(disk, true).log;
+    again.commitTo(at(5));
+    expect(contentOf(again.image)).toEqual(contentOf(log.image));
+  });
+
+  test("is no node's own: who opens the directory alone is told whose it is", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    expect(log.noteLeader(100, 1, [])).toBe(false);
+    log.append(FIRST);
+    expect(log.noteLeader(100, 1, [101])).toBe(true);
+    await log.close();
+    expect(() => openMetadataLog(disk)).toThrow("belongs to a quorum of controllers 101, 100");
+  });
+
+  test("can be closed after a cut that the disk refused", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(Buffer.concat([FIRST, batch(2, 2, set("lost"))]));
+    await log.flush();
+    disk.plan = () => "ENOSPC";
+    await log.cutAt(end(1, 2));
+    expect(await log.close()).toBe(false);
+  });
+
+  test("is followed in memory when the disk fails, and says so", async () => {
+    const disk = simulatedDisk();
+    const { log, logger, told } = open(disk);
+    disk.plan = (point) => (point.kind === "write" ? "EIO" : "go");
+    log.append(FIRST);
+    await Bun.sleep(0);
+    log.append(batch(2, 1, set("2")));
+    log.commitTo(at(3));
+    expect(told).toEqual(["2 4:"]);
+    expect(logger.lines.filter((line) => line.includes("kept in memory only"))).toHaveLength(1);
+    expect(await log.close()).toBe(false);
+  });
+});
+
+describe("a snapshot", () => {
+  /** One after each commit, and nothing else is kept. */
+  const EAGER = { ...METADATA_SETTINGS, snapshotBytes: 1, retentionBytes: 1 };
+  const ID = { endOffset: at(4), epoch: 2 as LeaderEpoch };
+
+  function leadersSnapshot(): Uint8Array {
+    const { log } = open(simulatedDisk());
+    log.append(Buffer.concat([FIRST, batch(2, 1, set("2")), batch(3, 2, set("3"))]));
+    log.commitTo(at(4));
+    return imageSnapshot({ image: log.image, controls: [] }, ID, NOW, crc32c);
+  }
+
+  async function withSnapshot(disk: SimulatedDisk): Promise<FollowedLog> {
+    const { log } = open(disk, false, EAGER);
+    log.append(FIRST);
+    log.commitTo(at(2));
+    await Bun.sleep(0);
+    expect(log.snapshots).toHaveLength(1);
+    return log;
+  }
+
+  test("of records that the log has not written deletes nothing", async () => {
+    const disk = simulatedDisk();
+    const log = await withSnapshot(disk);
+    disk.plan = ({ path }) => (path.endsWith(".log") ? "ENOSPC" : "go");
+    log.append(batch(2, 1, set("2")));
+    log.commitTo(at(3));
+    await Bun.sleep(0);
+    expect(log.snapshots).toHaveLength(2);
+    expect(open(afterKill(disk)).log.endOffset).toBe(at(3));
+  });
+
+  test("that is being written while the log is cut leaves the files that others are offered", async () => {
+    const disk = simulatedDisk();
+    const log = await withSnapshot(disk);
+    log.append(Buffer.concat([batch(2, 1, set("2")), batch(3, 1, set("lost"))]));
+    await log.flush();
+    disk.holdSyncs = true;
+    log.commitTo(at(3));
+    await Bun.sleep(0);
+    disk.holdSyncs = false;
+    const cut = log.cutAt(end(1, 3));
+    await Bun.sleep(0);
+    disk.releaseSyncs();
+    await cut;
+    await Bun.sleep(0);
+    expect(log.snapshots.map((id) => [id.endOffset, log.readSnapshot(id, 0, 1) !== null])).toEqual([[at(3), true]]);
+  });
+
+  test.each([4, 5])("of the leader replaces another history up to %d, whenever the process dies", async (count) => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(FIRST);
+    for (let offset = 2; offset < count; offset++) log.append(batch(offset, 1, set("of nobody")));
+    await log.flush();
+    const left: SimulatedDisk[] = [];
+    disk.plan = () => {
+      left.push(disk.kill(), disk.crash({}));
+      return "go";
+    };
+    await log.beginWith(ID, leadersSnapshot());
+    const having = left.map((each) => open(each).log).filter(({ snapshots }) => snapshots.length > 0);
+    expect(having.length).toBeGreaterThan(2);
+    for (const again of having) expect([again.startOffset, again.endOffset, again.lastEpoch]).toEqual([at(4), at(4), ID.epoch]);
+  });
+});
+
+test("no snapshot below the log's start is counted, though the disk would not remove it", async () => {
+  const disk = simulatedDisk();
+  const { log } = open(disk, false, { ...METADATA_SETTINGS, snapshotBytes: 1, retentionBytes: 1 });
+  disk.plan = ({ path }) => (path.endsWith(".checkpoint") && disk.exists(path) ? "ENOSPC" : "go");
+  for (const bytes of [FIRST, batch(2, 2, set("2"))]) {
+    log.append(bytes);
+    await log.flush();
+    log.commitTo(log.endOffset);
+    while (log.snapshots.at(-1)?.endOffset !== log.endOffset) await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(log.startOffset).toBe(at(3));
+  expect(log.snapshots).toMatchObject([{ endOffset: 3, epoch: 2 }]);
+});

@@ -1,0 +1,30 @@
+/**
+ * One contract, run by every build of the native surface: the C shim built by the system's compiler, the
+ * same sources built by TinyCC, and TypeScript over node:fs.
+ */
+import { describe, expect, test } from "bun:test";
+import { BUILDS } from "../../support/native/builds.ts";
+import { bytesContract } from "./contract_bytes.ts";
+import { filesContract } from "./contract_files.ts";
+import { sendersContract } from "./contract_senders.ts";
+import { socketsContract } from "./contract_sockets.ts";
+import { syncsContract } from "./contract_syncs.ts";
+
+for (const { name, native, missing } of BUILDS) {
+  describe(`native build ${name}`, () => {
+    if (native === null) {
+      test.skip(`cannot be had here: ${missing}`, () => {});
+      return;
+    }
+    test("tells what it is", () => {
+      expect(native.build).toBe(name);
+      expect(native.capabilities.crc).toMatch(/^(folding|mixed|instruction|table|javascript)$/);
+      expect(native.capabilities.wideCrc).toBe(native.capabilities.crc === "folding");
+    });
+    filesContract(native);
+    syncsContract(native);
+    socketsContract(native);
+    sendersContract(native);
+    bytesContract(native);
+  });
+}

@@ -1,0 +1,165 @@
+/**
+ * Small answers to many connections, which leave together: each reader gets its own bytes, whole, in order and then
+ * the end of the stream, however slowly it reads.
+ */
+import { afterAll, expect, test } from "bun:test";
+import { SOCKET_CLOSED } from "../../../../engine/io/net.ts";
+import type { Socket, SocketHandler } from "../../../../engine/io/net.ts";
+import { SystemNet } from "../../../../engine/io/net_system.ts";
+import { loadNative } from "../../../../native/native.ts";
+import type { Native } from "../../../../native/native.ts";
+import type { SendRing } from "../../../../native/send_ring.ts";
+
+const native = loadNative();
+const probe = native.openSendRing();
+probe?.close();
+
+const READERS = 8;
+const TOTAL_BYTES = 1_500_000;
+
+const seen = { calls: 0, missed: 0 };
+
+/** Counts what leaves by the ring, and what does not leave whole. */
+function watched(): Native {
+  const openSendRing = (): SendRing | null => {
+    const ring = native.openSendRing();
+    if (ring === null) return null;
+    const send = (bytes: Uint8Array, jobs: Int32Array, count: number): number => {
+      const missed = ring.send(bytes, jobs, count);
+      seen.calls++;
+      seen.missed += missed;
+      return missed;
+    };
+    return { send, close: () => ring.close() } as unknown as SendRing;
+  };
+  return new Proxy(native, {
+    get(target, key) {
+      if (key === "openSendRing") return openSendRing;
+      const value = Reflect.get(target, key, target) as unknown;
+      return typeof value === "function" ? (value as () => unknown).bind(target) : value;
+    },
+  });
+}
+
+/** Byte `index` of what reader `of` is sent. */
+const byteAt = (of: number, index: number): number => (index * 31 + (index >>> 8) + of * 7) % 251;
+
+/** Writes answers of all sizes, one in a turn, and goes on when there is room; then `last`. */
+class Answering implements SocketHandler {
+  readonly isReceiving = false;
+  readonly missingBytes = 0;
+  readonly #socket: Socket;
+  readonly #last: (socket: Socket) => void;
+  #reader = -1;
+  #sent = 0;
+  #isBlocked = false;
+
+  constructor(socket: Socket, last: (socket: Socket) => void) {
+    this.#socket = socket;
+    this.#last = last;
+  }
+
+  /** The peer says who it is. */
+  onData(bytes: Uint8Array): void {
+    this.#reader = bytes[0]!;
+    this.#next();
+  }
+
+  onWritable(): void {
+    if (this.#isBlocked) this.#next();
+  }
+
+  onEnd(): void {
+    this.#socket.close();
+  }
+
+  onClose(): void {}
+
+  #next(): void {
+    this.#isBlocked = false;
+    if (this.#sent === TOTAL_BYTES) return this.#last(this.#socket);
+    const length = Math.min(1 + (this.#sent * 13) % 17_000, TOTAL_BYTES - this.#sent);
+    const bytes = Uint8Array.from({ length }, (_, index) => byteAt(this.#reader, this.#sent + index));
+    const taken = this.#socket.write(bytes, 0, length);
+    if (taken === SOCKET_CLOSED) return;
+    this.#sent += taken;
+    this.#isBlocked = taken < length;
+    if (!this.#isBlocked) setImmediate(() => this.#next());
+  }
+}
+
+/** How the reader's stream ended, and the first byte that was wrong (-1: none). */
+async function read(port: number, reader: number): Promise<{ have: number; wrong: number; end: string }> {
+  const done = Promise.withResolvers<string>();
+  let have = 0;
+  let wrong = -1;
+  let chunks = 0;
+  await Bun.connect({
+    hostname: "127.0.0.1",
+    port,
+    allowHalfOpen: true,
+    socket: {
+      open: (socket) => void socket.write(Uint8Array.of(reader)),
+      data(socket, bytes) {
+        for (const byte of bytes) {
+          if (byte !== byteAt(reader, have) && wrong < 0) wrong = have;
+          have++;
+        }
+        if (reader % 2 === 1 || ++chunks % 4 > 0) return;
+        socket.pause();
+        setTimeout(() => socket.resume(), 3);
+      },
+      end(socket) {
+        done.resolve("end");
+        socket.end();
+      },
+      error: (_, error) => done.resolve(error.message),
+      close: () => done.resolve("closed"),
+    },
+  });
+  return { end: await done.promise, have, wrong };
+}
+
+const net = new SystemNet(watched());
+const buffers = { sendBytes: 8192, receiveBytes: -1 };
+
+for (const how of ["end", "close"] as const) {
+  test(`every reader has all of it when the broker then calls ${how}`, async () => {
+    const accept = (socket: Socket) => new Answering(socket, (own) => own[how]());
+    const listener = net.listen({ host: "127.0.0.1", port: 0, buffers, accept });
+    const readers = Array.from({ length: READERS }, (_, reader) => read(listener.port, reader));
+    const results = await Promise.all(readers);
+    listener.stop();
+    expect(results).toEqual(results.map(() => ({ end: "end", have: TOTAL_BYTES, wrong: -1 })));
+  });
+}
+
+test("whoever goes away in the middle disturbs nobody", async () => {
+  const accept = (socket: Socket) => new Answering(socket, (own) => own.end());
+  const listener = net.listen({ host: "127.0.0.1", port: 0, buffers, accept });
+  const leaving = Array.from({ length: 40 }, async (_, index) => {
+    const gone = Promise.withResolvers<void>();
+    let chunks = 0;
+    await Bun.connect({
+      hostname: "127.0.0.1",
+      port: listener.port,
+      socket: {
+        open: (socket) => void socket.write(Uint8Array.of(100)),
+        data: (socket) => void (++chunks > index && socket.terminate()),
+        close: () => gone.resolve(),
+      },
+    });
+    return gone.promise;
+  });
+  const readers = Array.from({ length: READERS }, (_, reader) => read(listener.port, reader));
+  const results = await Promise.all(readers);
+  await Promise.all(leaving);
+  listener.stop();
+  expect(results).toEqual(results.map(() => ({ end: "end", have: TOTAL_BYTES, wrong: -1 })));
+});
+
+afterAll(() => {
+  if (probe === null) return;
+  expect(seen.calls).toBeGreaterThan(0);
+  expect(seen.missed).toBeGreaterThan(0);
+});

@@ -1,0 +1,75 @@
+/**
+ * Every API in every version with an authorizer: with just the rights that it needs its answer is the one that a
+ * client without limits gets; with all rights but one it is refused, and changes nothing.
+ */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import type { Client } from "../../../../engine/client/client.ts";
+import { planAclCreation, planAclDeletion } from "../../../../engine/metadata/acls.ts";
+import type { Acl } from "../../../../engine/model/acl.ts";
+import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { NEEDS, allBut, codesIn, justEnough, needsOf } from "../../../support/broker/access_needs.ts";
+import { ask, servedVersions, startVersionWorld } from "../../../support/broker/version_cases.ts";
+import type { Value, VersionWorld } from "../../../support/broker/version_cases.ts";
+
+const EVERY_ACL = {
+  resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null, hostFilter: null,
+  operation: 1, permissionType: 1,
+};
+
+/** Where the answer differs from that of a broker without an authorizer. */
+const WITH_AUTHORIZER: Record<string, (answer: Value) => void> = {
+  DescribeAcls: (answer) => expect(answer["errorCode"]).toBe(ErrorCode.NONE),
+  CreateAcls: (answer) => expect(answer["results"]).toMatchObject([{ errorCode: ErrorCode.NONE }]),
+  DeleteAcls: (answer) => expect((answer["filterResults"] as Value[])[0]!["matchingAcls"]).not.toEqual([]),
+};
+
+/** What is left when everything is left out. */
+const HIDDEN: Record<string, (answer: Value) => unknown> = {
+  ListGroups: ({ groups }) => groups,
+  DescribeLogDirs: ({ results }) => results,
+};
+
+let world: VersionWorld;
+let client: Client;
+
+beforeAll(async () => {
+  world = await startVersionWorld({ "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer" });
+  client = await world.running.connect();
+});
+
+afterAll(async () => {
+  client.close();
+  await world.running.stop();
+});
+
+async function setAcls(acls: readonly Acl[]): Promise<void> {
+  const { store } = world.running;
+  await store.change((context) => planAclDeletion(context, [EVERY_ACL]));
+  await store.change((context) => planAclCreation(context, acls));
+}
+
+test("the needs of every API are known", () => {
+  expect(Object.keys(NEEDS).sort()).toEqual([...new Set(servedVersions().map(([name]) => name))].sort());
+});
+
+describe("rights for", () => {
+  for (const [name, version, api] of servedVersions()) {
+    test(`${name} ${version}`, async () => {
+      if (client.isLost) client = await world.running.connect();
+      const one = world.cases[name]!;
+      const needs = needsOf(name, version);
+      for (const need of needs) {
+        if (need.code === undefined) continue;
+        await setAcls(allBut(need));
+        const answer = await ask(client, api, version, one.request(version));
+        if (need.code === null) expect(HIDDEN[name]!(answer)).toEqual([]);
+        else if (!codesIn(answer).has(need.code)) expect({ need, answer }).toBeNull();
+      }
+      await setAcls(justEnough(needs, version));
+      const answer = await ask(client, api, version, one.request(version));
+      const check = WITH_AUTHORIZER[name];
+      if (check === undefined) one.check(answer, version);
+      else check(answer);
+    });
+  }
+});

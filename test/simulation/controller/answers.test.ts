@@ -1,0 +1,74 @@
+/** The active controller on a simulated quorum of three: what it answers, and when. */
+import { expect, test } from "bun:test";
+import { Controller } from "../../../engine/controller/controller.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { featureLevelRecord } from "../../../engine/metadata/image_records.ts";
+import { KNOWN_FEATURES } from "../../../engine/metadata/known_features.ts";
+import { planCreateTopics } from "../../../engine/metadata/plan_topics.ts";
+import { BrokerConfig } from "../../../engine/model/broker_config.ts";
+import { ErrorCode } from "../../../engine/model/error_code.ts";
+import type { Offset } from "../../../engine/model/offsets.ts";
+import { CLUSTER_ID, Quorum } from "../quorum/voters.ts";
+import { directoryOf } from "../../support/clusters.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
+
+const NEVER = 1e9;
+
+/** With two brokers in service. */
+function active(idleMs = 0) {
+  const quorum = new Quorum().start();
+  const [{ world }, leader, clock] = [quorum, quorum.leader(), new ManualClock()];
+  const metadata = leader.led!;
+  world.wait(metadata.append([featureLevelRecord("metadata.version", 30)]));
+  const controller = new Controller({
+    metadata, clock, clusterId: CLUSTER_ID, configOf: () => BrokerConfig.defaults(), random: world.random("controller"),
+    logger: SILENT_LOGGER, settings: { sessionMs: NEVER, balanceMs: null, uncleanMs: NEVER, idleMs },
+  });
+  controller.start();
+  const beat = (brokerId: number, more = {}) => world.wait(controller.heartbeat({
+    brokerId, brokerEpoch: metadata.latest.brokers.get(brokerId)!.epoch, metadataOffset: NEVER as Offset,
+    wantsFence: false, wantsShutdown: false, ...more,
+  }));
+  for (const brokerId of [1, 2]) {
+    world.wait(controller.registerBroker({
+      brokerId, clusterId: CLUSTER_ID, incarnationId: directoryOf(brokerId), endpoints: [], features: KNOWN_FEATURES,
+      rack: null, logDirs: [directoryOf(brokerId)], previousEpoch: -1,
+    }));
+    beat(brokerId);
+  }
+  const create = (name: string) => controller
+    .change((context) => planCreateTopics(context, [{ name, numPartitions: 2, replicationFactor: 2, assignments: [], configs: [] }]))
+    .then(({ results }) => results[0]!.errorCode, (error: { errorCode: ErrorCode }) => error.errorCode);
+  return { beat, clock, create, leader, metadata, quorum, world };
+}
+
+test("a topic that never reaches a majority is not said to exist", () => {
+  const { create, leader, quorum, world } = active();
+  expect(world.wait(Promise.all([create("a"), create("a")]))).toEqual([ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS]);
+  for (const node of quorum.nodes) if (node !== leader) node.powerOff();
+  expect(world.wait(Promise.all([create("b"), create("b")]))).toEqual([ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_CONTROLLER]);
+});
+
+test("a broker gets no replicas while it stops, but afterwards", () => {
+  const { beat, create, world } = active();
+  world.wait(create("led"));
+  expect(beat(2, { wantsShutdown: true }).shouldShutDown).toBe(false);
+  expect(world.wait(create("a"))).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
+  expect(beat(2, { wantsShutdown: true }).shouldShutDown).toBe(true);
+  expect(world.wait(create("a"))).toBe(ErrorCode.NONE);
+});
+
+test("a broker gets no replicas while all its directories are cordoned", () => {
+  const { beat, create, world } = active();
+  beat(2, { cordonedDirectories: [directoryOf(2)] });
+  expect(world.wait(create("a"))).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
+  beat(2, { cordonedDirectories: [] });
+  expect(world.wait(create("a"))).toBe(ErrorCode.NONE);
+});
+
+test.each([[0, 0], [500, 2]])("with metadata.max.idle.interval.ms=%d a second has %d empty records", (idleMs, count) => {
+  const { clock, metadata, world } = active(idleMs);
+  const before = metadata.latest.position.offset;
+  void clock.advance(1_000);
+  expect(world.wait(metadata.settled()).position.offset - before).toBe(count);
+});

@@ -1,0 +1,88 @@
+/** What a voter answers to odd requests, and what becomes of one whose disk refuses. */
+import { describe, expect, test } from "bun:test";
+import { METADATA_TOPIC_ID, ZERO_UUID } from "../../../engine/base/uuid.ts";
+import { ErrorCode } from "../../../engine/model/error_code.ts";
+import type { QuorumRequests } from "../../../engine/quorum/quorum_requests.ts";
+import { numberedId } from "../../support/images.ts";
+import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
+
+const quorum = new Quorum().start();
+const leader = quorum.leader();
+const follower = quorum.nodes.find((node) => node !== leader)!;
+const { epoch } = leader;
+const wait = <Value>(answer: Value | Promise<Value>) => quorum.world.wait(Promise.resolve(answer), 5000);
+
+const ballot = {
+  partitionIndex: 0, replicaEpoch: epoch, replicaId: follower.id, replicaDirectoryId: follower.directoryId,
+  voterDirectoryId: ZERO_UUID, lastOffsetEpoch: 0, lastOffset: 0, preVote: false,
+};
+
+function vote(change: Partial<typeof ballot>, clusterId: string | null = CLUSTER_ID, topicName = "__cluster_metadata"): object {
+  const topics = [{ topicName, partitions: [{ ...ballot, ...change }] }];
+  const answer = wait(leader.voter!.requests.vote({ clusterId, voterId: leader.id, topics }, 2));
+  const part = answer.topics[0]?.partitions[0];
+  return { whole: answer.errorCode, part: part?.errorCode ?? null, isGranted: part?.voteGranted ?? null };
+}
+
+describe("a request to vote", () => {
+  test("of another cluster or another log is refused as a whole", () => {
+    expect(vote({}, "another")).toEqual({ whole: ErrorCode.INCONSISTENT_CLUSTER_ID, part: null, isGranted: null });
+    expect(vote({}, CLUSTER_ID, "orders")).toEqual({ whole: ErrorCode.INVALID_REQUEST, part: null, isGranted: null });
+  });
+
+  test.each([
+    ["of the past", { replicaEpoch: epoch - 1, preVote: true }, ErrorCode.FENCED_LEADER_EPOCH],
+    ["with a log of the future", { lastOffsetEpoch: epoch }, ErrorCode.INVALID_REQUEST],
+    ["with half a place", { lastOffset: -1 }, ErrorCode.INVALID_REQUEST],
+    ["of nobody", { replicaId: -1 }, ErrorCode.INVALID_REQUEST],
+    ["meant for another disk", { voterDirectoryId: numberedId(1) }, ErrorCode.INVALID_VOTER_KEY],
+    ["beside the leader", {}, ErrorCode.NONE],
+  ])("%s gets no vote", (_, change, errorCode) => {
+    expect(vote(change)).toEqual({ whole: ErrorCode.NONE, part: errorCode, isGranted: false });
+  });
+});
+
+describe("a fetch", () => {
+  const place = { partition: 0, currentLeaderEpoch: epoch, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 0 };
+  const fetch = (node: typeof leader, change: Partial<typeof place>, maxWaitMs = 0) => {
+    const request = {
+      clusterId: CLUSTER_ID, replicaId: -1, replicaState: { replicaId: 9, replicaEpoch: -1 }, maxWaitMs, minBytes: 0, maxBytes: 1 << 20,
+      isolationLevel: 0, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: "",
+      topics: [{ topic: "", topicId: METADATA_TOPIC_ID, partitions: [{ ...place, ...change, logStartOffset: -1, replicaDirectoryId: numberedId(9), highWatermark: 0 }] }],
+    };
+    const answer = wait(node.voter!.requests.fetch(request as Parameters<QuorumRequests["fetch"]>[0], 18));
+    return { ...answer.responses[0]!.partitions[0]!, nodeEndpoints: answer.nodeEndpoints };
+  };
+
+  test("is answered by the leader alone; the others name it", () => {
+    expect(fetch(leader, {}).errorCode).toBe(ErrorCode.NONE);
+    expect(fetch(leader, {}).records!.length).toBeGreaterThan(0);
+    expect(fetch(follower, {})).toMatchObject({
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: leader.id, leaderEpoch: epoch },
+      nodeEndpoints: [{ nodeId: leader.id, host: leader.name, port: 9093 }],
+    });
+  });
+
+  test("of another epoch is told the right one", () => {
+    expect(fetch(leader, { currentLeaderEpoch: epoch - 1 }).errorCode).toBe(ErrorCode.FENCED_LEADER_EPOCH);
+    expect(fetch(leader, { currentLeaderEpoch: epoch + 1 }).errorCode).toBe(ErrorCode.UNKNOWN_LEADER_EPOCH);
+    expect(fetch(leader, { lastFetchedEpoch: epoch + 1 }).errorCode).toBe(ErrorCode.INVALID_REQUEST);
+  });
+
+  test("behind another log is told where it parts", () => {
+    expect(fetch(leader, { fetchOffset: 1000, lastFetchedEpoch: epoch }).divergingEpoch).toMatchObject({ epoch });
+  });
+});
+
+test("a voter whose disk refuses says so and votes no more; the others go on", () => {
+  const three = new Quorum({ seed: 5 }).start();
+  const first = three.leader();
+  first.disk.plan = ({ kind }) => (kind === "sync" ? "EIO" : "go");
+  const written = first.led!.append([setting("1")]);
+  expect(() => three.world.wait(written, 5000)).toThrow("not the active controller any more");
+  expect(() => three.world.wait(first.voter!.failed, 1000)).toThrow("EIO");
+  three.until(() => three.nodes.some((node) => node !== first && node.led !== null), "another one leads");
+  const second = three.nodes.find((node) => node.led !== null)!;
+  three.world.wait(second.led!.append([setting("2")]));
+  expect(second.value()).toBe("2");
+});

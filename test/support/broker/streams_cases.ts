@@ -1,0 +1,51 @@
+/** What is asked of the APIs of streams groups in each of their versions. */
+import { expect } from "bun:test";
+import { ErrorCode } from "../../../engine/model/error_code.ts";
+import { topologyOf } from "../group/streams/topologies.ts";
+import type { MembershipCase } from "./membership_cases.ts";
+
+const GROUP = "every-stream";
+
+/** Lives of members are told in test/unit/server/coordinators/group/streams. */
+export function streamsCases(topic: string): Record<string, MembershipCase> {
+  return {
+    StreamsGroupHeartbeat: {
+      request: () => ({
+        groupId: GROUP,
+        memberId: "own-id",
+        memberEpoch: 0,
+        endpointInformationEpoch: 0,
+        rebalanceTimeoutMs: 60_000,
+        processId: "process",
+        topology: topologyOf({ reads: [topic] }),
+      }),
+      check(answer) {
+        expect(answer).toMatchObject({
+          errorCode: ErrorCode.NONE,
+          memberId: "own-id",
+          memberEpoch: 1,
+          heartbeatIntervalMs: 5000,
+          status: [{ statusCode: 5 }],
+          activeTasks: [],
+        });
+      },
+    },
+    StreamsGroupDescribe: {
+      request: () => ({ groupIds: [GROUP, "nowhere"], includeAuthorizedOperations: true }),
+      check(answer) {
+        expect(answer["groups"]).toMatchObject([
+          {
+            groupId: GROUP,
+            errorCode: ErrorCode.NONE,
+            groupState: "Assigning",
+            groupEpoch: 2,
+            assignmentEpoch: 1,
+            topology: { epoch: 0, subtopologies: [{ subtopologyId: "0", sourceTopics: [topic] }] },
+            members: [{ memberId: "own-id", memberEpoch: 1, processId: "process" }],
+          },
+          { groupId: "nowhere", errorCode: ErrorCode.GROUP_ID_NOT_FOUND },
+        ]);
+      },
+    },
+  };
+}

@@ -1,0 +1,89 @@
+/** The README and the pages of docs/, and a folder in which their commands run as in a fresh clone. */
+import { mkdirSync, mkdtempSync, readFileSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { hasProgram, Program, run } from "../programs/process.ts";
+
+export const ROOT = join(import.meta.dir, "../../..");
+/** Only against hanging, as all limits here. */
+const READY_TIMEOUT_MS = 180_000;
+export const PAGE_TIMEOUT_MS = 900_000;
+/** Ends the programs of a block as well, which a signal to the shell would not. */
+const SHELL = ["timeout", "240", "/bin/sh", "-e", "-c"];
+
+const MISSING = ["node", "npm", "npx", "timeout"].filter((name) => !hasProgram(name));
+/** Null: the commands of a page can run on this machine. */
+export const WHY_NOT = MISSING.length === 0 ? null : `no ${MISSING.join(", ")}`;
+
+export interface Block {
+  readonly text: string;
+  /** The comment before it says that the broker is stopped by now. */
+  readonly isAfterStop: boolean;
+}
+
+const STOP = "<!-- test: stop the broker -->";
+
+export function readPage(path: string): string {
+  return readFileSync(join(ROOT, path), "utf8");
+}
+
+export function blocksOf(page: string, language: string): Block[] {
+  const blocks = page.matchAll(/^(<!-- .* -->\n\n)?```(\w+)\n([^]*?)^```$/gm);
+  return [...blocks]
+    .filter((match) => match[2] === language)
+    .map((match) => ({ text: match[3]!, isAfterStop: match[1]?.trim() === STOP }));
+}
+
+/** A folder that looks like the clone, with nothing of the clone's own in the way. */
+export function makeClone(): string {
+  const folder = mkdtempSync(join(tmpdir(), "millrace-docs-"));
+  for (const name of ["package.json", "engine", "native"]) symlinkSync(join(ROOT, name), join(folder, name));
+  // The name by which a program imports it. Of npx nothing is left behind in the user's cache.
+  mkdirSync(join(folder, "program/node_modules"), { recursive: true });
+  symlinkSync(ROOT, join(folder, "program/node_modules/millrace"));
+  return folder;
+}
+
+/** Blocks rely on the default port; here it may be in use. */
+export function onPort(text: string, port: string): string {
+  const address = `--bootstrap-server 127.0.0.1:${port}`;
+  return text
+    .replaceAll(/npx millrace (produce|consume|topics|groups|configs)/g, `npx millrace $1 ${address}`)
+    .replaceAll("127.0.0.1:9092", `127.0.0.1:${port}`);
+}
+
+/**
+ * Runs every `sh` block of a page in order, as a reader would: `npm start` in a terminal of its own, until a
+ * comment says that the broker is stopped. Returns what each of the others printed, by its last line.
+ */
+export async function runPage(path: string, folder: string): Promise<ReadonlyMap<string, string>> {
+  const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
+  const outputs = new Map<string, string>();
+  let broker: Program | null = null;
+  let port = "";
+  for (const { text, isAfterStop } of blocksOf(readPage(path), "sh")) {
+    if (isAfterStop && broker !== null) {
+      if (await broker.stop() !== 0) throw new Error(`the broker did not stop cleanly:\n${broker.output}`);
+      broker = null;
+    }
+    if (text.startsWith("npm start")) {
+      const [, ...given] = text.trim().split(" -- ");
+      const more = given.flatMap((args) => args.split(" "));
+      broker = Program.start(["npm", "start", "--", ...more, "--port", "0"], { cwd: folder, env });
+      port = (await broker.waitFor(/ready on 127\.0\.0\.1:(\d+)/, READY_TIMEOUT_MS))[1]!;
+      outputs.set(text.trim(), broker.output);
+      continue;
+    }
+    if (text.startsWith("kcat") && !hasProgram("kcat")) {
+      console.error(`skipped: a block of ${path}: no kcat on this machine`);
+      continue;
+    }
+    const result = await run([...SHELL, onPort(text, port)], { cwd: folder, env });
+    if (result.code !== 0 || result.stderr.includes("millrace:")) {
+      throw new Error(`${path}: exit code ${result.code}\n${text}\n${result.stdout}\n${result.stderr}\n${broker?.output}`);
+    }
+    outputs.set(text.trim().split("\n").at(-1)!, result.stdout);
+  }
+  await broker?.stop();
+  return outputs;
+}

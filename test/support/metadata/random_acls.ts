@@ -1,0 +1,68 @@
+/** ACLs and questions by chance: few names, so that rules meet; and a plain judge of them, written from Kafka's rules. */
+import type { Acl } from "../../../engine/model/acl.ts";
+import type { Chance } from "../chance.ts";
+
+const NAMES = ["a", "ab", "abc", "abd", "b", "ba", "*", "*a", "a*", "kafka-cluster", "é", "ab-c"];
+const PRINCIPALS = ["User:alice", "User:bob", "User:*", "Group:alice", "User:a:b"];
+const HOSTS = ["*", "10.0.0.1", "10.0.0.2", "0:0:0:0:0:0:0:1"];
+
+export interface Question {
+  readonly resourceType: number;
+  readonly name: string;
+  readonly principal: string;
+  readonly host: string;
+  readonly operation: number;
+}
+
+export function randomAcl(chance: Chance): Acl {
+  return {
+    resourceType: 2 + chance.below(3),
+    resourceName: chance.one(NAMES),
+    patternType: 3 + chance.below(2),
+    principal: chance.one(PRINCIPALS),
+    host: chance.one(HOSTS),
+    operation: chance.is(0.2) ? 2 : 3 + chance.below(13),
+    permissionType: chance.is(0.3) ? 2 : 3,
+  };
+}
+
+export function randomQuestion(chance: Chance): Question {
+  return {
+    resourceType: 2 + chance.below(3),
+    name: chance.one(NAMES),
+    principal: chance.one(PRINCIPALS.filter((principal) => principal !== "User:*")),
+    host: chance.one(HOSTS.slice(1)),
+    operation: 3 + chance.below(13),
+  };
+}
+
+const IMPLIED: Readonly<Record<number, readonly number[]>> = { 8: [8, 3, 4, 6, 7], 10: [10, 11] };
+
+/** One ACL after the other, for one operation. */
+export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl = false): boolean {
+  const about = acls.filter(({ patternType, resourceName, resourceType }) => resourceType === asked.resourceType &&
+    (patternType === 4 ? asked.name.startsWith(resourceName) : resourceName === asked.name || resourceName === "*"));
+  if (about.length === 0) return isAllowedWithoutAcl;
+  const ofAsker = about.filter(({ host, principal }) =>
+    (principal === "User:*" || principal === asked.principal) && (host === "*" || host === asked.host));
+  const isDenied = ofAsker.some(({ operation, permissionType }) =>
+    permissionType === 2 && (operation === 2 || operation === asked.operation));
+  const enough = IMPLIED[asked.operation] ?? [asked.operation];
+  return !isDenied && ofAsker.some(({ operation, permissionType }) =>
+    permissionType === 3 && (operation === 2 || enough.includes(operation)));
+}
+
+/** Whether there is a resource, be it of any name, with which the asker may do it (KIP-679), as Kafka finds it. */
+export function judgeAny(acls: readonly Acl[], asked: Question): boolean {
+  if (judge(acls, { ...asked, name: "hardcode" })) return true;
+  const own = acls.filter(({ host, operation, principal, resourceType }) => resourceType === asked.resourceType &&
+    (principal === "User:*" || principal === asked.principal) && (host === "*" || host === asked.host) &&
+    (operation === 2 || operation === asked.operation));
+  const [denied, allowed] = [2, 3].map((permission) => own.filter(({ permissionType }) => permissionType === permission));
+  const isEvery = ({ patternType, resourceName }: Acl) => patternType === 3 && resourceName === "*";
+  if (denied!.some(isEvery)) return false;
+  if (allowed!.some(isEvery)) return true;
+  return allowed!.some((acl) => !denied!.some((other) => other.patternType === 4
+    ? acl.resourceName.startsWith(other.resourceName)
+    : acl.patternType === 3 && acl.resourceName === other.resourceName));
+}

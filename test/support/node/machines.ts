@@ -1,0 +1,132 @@
+/** Nodes as users start them: by flags, each with a directory and two ports of its own. */
+import { afterAll } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { aclsCommand } from "../../../engine/cli/acls.ts";
+import { clusterCommand } from "../../../engine/cli/cluster.ts";
+import { parseCommand } from "../../../engine/cli/command.ts";
+import { configsCommand } from "../../../engine/cli/configs.ts";
+import { featuresCommand } from "../../../engine/cli/features.ts";
+import { quorumCommand } from "../../../engine/cli/quorum.ts";
+import { topicsCommand } from "../../../engine/cli/topics.ts";
+import type { DescribedQuorum } from "../../../engine/client/described_quorum.ts";
+import { MAIN, millrace } from "../cli/harness.ts";
+import type { Outcome } from "../cli/harness.ts";
+import { Program, freePort } from "../programs/process.ts";
+import { eventually } from "./nodes.ts";
+
+export const TIMEOUT_MS = 300_000;
+
+/** A broker goes when it has said so, and heard that it may. */
+const SOON = ["broker.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
+  .flatMap((property) => ["--set", property]);
+
+/** Asked again and again: a process for each time would starve the nodes. */
+const IN_PROCESS = [aclsCommand, clusterCommand, configsCommand, featuresCommand, quorumCommand, topicsCommand];
+
+async function runCommand(args: readonly string[], input: string): Promise<Outcome> {
+  const command = IN_PROCESS.find(({ name }) => name === args[0]);
+  if (command === undefined) return millrace(args, input);
+  const told = { out: "", error: "" };
+  const to = (stream: keyof typeof told) => (text: string | Uint8Array) => void (told[stream] += String(text));
+  const terminal = { out: to("out"), error: to("error"), drained: () => Promise.resolve(), interactive: false };
+  try {
+    const { flags, positionals } = parseCommand(command, args.slice(1));
+    return { code: await command.run(flags, positionals, terminal), ...told };
+  } catch (error) {
+    return { ...told, code: 1, error: String(error) };
+  }
+}
+
+/** The port above it is free, too: a controller takes that. */
+export function freePair(): number {
+  for (;;) {
+    const port = freePort();
+    if (freePort() === port + 1) return port;
+  }
+}
+
+export class Machine {
+  readonly port = freePair();
+  readonly address = `127.0.0.1:${this.port}`;
+  readonly dir: string;
+  /** How the product is called; and what commands need to log in. */
+  command: readonly string[] = [process.execPath, MAIN];
+  login: readonly string[] = [];
+  program: Program | null = null;
+
+  constructor(dir: string) {
+    this.dir = dir;
+  }
+
+  /** What another node is started with. */
+  get join(): string[] {
+    return ["--join", this.address];
+  }
+
+  async start(...flags: string[]): Promise<void> {
+    this.program = Program.start([...this.command, ...this.#serve(flags)]);
+    await this.program.waitFor(/^millrace ready/m, TIMEOUT_MS);
+  }
+
+  /** The exit code and the last line of a start that fails. */
+  async refusal(...flags: string[]): Promise<string> {
+    const { code, error } = await millrace(this.#serve(flags));
+    return `${code}: ${error.trim().split("\n").at(-1)}`;
+  }
+
+  #serve(flags: readonly string[]): string[] {
+    const sets = (name: string) => flags.some((flag) => flag.startsWith(`${name}=`));
+    const dir = sets("log.dirs") ? [] : ["--dir", this.dir];
+    return ["serve", ...dir, ...sets("listeners") ? [] : ["--port", String(this.port)], ...SOON, ...flags];
+  }
+
+  async loseDisk(): Promise<void> {
+    await this.program!.kill();
+    rmSync(this.dir, { recursive: true });
+  }
+
+  run(line: string, input = "") {
+    return runCommand([...line.split(" "), "-b", this.address, ...this.login], input);
+  }
+
+  async says(line: string, input = ""): Promise<string> {
+    const { code, error, out } = await this.run(line, input);
+    if (code !== 0) throw new Error(`millrace ${line}: exit ${code}\n${error}`);
+    return out;
+  }
+
+  /** Resolves to what the command prints, when that fits. */
+  async until(line: string, wanted: RegExp): Promise<string> {
+    return (await eventually(() => this.run(line), ({ out }) => wanted.test(out))).out;
+  }
+
+  untilWell(): Promise<string> {
+    return this.until("cluster", /Nothing is at risk/);
+  }
+
+  /** Resolves when exactly these nodes vote, and all of them follow. */
+  untilVoters(...ids: number[]): Promise<DescribedQuorum> {
+    return eventually(
+      async () => JSON.parse(await this.says("quorum describe --status --json")) as DescribedQuorum,
+      ({ highWatermark, voters }) => voters.every(({ logEndOffset }) => logEndOffset >= highWatermark) &&
+        Bun.deepEquals(voters.map(({ id }) => id).toSorted(), ids.toSorted()),
+    );
+  }
+}
+
+/** Makes machines for the tests of one file, and ends them afterwards. */
+export function machines(): (dir?: string) => Machine {
+  const root = mkdtempSync(join(tmpdir(), "millrace-machines-"));
+  const all: Machine[] = [];
+  afterAll(async () => {
+    await killAll(...all);
+    rmSync(root, { recursive: true, force: true });
+  });
+  return (dir = join(root, `node-${all.length}`)) => all[all.push(new Machine(dir)) - 1]!;
+}
+
+export async function killAll(...some: Machine[]): Promise<void> {
+  await Promise.all(some.flatMap(({ program }) => program?.kill() ?? []));
+}

@@ -1,0 +1,165 @@
+/** Whole nodes of one cluster, each a process of its own on free ports of this machine. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client } from "../../../engine/client/client.ts";
+import { SystemClock } from "../../../engine/io/clock.ts";
+import { systemDisk } from "../../../engine/io/disk_system.ts";
+import { SystemRandom } from "../../../engine/io/random.ts";
+import { formatDirectory } from "../../../engine/metadata/format.ts";
+import { formatProperties } from "../../../engine/model/properties.ts";
+import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../engine/wire/schema.ts";
+import { Program, freePort } from "../programs/process.ts";
+
+/** That of the foreign nodes in test/external/foreign, too. */
+export const CLUSTER_ID = "bWlsbHJhY2UtZ29sZGVuLQ";
+const MAIN = join(import.meta.dir, "../../../engine/cli/main.ts");
+/** Only against hanging. */
+const READY_MS_MAX = 300_000;
+const LOOK_MS = 20;
+
+type Role = "broker" | "controller" | "broker,controller";
+type Properties = Readonly<Record<string, string>>;
+
+/** Nobody is waited for longer than a test needs. */
+const SOON: Properties = {
+  "broker.heartbeat.interval.ms": "200",
+  "broker.session.timeout.ms": "1500",
+  "replica.lag.time.max.ms": "2000",
+  "controller.quorum.fetch.timeout.ms": "1000",
+  "controller.quorum.election.timeout.ms": "300",
+  "group.initial.rebalance.delay.ms": "0",
+};
+
+export class Nodes {
+  readonly root = mkdtempSync(join(tmpdir(), "millrace-nodes-"));
+  readonly all: ClusterNode[];
+
+  /** One node for each role; their ids count from 1. */
+  constructor(roles: readonly Role[], properties: Properties = {}) {
+    const places = roles.map((role, index) => ({ id: index + 1, role, port: freePort(), controllerPort: freePort() }));
+    const voters = places.filter(({ role }) => role.includes("controller"))
+      .map(({ controllerPort, id }) => `${id}@127.0.0.1:${controllerPort}`).join(",");
+    this.all = places.map((place) => new ClusterNode(this.root, place, {
+      "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER", ...SOON, ...properties,
+    }));
+  }
+
+  node(id: number): ClusterNode {
+    return this.all[id - 1]!;
+  }
+
+  async startAll(): Promise<void> {
+    await Promise.all(this.all.map((node) => node.start()));
+  }
+
+  async remove(): Promise<void> {
+    await Promise.all(this.all.map((node) => node.kill()));
+    rmSync(this.root, { recursive: true, force: true });
+  }
+}
+
+interface Place {
+  readonly id: number;
+  readonly role: Role;
+  readonly port: number;
+  readonly controllerPort: number;
+}
+
+export class ClusterNode {
+  readonly id: number;
+  /** For clients; of a controller alone, for other nodes. */
+  readonly port: number;
+  readonly controllerPort: number;
+  readonly dir: string;
+  readonly config: string;
+  #program: Program | null = null;
+
+  constructor(root: string, { controllerPort, id, port, role }: Place, shared: Properties) {
+    this.id = id;
+    this.controllerPort = controllerPort;
+    this.port = role === "controller" ? controllerPort : port;
+    this.dir = join(root, `node-${id}`);
+    this.config = join(root, `node-${id}.properties`);
+    const listeners = [
+      ...role.includes("broker") ? [`PLAINTEXT://127.0.0.1:${port}`] : [],
+      ...role.includes("controller") ? [`CONTROLLER://127.0.0.1:${controllerPort}`] : [],
+    ];
+    const own = { "process.roles": role, "node.id": String(id), "listeners": listeners.join(","), "log.dirs": this.dir };
+    writeFileSync(this.config, formatProperties(Object.entries({ ...shared, ...own })));
+    mkdirSync(this.dir);
+    formatDirectory({
+      disk: systemDisk({ readOnly: false }), clock: new SystemClock(), random: new SystemRandom(), dir: this.dir, nodeId: id,
+      clusterId: CLUSTER_ID,
+    });
+  }
+
+  get isRunning(): boolean {
+    return this.#program?.hasExited === false;
+  }
+
+  get pid(): number {
+    return this.#program!.pid;
+  }
+
+  get log(): string {
+    return this.#program?.output ?? "";
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.#program!.signal(signal);
+  }
+
+  /** Resolves when the cluster has taken it into service. */
+  async start(flags: readonly string[] = []): Promise<void> {
+    this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.config, ...flags]);
+    await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
+  }
+
+  async stop(): Promise<void> {
+    const code = await this.#program!.stop();
+    if (code !== 0) throw new Error(`node ${this.id} ended with ${code}\n${this.log.slice(-3_000)}`);
+  }
+
+  async kill(): Promise<void> {
+    await this.#program?.kill();
+  }
+
+  ask<Q extends Fields, S extends Fields>(
+    request: Message<Q>,
+    response: Message<S>,
+    value: InputOfFields<Q>,
+    port = this.port,
+  ): Promise<ValueOfFields<S>> {
+    return ask(port, request, response, value);
+  }
+}
+
+/** One question over a connection of its own. */
+export async function ask<Q extends Fields, S extends Fields>(
+  port: number,
+  request: Message<Q>,
+  response: Message<S>,
+  value: InputOfFields<Q>,
+): Promise<ValueOfFields<S>> {
+  const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
+  try {
+    return await client.call({ request, response }, value);
+  } finally {
+    client.close();
+  }
+}
+
+/** Asks again until the answer is as wanted; who does not answer is asked again, too. */
+export async function eventually<Answer>(
+  ask: () => Promise<Answer>,
+  isWanted: (answer: Answer) => boolean = () => true,
+): Promise<Answer> {
+  const deadline = performance.now() + READY_MS_MAX;
+  for (;;) {
+    const answer = await ask().catch((error: Error) => error);
+    if (!(answer instanceof Error) && isWanted(answer)) return answer;
+    if (performance.now() > deadline) throw new Error(`never as wanted: ${Bun.inspect(answer)}`);
+    await Bun.sleep(LOOK_MS);
+  }
+}

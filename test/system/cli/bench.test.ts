@@ -1,0 +1,142 @@
+/** `millrace bench` as a process. */
+import { describe, expect, test } from "bun:test";
+import { spawn } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { MAIN, cliWorld, millrace, printed } from "../../support/cli/harness.ts";
+
+const world = cliWorld();
+
+async function refused(...args: string[]): Promise<string> {
+  const { code, error, out } = await millrace(["bench", ...args]);
+  expect([code, out]).toEqual([1, ""]);
+  expect(error.trimEnd().split("\n").length).toBe(1);
+  return error;
+}
+
+describe("bench", () => {
+  test("prints a report, and writes a page", async () => {
+    const html = join(world.root, "report.html");
+    const out = await printed(["bench", "produce", ...world.at, "--records", "5000", "--html", html]);
+    for (const part of ["throughput", "p95", "of 20", "broker CPU", "generator", "all acknowledged", "seed 1"]) {
+      expect(out).toContain(part);
+    }
+    expect(out).toContain(`millrace bench produce ${world.at.join(" ")} --records 5000`);
+    expect(readFileSync(html, "utf8")).toStartWith("<!doctype html>");
+  });
+
+  test.skipIf(!existsSync("/dev/full"))("prints the report even when the page finds no room", async () => {
+    const args = ["--records", "100", "--html", "/dev/full"];
+    const { code, error, out } = await millrace(["bench", "produce", ...world.at, ...args]);
+    expect(out).toContain("all acknowledged");
+    expect(error).toStartWith("millrace: --html /dev/full: no space left on device");
+    expect(code).toBe(1);
+  });
+
+  test("prints JSON", async () => {
+    const args = ["--records", "100", "--batch-size", "1", "--json"];
+    const { facts, figures, result } = JSON.parse(await printed(["bench", "durable", ...world.at, ...args]));
+    expect(facts.machine.processors).toBeGreaterThan(0);
+    expect(facts.conditions.congestionControl).toMatch(/^\w+$/);
+    expect(facts.conditions.pageCacheBytes).toBeGreaterThan(0);
+    expect(figures.recordsPerSecond).toBeGreaterThan(0);
+    expect(result.check).toMatchObject({ sentRequests: 100, storedRecords: 100, problem: null });
+    expect(result.target.pid).toBe(process.pid);
+  });
+
+  test("compares a broker that it starts with one that is there", async () => {
+    // So long that even a starved broker uses up a tick of processor time, and is seen to.
+    const args = "--load produce --pairs 1 --duration 500ms --warm-up 10ms --first-warm-up 10ms --steal-max 100 " +
+      "--foreign-max 100 --slower-max 9999 --no-touch --json";
+    const there = world.at[1]!;
+    const { comparison, leads } =
+      JSON.parse(await printed(["bench", "compare", "millrace", there, ...args.split(" ")]));
+    expect(leads.recordsPerSecond).toBe("too few pairs");
+    expect(comparison.pairs).toBe(1);
+    expect(comparison.sides[0].commandLine).toContain("serve --port");
+    expect(comparison.sides[0].startMs).toBeGreaterThan(0);
+    expect(comparison.ratios.recordsPerSecond.median).toBeGreaterThan(0);
+    expect(comparison.slices[0].result.usage.brokerCpuSeconds).toBeGreaterThan(0);
+    // The floor needs a C compiler.
+    expect(comparison.floor === null).toBe(Bun.which("cc") === null);
+    if (comparison.floor !== null) expect(comparison.floorRatios[0].recordsPerSecond.median).toBeGreaterThan(0);
+    const [one, other] = comparison.slices.map((slice: { result: { target: { pid: number } } }) => slice.result.target.pid);
+    expect(one).not.toBe(other);
+  });
+});
+
+describe("Ctrl-C ends a comparison in one line and leaves nothing", () => {
+  test.each([0, 1])("when broker %p is starting", async (started) => {
+    const comparing = compareInGroup(`interrupted-${started}`);
+    while (comparing.left().length <= started) await Bun.sleep(5);
+    await comparing.interrupt();
+  });
+
+  test.skipIf(process.platform !== "linux")("when the broker was begun just now, and dies of it", async () => {
+    const comparing = compareInGroup("interrupted-at-once");
+    const children = `/proc/${comparing.pid}/task/${comparing.pid}/children`;
+    while (readFileSync(children, "utf8") === "") await Bun.sleep(1);
+    await comparing.interrupt();
+  });
+});
+
+/** Two brokers compared, in a process group of its own, as a terminal's: its brokers get the signal, too. */
+function compareInGroup(name: string) {
+  const folder = join(world.root, name);
+  mkdirSync(folder);
+  const args = [MAIN, "bench", "compare", "millrace", "millrace", "--first-warm-up", "1h"];
+  const child = spawn(process.execPath, args, { detached: true, env: { ...process.env, TMPDIR: folder } });
+  let printed = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (printed += chunk));
+  const ended = new Promise((resolve) => child.on("close", (code, signal) => resolve(code ?? signal)));
+  // Without a compiler Bun keeps things of its own there, for its TinyCC.
+  const left = () => readdirSync(folder).filter((name) => name.startsWith("millrace-"));
+  const interrupt = async () => {
+    process.kill(-child.pid!, "SIGINT");
+    process.kill(child.pid!, "SIGINT"); // npm passes on what it got
+    expect([await ended, printed, left()]).toEqual([1, "millrace: interrupted\n", []]);
+  };
+  return { pid: child.pid!, left, interrupt };
+}
+
+describe("bench refuses in one line:", () => {
+  test("a load that is none", async () => {
+    expect(await refused()).toContain("name what to measure: produce, fetch, latency, mixed, durable or compare");
+    expect(await refused("explode")).toContain("explode: name what to measure");
+    expect(await refused("produce", "fetch")).toContain('unexpected "fetch"');
+  });
+
+  test("flags of the other kind", async () => {
+    expect(await refused("produce", "--pairs", "3")).toContain("--pairs is for `millrace bench compare`");
+    expect(await refused("compare", "millrace", "kafka", "--records", "3")).toContain("--records is not for compare");
+  });
+
+  test("a comparison of what is not there", async () => {
+    expect(await refused("compare", "millrace")).toContain("name two brokers");
+    for (const name of ["other", "floor"]) {
+      expect(await refused("compare", "millrace", name)).toContain(
+        `${name}: give the address of a broker, HOST:PORT, or millrace, kafka, kfake, kfake-memory to start one; ` +
+          "the floor takes part by itself",
+      );
+    }
+    const missing = await refused("compare", "kafka", "127.0.0.1:1", "--kafka-libs", world.root);
+    expect(missing).toMatch(/no kafka_2\.13 jar in .*--kafka-libs|there is no java/);
+    const volatile = await refused("compare", "kfake-memory", "millrace", "--load", "durable");
+    expect(volatile).toContain("only in memory");
+    expect(await refused("compare", "127.0.0.1:1", "millrace")).toContain("no broker answers at 127.0.0.1:1");
+  });
+
+  test("a broker that is not there", async () => {
+    const page = join(world.root, "unused.html");
+    const error = await refused("fetch", "-b", "127.0.0.1:1", "--html", page);
+    expect(error).toContain("no broker answers at 127.0.0.1:1");
+    expect(existsSync(page)).toBe(false);
+  });
+
+  test("a page that cannot be written, before anything is measured", async () => {
+    const page = join(world.root, "missing", "page.html");
+    // No broker is there, and nobody has looked.
+    expect(await refused("produce", "-b", "127.0.0.1:1", "--html", page)).toContain(`--html ${page}: no such file`);
+    expect(await refused("compare", "127.0.0.1:1", "127.0.0.1:1", "--html", page)).toContain(`--html ${page}: no such file`);
+  });
+});

@@ -1,0 +1,45 @@
+/** A node made by `millrace secure` takes in only nodes whose user may be one, and opens no port to strangers. */
+import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { Client } from "../../../engine/client/client.ts";
+import { printed } from "../../support/cli/harness.ts";
+import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
+
+const machine = machines();
+const [first, second] = [machine(), machine()];
+const files = `${first.dir}-secure`;
+const CONFIG = ["--config", `${files}/server.properties`];
+
+function asAlice(password: string): string[] {
+  const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="${password}";`;
+  return [
+    ...CONFIG, ...first.join, "--set", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512",
+    "--set", `listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=${login}`,
+  ];
+}
+
+test("joining needs a login and rights on both sides", async () => {
+  await printed(["secure", files, "--host", "localhost"]);
+  first.login = second.login = ["--command-config", `${files}/client.properties`];
+  await first.start(...CONFIG, "--set", "sasl.mechanism.inter.broker.protocol=GSSAPI");
+  await first.says("configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=right]");
+  expect(await second.refusal(...first.join)).toContain("it may want TLS or a login");
+  expect(await second.refusal(...asAlice("wrong"))).toMatch(/^1: .*(credentials|password)/);
+  expect(await second.refusal(...asAlice("right"))).toContain("needs Describe and ClusterAction on the cluster");
+  await first.says("acls --add --allow-principal User:alice --cluster --operation Describe --operation ClusterAction");
+  expect(await second.refusal(...asAlice("right"))).toContain("needs Alter on the cluster");
+  expect(await second.refusal(...CONFIG, ...first.join)).toContain("that node cannot take others in: towards other nodes");
+  expect([second.dir, `${first.dir}/cluster.properties`].filter(existsSync)).toEqual([]);
+
+  await killAll(first);
+  await first.start(...CONFIG);
+  expect(await second.refusal(...CONFIG, ...first.join, "--set", "super.users=")).toContain("add User:admin to super.users");
+  await second.start(...CONFIG, ...first.join);
+  await second.says("topics --create --topic copied --replication-factor 2");
+  await second.says("produce --topic copied", "one\n");
+  // Two brokers are too few for the three replicas that groups have by default.
+  expect(await first.says("consume --topic copied --group g --from-beginning --max-messages 1")).toBe("one\n");
+  for (const port of [first.port, first.port + 1, second.port, second.port + 1]) {
+    await expect(Client.connect({ host: "127.0.0.1", port, clientId: "test" })).rejects.toThrow("is closed");
+  }
+}, TIMEOUT_MS);

@@ -1,0 +1,18 @@
+/** The types that come with the package are those of the sources. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { MODULES, makeDeclarations } from "./declarations.ts";
+
+test("the .d.ts files are what the sources declare: else run `bun test/system/packaging/declarations.ts`", () => {
+  expect(MODULES.map(({ path }) => readFileSync(path, "utf8"))).toEqual(makeDeclarations());
+});
+
+test("they need no other types than those of a browser", () => {
+  const tsc = join(import.meta.dir, "../../../node_modules/typescript/bin/tsc");
+  const options = ["--ignoreConfig", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "--types", ""];
+  const ran = Bun.spawnSync([process.execPath, tsc, ...options, ...MODULES.map(({ path }) => path)], { cwd: tmpdir() });
+  expect(ran.stdout.toString()).toBe("");
+  expect(ran.exitCode).toBe(0);
+});

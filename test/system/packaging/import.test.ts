@@ -1,0 +1,89 @@
+/** What `import "millrace"` does: under Bun, again and again with --hot, in a second thread, and elsewhere. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { requireBun } from "../../../engine/embed/bun_version.ts";
+import * as api from "../../../engine/embed/index.ts";
+import { hasProgram, Program, run } from "../../support/programs/process.ts";
+
+const ROOT = join(import.meta.dir, "../../..");
+const WAIT_MS_MAX = 120_000;
+
+const folders: string[] = [];
+afterAll(async () => {
+  await Program.killAll();
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+});
+
+/** A folder in which the package is installed, with these files. */
+function project(files: Readonly<Record<string, string>>): string {
+  const folder = mkdtempSync(join(tmpdir(), "millrace-import-"));
+  folders.push(folder);
+  mkdirSync(join(folder, "node_modules"));
+  symlinkSync(ROOT, join(folder, "node_modules/millrace"));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  return folder;
+}
+
+describe("under bun --hot", () => {
+  const program = (round: string, port: number): string => `
+    import { KafkaError, openLog, startBroker } from "millrace";
+    const log = await openLog({ dir: "./data", topic: "t", flush: "os" });
+    const broker = await startBroker({ dir: "./data", port: ${port} });
+    const offset = await log.append({ value: "x" });
+    const error = await log.read({ from: 1000 }).next().catch((error) => error);
+    console.log("${round}:", offset, error instanceof KafkaError, "port", broker.port);`;
+
+  test("a program that is loaded again goes on with its log and its broker", async () => {
+    const cwd = project({ "app.ts": program("first", 0) });
+    const running = Program.start([process.execPath, "--hot", "app.ts"], { cwd });
+    const [, port] = await running.waitFor(/first: 0 true port (\d+)/, WAIT_MS_MAX);
+    writeFileSync(join(cwd, "app.ts"), program("second", 0));
+    await running.waitFor(new RegExp(`second: 1 true port ${port}\\b`), WAIT_MS_MAX);
+    // Other options for the same address: the broker of before gives it up.
+    writeFileSync(join(cwd, "app.ts"), program("third", Number(port)));
+    await running.waitFor(/third: 2|in use/, WAIT_MS_MAX);
+    await running.kill();
+  });
+});
+
+test("a second thread is told that its own process holds the directory", async () => {
+  const cwd = project({
+    "app.ts": `
+      import { openLog } from "millrace";
+      const open = () => openLog({ dir: "./data", topic: "t", flush: "os" });
+      if (Bun.isMainThread) {
+        await using log = await open();
+        const worker = new Worker(import.meta.url);
+        console.log(await new Promise((resolve) => { worker.onmessage = ({ data }) => resolve(data); }));
+        worker.terminate();
+      } else {
+        postMessage(await open().then(() => "opened", ({ code, message }) => code + " " + message));
+      }`,
+  });
+  const { stderr, stdout } = await run([process.execPath, "app.ts"], { cwd });
+  expect(stderr).toBe("");
+  expect(stdout).toMatch(/^LOCKED \.\/data is held by another thread of this process.*readOnly\n$/);
+});
+
+test("a Bun that is too old is refused, with what to do", () => {
+  for (const version of [Bun.version, "1.4.0", "1.10.0", "2.0.0"]) requireBun(version);
+  for (const version of ["1.3.14", "1.0.0"]) {
+    expect(() => requireBun(version)).toThrow(`this is ${version}: run \`bun upgrade\`, or start`);
+  }
+});
+
+describe.skipIf(!hasProgram("node"))("under Node.js", () => {
+  const names = Object.keys(api).join(", ");
+
+  test.each([
+    ["import", "app.mjs", `import { ${names} } from "millrace"; openLog();`],
+    ["require", "app.cjs", `const { openLog } = require("millrace"); openLog();`],
+  ])("%s says that millrace runs on Bun, and how to get there", async (_name, file, text) => {
+    const { code, stderr } = await run(["node", file], { cwd: project({ [file]: text }) });
+    expect(code).toBe(1);
+    expect(stderr).toContain("millrace runs on Bun (https://bun.com): start this program with `npx bun FILE`");
+    expect(stderr).not.toMatch(/^ +at /m);
+  });
+});

@@ -1,0 +1,137 @@
+/**
+ * What users write down and what clients ask for: commands with their flags, names of configs, API versions.
+ *
+ *   bun test/system/promises/surface.ts RELEASE      prints that of the release in the folder RELEASE, as JSON
+ */
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import type { Command } from "../../../engine/cli/command.ts";
+import { Client } from "../../../engine/client/client.ts";
+import { findApi } from "../../../engine/wire/apis.ts";
+import { ask } from "./asking.ts";
+import { httpSurfaceOf } from "./http_surface.ts";
+
+/** The parts of a release that know its surface: every release that is asked has them in these places. */
+type Configs = typeof import("../../../engine/model/broker_config.ts");
+type Definitions = typeof import("../../../engine/model/broker_config_table.ts");
+type TopicConfigs = typeof import("../../../engine/model/topic_config.ts");
+type GroupConfigs = typeof import("../../../engine/model/group_config.ts");
+type ClientMetrics = typeof import("../../../engine/model/client_metrics_config.ts");
+type Embedded = typeof import("../../../engine/embed/index.ts");
+
+export interface FlagUse {
+  readonly kind: "text" | "number" | "switch" | "list" | "optional";
+  readonly short?: string;
+}
+
+export interface PropertyUse {
+  /** One that the release took. */
+  readonly value: string;
+  /** "inert": taken, and nothing depends on it; "refused": only this value was taken. */
+  readonly meaning: "honoured" | "inert" | "refused";
+}
+
+export interface Surface {
+  readonly commands: Record<string, Record<string, FlagUse>>;
+  readonly properties: Record<string, PropertyUse>;
+  /** Names with a value that the release took; null where its default is none. */
+  readonly topicConfigs: Record<string, string | null>;
+  readonly groupConfigs: Record<string, string | null>;
+  readonly clientMetricsConfigs: Record<string, string | null>;
+  /** By API key: name, first and last version that ApiVersions told. */
+  readonly apis: Record<string, readonly [name: string, first: number, last: number]>;
+  /** Absent: the release served nothing over HTTP that was promised. */
+  readonly http?: readonly string[];
+}
+
+export interface ApiVersions {
+  readonly apiKeys: readonly { readonly apiKey: number; readonly minVersion: number; readonly maxVersion: number }[];
+}
+
+export const VERSIONS_REQUEST = { clientSoftwareName: "surface", clientSoftwareVersion: "1" };
+
+/** For properties without a default. */
+const SAMPLES = ["1", "x", "", "localhost:1", "PLAINTEXT://127.0.0.1:9092", "/srv/log"];
+
+export async function commandsOf(root: string): Promise<Map<string, Command>> {
+  const folder = join(root, "engine/cli");
+  const found = new Map<string, Command>();
+  for (const file of readdirSync(folder).filter((name) => /^[a-z_]+\.ts$/.test(name)).sort()) {
+    // Programs start when they are loaded.
+    if (/main\.ts$|^(bundle|compile)\.ts$/.test(file)) continue;
+    const parts = (await import(join(folder, file))) as Record<string, unknown>;
+    for (const [name, part] of Object.entries(parts)) {
+      if (!/^[a-z]\w*Command$/.test(name) || typeof part !== "object") continue;
+      const command = part as Command;
+      found.set(command.name, command);
+    }
+  }
+  return found;
+}
+
+async function propertiesOf(root: string): Promise<Surface["properties"]> {
+  const { parseBrokerConfig } = (await import(join(root, "engine/model/broker_config.ts"))) as Configs;
+  const table = (await import(join(root, "engine/model/broker_config_table.ts"))) as Definitions;
+  const found: Record<string, PropertyUse> = {};
+  for (const name of [...table.knownBrokerConfigs().keys(), ...table.REFUSED_BROKER_CONFIGS.keys()].sort()) {
+    const fallback = table.findBrokerConfig(name)?.fallback ?? null;
+    for (const value of [...(fallback === null ? [] : [fallback]), ...SAMPLES]) {
+      const { config, unknown, withoutEffect } = parseBrokerConfig(new Map([[name, value]]));
+      if (config === null || unknown.length > 0) continue;
+      const isRefused = table.REFUSED_BROKER_CONFIGS.has(name);
+      found[name] = { value, meaning: isRefused ? "refused" : withoutEffect.length > 0 ? "inert" : "honoured" };
+      break;
+    }
+    if (found[name] === undefined) throw new Error(`no value found that ${name} takes`);
+  }
+  return found;
+}
+
+export async function surfaceOf(root: string): Promise<Surface> {
+  const { TOPIC_CONFIGS } = (await import(join(root, "engine/model/topic_config.ts"))) as TopicConfigs;
+  const { GROUP_CONFIGS } = (await import(join(root, "engine/model/group_config.ts"))) as GroupConfigs;
+  const metrics = (await import(join(root, "engine/model/client_metrics_config.ts"))) as ClientMetrics;
+  const fallbacks = (table: ReadonlyMap<string, { fallback: string | null }>) =>
+    Object.fromEntries([...table].map(([name, { fallback }]) => [name, fallback]));
+  const commands = [...await commandsOf(root)].map(([name, { flags }]) => {
+    const uses = Object.entries(flags).map(([flag, { kind, short }]) =>
+      [flag, { kind, ...(short === undefined ? {} : { short }) }] as const
+    );
+    return [name, Object.fromEntries(uses)] as const;
+  });
+  return {
+    commands: Object.fromEntries(commands),
+    properties: await propertiesOf(root),
+    topicConfigs: fallbacks(TOPIC_CONFIGS),
+    groupConfigs: fallbacks(GROUP_CONFIGS),
+    clientMetricsConfigs: fallbacks(metrics.CLIENT_METRICS_CONFIGS),
+    apis: await apisOf(root),
+    http: await httpSurfaceOf(root),
+  };
+}
+
+/** What its broker tells. */
+async function apisOf(root: string): Promise<Surface["apis"]> {
+  const { startBroker } = (await import(join(root, "engine/embed/index.ts"))) as Embedded;
+  const dir = mkdtempSync(join(tmpdir(), "millrace-surface-"));
+  const broker = await startBroker({ dir, port: 0 });
+  const client = await Client.connect({ host: broker.host, port: broker.port, clientId: "surface" });
+  const told = await ask<ApiVersions>(client, "ApiVersions", VERSIONS_REQUEST);
+  client.close();
+  await broker.close();
+  rmSync(dir, { recursive: true });
+  return Object.fromEntries(told.apiKeys.map(({ apiKey, minVersion, maxVersion }) =>
+    [apiKey, [findApi(apiKey)!.name, minVersion, maxVersion]] as const
+  ));
+}
+
+if (import.meta.main) {
+  const root = resolve(process.argv[2] ?? "");
+  if (!existsSync(join(root, "engine/cli"))) throw new Error("give the folder of a release: RELEASE");
+  const lines = JSON.stringify(await surfaceOf(root), null, 1)
+    .replace(/\{\n\s+"(kind|value)": ([^\n]*)\n(?:\s+"(\w+)": ([^\n]*)\n)?\s+\}/g, (_all, ...parts: string[]) =>
+      `{ "${parts[0]}": ${parts[1]}${parts[2] === undefined ? "" : ` "${parts[2]}": ${parts[3]}`} }`)
+    .replace(/\[\n\s+(.*)\n\s+(.*)\n\s+(.*)\n\s+\]/g, "[$1 $2 $3]");
+  console.log(lines);
+}

@@ -1,0 +1,46 @@
+/** The archives that a release wrote, for the tests of one `describe`. */
+import { afterAll, beforeAll } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client } from "../../../engine/client/client.ts";
+import { startBroker } from "../../../engine/embed/index.ts";
+import { TIMELESS } from "./contents.ts";
+
+export const RELEASES = ["b466281", "4e6a637"] as const;
+
+export interface Unpacked<Found> {
+  /** For whatever else the tests make. */
+  root: string;
+  dir: string;
+  /** What the release itself found in it. */
+  found: Found;
+}
+
+export function goldenOf(release: string, file: string): string {
+  return join(import.meta.dir, `../../support/golden/millrace-${release}`, file);
+}
+
+/** Filled in before the first test. */
+export function unpacked<Found>(release: string, name: string): Unpacked<Found> {
+  const golden = {} as Unpacked<Found>;
+  beforeAll(() => {
+    golden.root = mkdtempSync(join(tmpdir(), "millrace-promised-"));
+    golden.dir = join(golden.root, name);
+    const ran = Bun.spawnSync(["tar", "-xzf", goldenOf(release, `${name}.tar.gz`), "-C", golden.root]);
+    if (!ran.success) throw new Error(ran.stderr.toString());
+    golden.found = JSON.parse(readFileSync(join(golden.root, `${name}.json`), "utf8")) as Found;
+  });
+  afterAll(() => rmSync(golden.root, { recursive: true, force: true }));
+  return golden;
+}
+
+export async function withClient<Result>(dir: string, work: (client: Client) => Promise<Result>): Promise<Result> {
+  await using broker = await startBroker({ dir, port: 0, properties: TIMELESS });
+  const client = await Client.connect({ host: broker.host, port: broker.port, clientId: "test" });
+  try {
+    return await work(client);
+  } finally {
+    client.close();
+  }
+}

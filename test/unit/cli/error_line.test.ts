@@ -1,0 +1,17 @@
+/** The line that is left of an error. */
+import { expect, test } from "bun:test";
+import { errorLine } from "../../../engine/cli/error_line.ts";
+import { DiskFault, UsageError } from "../../../engine/model/errors.ts";
+
+test.each([
+  ["ENOSPC", "no room for /srv/log/x: the disk is full. Make room and start again"],
+  ["EDQUOT", "no room for /srv/log/x: a quota is used up. Raise it and start again"],
+  ["EACCES", "not allowed to use /srv/log/x: check the owner and mode of it and of the directories above"],
+  ["EIO", "write /srv/log/x: EIO"],
+])("%s of a disk says what to do", (code, line) => {
+  expect(errorLine(new DiskFault("write", "/srv/log/x", code))).toBe(line);
+});
+
+test("what would move the cursor is shown as text", () => {
+  expect(errorLine(new UsageError("no \u001b[2J"))).toBe("no \\x1b[2J");
+});

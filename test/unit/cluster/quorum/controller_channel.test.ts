@@ -1,0 +1,35 @@
+import { expect, test } from "bun:test";
+import { type Client, ConnectionLost } from "../../../../engine/client/client.ts";
+import { ControllerChannel } from "../../../../engine/quorum/controller_channel.ts";
+import { QuorumLeader } from "../../../../engine/quorum/quorum_leader.ts";
+import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../../engine/wire/api/67_allocate_producer_ids.ts";
+import { NOW, outcomeOf } from "../../../support/log_harness.ts";
+import { ManualClock } from "../../../support/manual_clock.ts";
+
+const CALL = { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse };
+const [FROZEN, NEXT] = [{ host: "frozen", port: 1 }, { host: "next", port: 1 }];
+
+function connection(answers: boolean): Promise<Client> {
+  const answer = Promise.withResolvers<object>();
+  if (answers) answer.resolve({ errorCode: 0 });
+  const client = { isLost: false, call: () => answer.promise, close: () => answer.reject(new ConnectionLost("closed")) };
+  return Promise.resolve(client as unknown as Client);
+}
+
+test.each([
+  ["answer", () => connection(false)],
+  ["connection", () => new Promise<Client>(() => {})],
+])("a question that waits for a frozen controller's %s goes to the next one", async (_, frozen) => {
+  const clock = new ManualClock(NOW);
+  const leader = new QuorumLeader([FROZEN, NEXT], new Map());
+  const channel = new ControllerChannel({
+    clock, leader, answerMsMax: 30_000, connect: (address) => (address === NEXT ? connection(true) : frozen()),
+  });
+  leader.confirm(FROZEN);
+  const asked = channel.call(CALL, { brokerId: 1, brokerEpoch: 1 });
+  expect(await outcomeOf(asked)).toBe("pending");
+  leader.confirm(NEXT);
+  await outcomeOf(asked);
+  clock.advance(100);
+  expect(await outcomeOf(asked)).toBe("done");
+});

@@ -1,0 +1,39 @@
+/** Topics that applications need: created once, told about when they cannot be, and tried again later. */
+import { expect, test } from "bun:test";
+import { InternalTopics } from "../../../../../../engine/group/streams/internal_topics.ts";
+import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
+import type { CreatedTopic } from "../../../../../../engine/metadata/plan_topics.ts";
+import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/model/errors.ts";
+import { ManualClock } from "../../../../../support/manual_clock.ts";
+import { settle } from "../../../../../support/group/consumer/stage.ts";
+
+const topics = ["a", "b"].map((name) => ({ name, partitions: 1, replicationFactor: 0, topicConfigs: [] }));
+
+test("a topic that is refused is named with the reason, in whatever order the answers come", async () => {
+  const asked: string[][] = [];
+  const clock = new ManualClock();
+  const internal = new InternalTopics((requests) => {
+    asked.push(requests.map(({ name }) => name));
+    const answers = requests.map(({ name }) => ({
+      name, errorCode: name === "a" ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE, errorMessage: "not here",
+    }));
+    return Promise.resolve(answers.reverse() as unknown as CreatedTopic[]);
+  }, clock, SILENT_LOGGER);
+  expect(internal.ensure(topics, 1000)).toBeNull();
+  // They are under way.
+  expect(internal.ensure(topics, 1000)).toBeNull();
+  await settle();
+  expect(internal.ensure(topics.slice(0, 1), 1000)).toBe("a (not here)");
+  clock.advance(1000);
+  expect(internal.ensure(topics.slice(0, 1), 1000)).toBeNull();
+  expect(asked).toEqual([["a", "b"], ["a"]]);
+});
+
+test("a controller that does not answer is a reason, too", async () => {
+  const refusal = new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "no controller answers");
+  const internal = new InternalTopics(() => Promise.reject(refusal), new ManualClock(), SILENT_LOGGER);
+  internal.ensure(topics, 1000);
+  await settle();
+  expect(internal.ensure(topics, 1000)).toBe("a (no controller answers), b (no controller answers)");
+});

@@ -1,0 +1,37 @@
+import { expect, test } from "bun:test";
+import { ReplicationThrottle } from "../../../../engine/broker/replication_throttle.ts";
+
+function throttled(replicas: string, rate: string | null = "1000") {
+  const world = { nowMs: 0, rate };
+  const store = {
+    nodeId: 1,
+    config: { effectiveText: () => world.rate },
+    image: { configs: () => new Map([["leader.replication.throttled.replicas", replicas]]) },
+  };
+  const throttle = new ReplicationThrottle(store as never, { monotonicMs: () => world.nowMs } as never);
+  const partition = (index: number) => ({ topic: "moved", index, traffic: { replicationBytesOut: 0 }, leadership: { isr: [1, 2] } }) as never;
+  return { throttle, partition, world };
+}
+
+test("a follower that is not in sync waits when more was sent than the rate allows", () => {
+  const { partition, throttle, world } = throttled("0:1,1:2");
+  throttle.sent(partition(0), 3_000);
+  expect(throttle.holdsBack(partition(0), 3)).toBe(true);
+  expect(throttle.holdsBack(partition(0), 2)).toBe(false); // in sync
+  expect(throttle.holdsBack(partition(1), 3)).toBe(false); // only where broker 2 leads
+  world.nowMs = 2_000;
+  expect(throttle.holdsBack(partition(0), 3)).toBe(false);
+});
+
+test("another rate is in force at once, and none holds nobody back", () => {
+  const { partition, throttle, world } = throttled("*", "0");
+  expect(throttle.holdsBack(partition(5), 3)).toBe(false);
+  throttle.sent(partition(5), 1);
+  expect(throttle.holdsBack(partition(5), 3)).toBe(true);
+  world.rate = "1000000";
+  expect(throttle.holdsBack(partition(5), 3)).toBe(false);
+  throttle.sent(partition(5), 5_000_000);
+  expect(throttle.holdsBack(partition(5), 3)).toBe(true);
+  world.rate = null;
+  expect(throttle.holdsBack(partition(5), 3)).toBe(false);
+});

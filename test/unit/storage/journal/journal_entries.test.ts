@@ -1,0 +1,155 @@
+/**
+ * What the journal has of a log is what stands in its file, whichever way it got there: from memory as it was
+ * appended, or read back. And nobody's bytes are left out of a block, whenever they come.
+ */
+import { expect, test } from "bun:test";
+import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
+import { JOURNAL_DIRECTORY } from "../../../../engine/log/directory_names.ts";
+import { replayJournal } from "../../../../engine/log/journal/journal_replay.ts";
+import type { Log } from "../../../../engine/log/log.ts";
+import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
+import { totalBytes } from "../../../../engine/log/pieces.ts";
+import { STAGE_BYTES_MAX } from "../../../../engine/log/stage_pool.ts";
+import type { Syncer } from "../../../../engine/log/syncer.ts";
+import { randomBits } from "../../../support/crash_states.ts";
+import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
+import type { OpenedDirectory } from "../../../support/directory_harness.ts";
+import {
+  EAGER_JOURNAL,
+  NOW,
+  appended,
+  codecs,
+  makeBatch,
+  microtasks,
+  noRandom,
+  openLog,
+  readValues,
+} from "../../../support/log_harness.ts";
+import { ManualClock } from "../../../support/manual_clock.ts";
+
+const JOURNAL = `${DATA}/${JOURNAL_DIRECTORY}`;
+const COMMIT = { flushMode: "commit" } as const;
+const TOPICS = ["a", "b", "c"];
+
+interface World extends OpenedDirectory {
+  readonly disk: SimulatedDisk;
+  readonly logs: readonly Log[];
+}
+
+/** Logs whose files are on the device, so that the journal takes what comes next. */
+async function world(): Promise<World> {
+  const disk = formattedDisk();
+  const opened = openDirectory({ disk, journal: EAGER_JOURNAL });
+  const logs = TOPICS.map((topic) => opened.log(topic, 0, COMMIT));
+  for (const value of ["first", "second"]) {
+    const pending = logs.map((log) => appended(log, makeBatch([value])).settled);
+    opened.clock.endTick();
+    await Promise.all(pending);
+  }
+  return { ...opened, disk, logs };
+}
+
+/** After a power cut that spares nothing which was not synced. */
+function valuesAfterCut(disk: SimulatedDisk): string[][] {
+  const again = openDirectory({ disk: disk.crash({}), journal: EAGER_JOURNAL });
+  return TOPICS.map((topic) => readValues(again.log(topic, 0, COMMIT)));
+}
+
+test("the entries are what the files have, however appends, writes and syncs fall together", async () => {
+  const { clock, disk, logs } = await world();
+  const random = randomBits(7);
+  const below = (count: number) => random() % count;
+  const pending: Promise<void>[] = [];
+  let entries = 0;
+  for (let step = 0; step < 600; step++) {
+    const log = logs[below(logs.length)]!;
+    const what = below(8);
+    if (what < 5) pending.push(appended(log, makeBatch([`${step}`.padEnd(1 + below(400), "."), "x"])).settled);
+    else if (what === 5) log.writeStaged();
+    else if (what === 6) clock.endTick();
+    else await Promise.resolve();
+    disk.holdSyncs = below(3) > 0;
+    if (!disk.holdSyncs) disk.releaseSyncs();
+    if (below(4) > 0) continue;
+    const report = replayJournal(disk.kill(), DATA);
+    entries += report?.entries ?? 0;
+    expect(report?.restoredBytes ?? 0).toBe(0);
+  }
+  disk.holdSyncs = false;
+  disk.releaseSyncs();
+  clock.endTick();
+  await Promise.all(pending);
+  expect(entries).toBeGreaterThan(500);
+  expect(valuesAfterCut(disk)).toEqual(logs.map(readValues));
+});
+
+test("a log hands over what it wrote last, and nothing else", async () => {
+  const random = randomBits(11);
+  let handedOver = 0;
+  const pending: (() => void)[] = [];
+  const syncer: Syncer = {
+    sync: ({ tail }, waiter) => {
+      pending.push(() => waiter.synced(random() % 3 > 0 ? "journal" : undefined));
+      if (tail === null || totalBytes(tail.pieces) !== tail.to - tail.from) return;
+      const stored = new Uint8Array(tail.to - tail.from);
+      tail.file.read(stored, 0, stored.length, tail.from);
+      expect(Buffer.concat([...tail.pieces]).equals(stored)).toBe(true);
+      handedOver++;
+    },
+    retire: async () => {},
+    close: async () => {},
+    stop: () => {},
+  };
+  const disk = formattedDisk();
+  const clock = new ManualClock(NOW);
+  const environment = createLogEnvironment({ disk, clock, random: noRandom, codecs, syncer });
+  const { log } = openLog({ disk, clock, environment, config: COMMIT });
+  for (let step = 0; step < 2_000; step++) {
+    const what = random() % 4;
+    // All of one size, so that lengths alone tell nothing; and written at once, so that a sync may take some.
+    if (what < 2) appended(log, makeBatch([`${step}`.padStart(STAGE_BYTES_MAX)]));
+    else if (what === 2) log.writeStaged();
+    else pending.shift()?.();
+  }
+  expect(handedOver).toBeGreaterThan(100);
+});
+
+test("a log that is deleted while it waits takes nobody's bytes along", async () => {
+  const { clock, directory, disk, logs } = await world();
+  disk.holdSyncs = true;
+  const append = (log: Log, value: string) => {
+    const { settled } = appended(log, makeBatch([value]));
+    clock.endTick();
+    return settled;
+  };
+  const first = append(logs[2]!, "in the block that is synced");
+  await microtasks();
+  append(logs[0]!, "of a log that goes").catch(() => {});
+  const second = append(logs[1]!, "in the next block");
+  logs[0]!.discard();
+  directory.deleteLog("a", 0);
+  disk.holdSyncs = false;
+  disk.releaseSyncs();
+  await Promise.all([first, second]);
+  const [, b, c] = valuesAfterCut(disk);
+  expect(b).toEqual(["first", "second", "in the next block"]);
+  expect(c).toEqual(["first", "second", "in the block that is synced"]);
+});
+
+test("what comes while the journal goes is as durable as before and after", async () => {
+  let removedFirst = 0;
+  for (let turns = 0; turns < 60; turns++) {
+    const { clock, disk, logs } = await world();
+    clock.advance(1_000); // used since the last look
+    await microtasks();
+    clock.advance(1_000); // not used
+    for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+    if (!disk.exists(JOURNAL)) removedFirst++;
+    const pending = logs.map((log) => appended(log, makeBatch(["late"])).settled);
+    clock.endTick();
+    await Promise.all(pending);
+    expect(valuesAfterCut(disk)).toEqual(TOPICS.map(() => ["first", "second", "late"]));
+  }
+  expect(removedFirst).toBeGreaterThan(0);
+  expect(removedFirst).toBeLessThan(60);
+});

@@ -1,0 +1,26 @@
+/**
+ * Batches that a client sends again to a log that was closed and opened. In a cluster they were not answered when this
+ * broker stopped, nor by the one that took over, and came back: all that may be in flight are known.
+ */
+import { expect, test } from "bun:test";
+import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
+import { append, codecs, makeBatch, noRandom, NOW, openLog, simulatedDisk } from "../../../support/log_harness.ts";
+import { ManualClock } from "../../../support/manual_clock.ts";
+
+const IN_FLIGHT = 5;
+
+test("after a clean stop each of them is there once", async () => {
+  const disk = simulatedDisk();
+  const clock = new ManualClock(NOW);
+  const open = (cleanStop: boolean) =>
+    openLog({ disk, clock, cleanStop, environment: createLogEnvironment({ disk, clock, random: noRandom, codecs, hasPeers: true }) }).log;
+  const batch = (at: number) => makeBatch([`${at}`], { producerId: 7, producerEpoch: 0, baseSequence: at });
+  const log = open(false);
+  for (let at = 0; at <= IN_FLIGHT; at++) expect(append(log, batch(at))).toMatchObject({ ok: true });
+  await log.close();
+  const again = open(true);
+  for (let at = 1; at <= IN_FLIGHT; at++) expect(append(again, batch(at))).toMatchObject({ ok: true, baseOffset: at });
+  expect(append(again, batch(0)).ok).toBe(false);
+  expect(again.logEndOffset as number).toBe(IN_FLIGHT + 1);
+  await again.close();
+});

@@ -1,0 +1,135 @@
+/** What a leader makes of its followers' fetches: the high watermark, and who is in sync. */
+import { describe, expect, test } from "bun:test";
+import type { MonotonicMs, Offset } from "../../../../engine/model/offsets.ts";
+import { Leadership } from "../../../../engine/partition/leadership.ts";
+import type { LeadershipOptions } from "../../../../engine/partition/leadership.ts";
+
+const LAG = 30_000;
+const ends = (written: number, nowMs = 0, durable = written) =>
+  ({ nowMs: nowMs as MonotonicMs, written: written as Offset, durable: durable as Offset });
+const fetch = (brokerId: number, offset: number, brokerEpoch = 50) =>
+  ({ brokerId, brokerEpoch, offset: offset as Offset, logStartOffset: 0 as Offset });
+
+function leading(more: Partial<LeadershipOptions> = {}): Leadership {
+  return new Leadership({
+    nodeId: 1, replicas: [1, 2, 3], isr: [1, 2, 3], partitionEpoch: 5, minIsr: 2,
+    epochStart: 0 as Offset, highWatermark: 0 as Offset, nowMs: 0 as MonotonicMs, lagMsMax: LAG,
+    isEligible: (_, epoch) => epoch === 50 || epoch === -1,
+    ...more,
+  });
+}
+
+describe("the high watermark", () => {
+  test("is the least end of those in sync, and of what is durable here", () => {
+    const leader = leading();
+    leader.fetched(fetch(2, 10), ends(10));
+    expect(leader.advance(ends(10))).toBe(false);
+    leader.fetched(fetch(3, 7), ends(10));
+    expect(leader.advance(ends(10))).toBe(true);
+    expect(leader.highWatermark).toBe(7 as Offset);
+    leader.fetched(fetch(3, 10), ends(10));
+    leader.advance(ends(10, 0, 8));
+    expect(leader.highWatermark).toBe(8 as Offset);
+  });
+
+  test("never goes back, and stands while too few are in sync", () => {
+    const leader = leading({ isr: [1, 2], highWatermark: 5 as Offset });
+    leader.fetched(fetch(2, 3), ends(9));
+    expect([leader.advance(ends(9)), leader.highWatermark]).toEqual([false, 5 as Offset]);
+    leader.follow({ replicas: [1, 2, 3], isr: [1], partitionEpoch: 6, minIsr: 2 }, 0 as MonotonicMs);
+    expect([leader.hasEnoughInSync, leader.advance(ends(9))]).toEqual([false, false]);
+    leader.follow({ replicas: [1, 2, 3], isr: [1], partitionEpoch: 6, minIsr: 1 }, 0 as MonotonicMs);
+    expect([leader.advance(ends(9, LAG * 2)), leader.highWatermark]).toEqual([true, 9 as Offset]);
+  });
+
+  test("waits for who is about to be in sync, proposed or near", () => {
+    const leader = leading({ isr: [1, 2] });
+    for (const id of [2, 3]) leader.fetched(fetch(id, 10), ends(10));
+    leader.advance(ends(10));
+    expect(leader.propose(ends(10))!.isr).toEqual([1, 2, 3]);
+    leader.fetched(fetch(2, 20), ends(20));
+    expect(leader.advance(ends(20))).toBe(false); // 3 is at 10, and near
+    expect(leader.advance(ends(20, LAG * 2))).toBe(false); // not any more, but it was proposed
+    leader.refused();
+    expect(leader.advance(ends(20, LAG * 2))).toBe(true);
+  });
+
+  test("of a new leader means something once it has reached the new epoch", () => {
+    const leader = leading({ epochStart: 12 as Offset, highWatermark: 8 as Offset });
+    expect(leader.hasReachedEpoch).toBe(false);
+    for (const id of [2, 3]) leader.fetched(fetch(id, 12), ends(12));
+    leader.advance(ends(12));
+    expect(leader.hasReachedEpoch).toBe(true);
+  });
+});
+
+describe("the in-sync set", () => {
+  test("loses who has not caught up for too long, not who is slow for a moment", () => {
+    const leader = leading();
+    leader.fetched(fetch(2, 10), ends(10, 100));
+    leader.fetched(fetch(3, 10), ends(10, 100));
+    leader.fetched(fetch(2, 15), ends(20, LAG)); // always behind, but past where the log was
+    leader.fetched(fetch(2, 25), ends(30, LAG + 50));
+    expect(leader.propose(ends(30, LAG + 50))).toBeNull();
+    expect(leader.propose(ends(30, LAG + 101))!.isr).toEqual([1, 2]);
+    expect(leader.propose(ends(30, LAG + 200))).toBeNull(); // one question at a time
+  });
+
+  test("keeps who has all there is, however long nothing happened", () => {
+    const leader = leading();
+    for (const id of [2, 3]) leader.fetched(fetch(id, 10), ends(10, 5));
+    leader.advance(ends(10, 5));
+    expect(leader.propose(ends(10, LAG * 100))).toBeNull();
+    leader.advance(ends(11, LAG * 100)); // something happens: they have the whole lag to follow
+    expect(leader.propose(ends(11, LAG * 101))).toBeNull();
+    expect(leader.propose(ends(11, LAG * 101 + 1))!.isr).toEqual([1]);
+  });
+
+  test("takes who reached the high watermark and this epoch, in the right incarnation", () => {
+    const leader = leading({ isr: [1, 2], epochStart: 12 as Offset, highWatermark: 8 as Offset });
+    leader.fetched(fetch(3, 10), ends(20));
+    expect(leader.propose(ends(20))).toBeNull();
+    leader.fetched(fetch(3, 12, 49), ends(20));
+    expect(leader.propose(ends(20))).toBeNull();
+    leader.fetched(fetch(3, 12), ends(20));
+    const proposed = leader.propose(ends(20))!;
+    expect([proposed.isr, proposed.partitionEpoch, proposed.brokerEpochOf(3)]).toEqual([[1, 2, 3], 5, 50]);
+  });
+
+  test("follows the metadata, which also adds and removes replicas", () => {
+    const leader = leading();
+    leader.follow({ replicas: [1, 4], isr: [1], partitionEpoch: 7, minIsr: 1 }, 0 as MonotonicMs);
+    expect([leader.hasFollower(2), leader.hasFollower(4)]).toEqual([false, true]);
+    leader.follow({ replicas: [1, 2, 3], isr: [1, 2, 3], partitionEpoch: 6, minIsr: 1 }, 0 as MonotonicMs);
+    expect(leader.isr).toEqual([1]);
+  });
+});
+
+test("followers that a consumer may read from are in sync and have what it asks for", () => {
+  const leader = leading();
+  expect(leader.followersWith(0 as Offset)).toEqual([]); // none was heard of
+  leader.fetched(fetch(2, 5), ends(10));
+  leader.fetched(fetch(3, 9), ends(10));
+  expect(leader.followersWith(4 as Offset)).toEqual([3, 2]);
+  expect(leader.followersWith(7 as Offset)).toEqual([3]);
+  leader.fetched({ ...fetch(3, 10), logStartOffset: 8 as Offset }, ends(10));
+  expect(leader.followersWith(4 as Offset)).toEqual([2]);
+  leader.follow({ replicas: [1, 2, 3], isr: [1, 3], partitionEpoch: 6, minIsr: 1 }, 0 as MonotonicMs);
+  expect(leader.followersWith(4 as Offset)).toEqual([]);
+});
+
+test("a restarted follower holds up no write while it copies its backlog, however recently it was in sync", () => {
+  const leader = leading({ isEligible: (_, epoch) => epoch >= 50 && epoch !== 51 });
+  leader.fetched(fetch(2, 10), ends(10));
+  leader.fetched(fetch(3, 10, 51), ends(10));
+  leader.advance(ends(10));
+  leader.follow({ replicas: [1, 2, 3], isr: [1, 2], partitionEpoch: 6, minIsr: 2 }, 0 as MonotonicMs);
+  leader.fetched(fetch(2, 1_000), ends(1_000, 5_000));
+  leader.advance(ends(1_000, 5_000));
+  leader.fetched(fetch(3, 10, 52), ends(1_000, 5_000));
+  leader.fetched(fetch(2, 1_001), ends(1_001, 5_001));
+  leader.advance(ends(1_001, 5_001));
+  expect(leader.highWatermark).toBe(1_001 as Offset);
+  leader.fetched(fetch(3, 1_001, 52), ends(1_001, 6_000));
+  expect(leader.propose(ends(1_001, 6_000))!.isr).toEqual([1, 2, 3]);
+});
