@@ -1,5 +1,5 @@
 /** `bun bench/backup.ts [MB] [PARTITIONS]`: backup and restore beside `cp` and `sync` of the same files. */
-import { scratchDirectory } from "../engine/io/disk_scratch.ts";
+import { scratchDirectory } from "../engine/io/system/disk_scratch.ts";
 import { startNode } from "../test/support/backup/world.ts";
 import { batchOf } from "../test/support/broker/harness.ts";
 import { MAIN } from "../test/support/cli/harness.ts";

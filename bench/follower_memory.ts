@@ -1,8 +1,8 @@
 /** Resident memory of a broker that follows many partitions, each with a record: bun bench/follower_memory.ts [PARTITIONS] */
 import { readFileSync } from "node:fs";
-import { produceRequest, produceResponse } from "../engine/wire/api/00_produce.ts";
-import { metadataRequest, metadataResponse } from "../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../engine/wire/api/19_create_topics.ts";
+import { produceRequest, produceResponse } from "../engine/core/wire/api/00_produce.ts";
+import { metadataRequest, metadataResponse } from "../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../engine/core/wire/api/19_create_topics.ts";
 import { Nodes, eventually } from "../test/support/node/nodes.ts";
 import { makeBatch } from "../test/support/log_harness.ts";
 

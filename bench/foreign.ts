@@ -11,9 +11,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { kafkaLibs } from "../engine/bench/kafka_side.ts";
-import { shortNumber } from "../engine/bench/units.ts";
-import { SystemProcessHost } from "../engine/io/process_host.ts";
+import { kafkaLibs } from "../engine/cli/bench/kafka_side.ts";
+import { shortNumber } from "../engine/cli/shell/units.ts";
+import { SystemProcessHost } from "../engine/cli/bench/process_host.ts";
 import { figuresIn, javaGenerators, rdkafkaGenerators, rdkafkaPerformance } from "./foreign/generators.ts";
 import type { Generator } from "./foreign/generators.ts";
 import { createTopic, deleteTopic } from "./load/admin.ts";

@@ -6,9 +6,9 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Client } from "../engine/client/client.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../engine/wire/api/08_offset_commit.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../engine/wire/api/10_find_coordinator.ts";
+import { Client } from "../engine/cluster/client/client.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../engine/core/wire/api/08_offset_commit.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../engine/core/wire/api/10_find_coordinator.ts";
 import { freePort } from "../test/support/programs/process.ts";
 import { createTopic } from "./load/admin.ts";
 import { askProbe } from "./load/ask_probe.ts";

@@ -1,8 +1,8 @@
 /** Three Millrace nodes beside three of Apache Kafka: start, acks=all, and what applications notice when nodes go. */
 import { parseArgs } from "node:util";
-import { kafkaCommand, kafkaFormatCommand, kafkaLibs } from "../engine/bench/kafka_side.ts";
-import { median } from "../engine/bench/statistics.ts";
-import { SystemProcessHost } from "../engine/io/process_host.ts";
+import { kafkaCommand, kafkaFormatCommand, kafkaLibs } from "../engine/cli/bench/kafka_side.ts";
+import { median } from "../engine/cli/bench/statistics.ts";
+import { SystemProcessHost } from "../engine/cli/bench/process_host.ts";
 import { kafkaLibraries } from "../test/support/kafka/kafka.ts";
 import { Program } from "../test/support/programs/process.ts";
 import { CLUSTER_ID } from "../test/support/node/nodes.ts";

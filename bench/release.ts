@@ -14,7 +14,7 @@
 import { mkdirSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { shortNumber } from "../engine/bench/units.ts";
+import { shortNumber } from "../engine/cli/shell/units.ts";
 import type { BrokerPool } from "./load/broker_pool.ts";
 import { WARMUPS_MAX } from "./load/network_run.ts";
 import type { RunOptions } from "./load/network_run.ts";

@@ -5,11 +5,11 @@
  * scrub and with the scrub at two rates, in changing order. The ratios are of slices of the same round.
  */
 import { parseArgs } from "node:util";
-import { ConfigResourceType } from "../engine/metadata/image.ts";
+import { ConfigResourceType } from "../engine/cluster/metadata/image.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { freePort } from "../test/support/programs/process.ts";
 import { scrape } from "../test/support/scrape.ts";
 import { createTopic } from "./load/admin.ts";

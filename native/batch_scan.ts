@@ -1,5 +1,5 @@
-import { readInt32 } from "../engine/base/int64.ts";
-import { VarintCursor } from "../engine/base/varint.ts";
+import { readInt32 } from "../engine/core/base/int64.ts";
+import { VarintCursor } from "../engine/core/base/varint.ts";
 import {
   ATTRIBUTES_AT,
   BATCH_HEADER_BYTES,
@@ -21,7 +21,7 @@ import {
   producerEpochOf,
   producerIdOf,
   recordsCountOf,
-} from "../engine/model/record_batch.ts";
+} from "../engine/core/model/record_batch.ts";
 import { crc32c } from "./crc32c.ts";
 import {
   type BatchScan,

@@ -1,4 +1,4 @@
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 import type { MappedFile } from "./mapped_file.ts";
 import { PortableNative } from "./portable_native.ts";
 import type { RecordWalk } from "./record_walk.ts";

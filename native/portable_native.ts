@@ -8,7 +8,7 @@ import {
   writeSync,
   writevSync,
 } from "node:fs";
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 import { scanBatch, scanRun } from "./batch_scan.ts";
 import { type RecordWalk, walkRecords } from "./record_walk.ts";
 import { crc32c, crc32cPieces } from "./crc32c.ts";

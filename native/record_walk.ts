@@ -1,4 +1,4 @@
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 import {
   SCAN_BAD_HEADERS,
   SCAN_BAD_KEY,

@@ -1,4 +1,4 @@
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 
 /**
  * What a scan of record batches (magic 2) reports. The scans themselves: `scanBatch` and `scanRun` of

@@ -16,7 +16,7 @@ import {
 import { homedir, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { cc, dlopen } from "bun:ffi";
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 // No C library is linked: the shim calls the kernel, and Debian without libc6-dev could not link one.
 import COMPILER_FLAGS from "./compiler_flags.json" with { type: "json" };
 import { SOURCES } from "./source_names.ts";

@@ -1,6 +1,6 @@
 import { type Pointer, ptr, toArrayBuffer } from "bun:ffi";
-import { assert } from "../engine/base/assert.ts";
-import { CODEC_MASK } from "../engine/model/record_batch.ts";
+import { assert } from "../engine/core/base/assert.ts";
+import { CODEC_MASK } from "../engine/core/model/record_batch.ts";
 import { clearScan } from "./batch_scan.ts";
 import { EACCES, EAGAIN, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, NativeError } from "./errno.ts";
 import type { RecordWalk } from "./record_walk.ts";

@@ -1,4 +1,4 @@
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { ThreadChannel } from "./thread_channel.ts";
 

@@ -1,4 +1,4 @@
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 import type { RecordWalk } from "./record_walk.ts";
 
 /** What `unpackAndWalk` tells beside the reasons of a walk: a block is not what its codec writes. */

@@ -1,5 +1,5 @@
 import { type Pointer, toArrayBuffer } from "bun:ffi";
-import { assert } from "../engine/base/assert.ts";
+import { assert } from "../engine/core/base/assert.ts";
 import { WALK_WORDS } from "./record_walk.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { ThreadChannel } from "./thread_channel.ts";

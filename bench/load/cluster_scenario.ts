@@ -3,7 +3,7 @@
  * Kafka, slices in turn: what it costs a follower to copy, how fast and how soon acks=all is answered, and a follower
  * that comes back after it missed a gibibyte.
  */
-import { median, quantile } from "../../engine/bench/statistics.ts";
+import { median, quantile } from "../../engine/cli/bench/statistics.ts";
 import { deleteTopic } from "./admin.ts";
 import { BenchCluster } from "./clusters.ts";
 import { generatorCommand, measureWith } from "./generator.ts";

@@ -4,10 +4,10 @@
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { KAFKA_JAVA, KAFKA_VERSION } from "../../engine/bench/kafka_side.ts";
-import type { Client } from "../../engine/client/client.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
+import { KAFKA_JAVA, KAFKA_VERSION } from "../../engine/cli/bench/kafka_side.ts";
+import type { Client } from "../../engine/cluster/client/client.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import { Member, brokerProperties, restartNode, startController, startNode } from "../../test/support/programs/kafka_cluster.ts";
 import type { Controller } from "../../test/support/programs/kafka_cluster.ts";
 import { Program, freePorts } from "../../test/support/programs/process.ts";

@@ -1,12 +1,12 @@
 /** codecs: batches that a producer has compressed pass through as they are, so each codec gets as many bytes a second. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { encodeBatch } from "../../engine/bench/batch.ts";
-import { DEFAULT_PLANS } from "../../engine/bench/plan.ts";
-import { median, medianRatio } from "../../engine/bench/statistics.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
-import { Codec, codecName } from "../../engine/model/compression.ts";
-import type { TimestampMs } from "../../engine/model/offsets.ts";
+import { encodeBatch } from "../../engine/cli/bench/batch.ts";
+import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
+import { median, medianRatio } from "../../engine/cli/bench/statistics.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
+import { Codec, codecName } from "../../engine/core/model/compression.ts";
+import type { TimestampMs } from "../../engine/core/model/offsets.ts";
 import { crc32c } from "../../native/crc32c.ts";
 import { createTopic, deleteTopic } from "./admin.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";

@@ -1,6 +1,6 @@
 /** embedded: records of 100 B kept by a program itself: appended and read back, beside what else it could use. */
 import { join } from "node:path";
-import { median } from "../../engine/bench/statistics.ts";
+import { median } from "../../engine/cli/bench/statistics.ts";
 import { BATCH_RECORDS } from "../embedded/child.ts";
 import type { EmbeddedResult } from "../embedded/child.ts";
 import type { FollowResult } from "../embedded/follow.ts";

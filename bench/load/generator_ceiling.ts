@@ -4,18 +4,18 @@
  *
  *   bun bench/load/generator_ceiling.ts [--seconds 2] [--only fetch]
  */
-import { encodeBatch } from "../../engine/bench/batch.ts";
-import type { LaneSettings, Routed } from "../../engine/bench/lanes.ts";
-import { produceLanes, storedLanes } from "../../engine/bench/lanes.ts";
-import { Meter } from "../../engine/bench/meter.ts";
-import { DEFAULT_PLANS } from "../../engine/bench/plan.ts";
-import type { LoadPlan } from "../../engine/bench/plan.ts";
-import type { FetchLane } from "../../engine/bench/fetch_lane.ts";
-import type { ProduceLane } from "../../engine/bench/produce_lane.ts";
-import { ZERO_UUID } from "../../engine/base/uuid.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
+import { encodeBatch } from "../../engine/cli/bench/batch.ts";
+import type { LaneSettings, Routed } from "../../engine/cli/bench/lanes.ts";
+import { produceLanes, storedLanes } from "../../engine/cli/bench/lanes.ts";
+import { Meter } from "../../engine/cli/bench/meter.ts";
+import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
+import type { LoadPlan } from "../../engine/cli/bench/plan.ts";
+import type { FetchLane } from "../../engine/cli/bench/fetch_lane.ts";
+import type { ProduceLane } from "../../engine/cli/bench/produce_lane.ts";
+import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
-import { connectLoad } from "../../engine/io/load_socket.ts";
+import { connectLoad } from "../../engine/cli/bench/load_socket.ts";
 import { crc32c } from "../../native/crc32c.ts";
 import { processCpuSeconds } from "./machine.ts";
 import { generatorCommand, measureWith } from "./generator.ts";

@@ -2,8 +2,8 @@
  * How the broker's processor time for one request grows with what there is: connections, segments of the partition that is
  * read, partitions in a fetch session. Flat or logarithmic is the goal; Kafka is measured in turn.
  */
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { median } from "../../engine/bench/statistics.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { median } from "../../engine/cli/bench/statistics.ts";
 import { createTopic, deleteTopic } from "./admin.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";
 import { lineOf } from "./lines.ts";

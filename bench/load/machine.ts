@@ -2,9 +2,9 @@
 import { ftruncateSync, openSync, readFileSync, readSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
-import { conditionsText } from "../../engine/bench/conditions_text.ts";
-import { machineConditions } from "../../engine/io/machine_conditions.ts";
-import type { MachineConditions } from "../../engine/io/machine_conditions.ts";
+import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
+import { machineConditions } from "../../engine/cli/bench/machine_conditions.ts";
+import type { MachineConditions } from "../../engine/cli/bench/machine_conditions.ts";
 import { buildProgram, compilerVersion } from "./native_build.ts";
 
 /** Touched before each slice that writes: more than a slice keeps in the page cache. */

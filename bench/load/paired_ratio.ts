@@ -1,4 +1,4 @@
-import type { Interval } from "../../engine/bench/statistics.ts";
+import type { Interval } from "../../engine/cli/bench/statistics.ts";
 import { figuresOf } from "./measurement.ts";
 import type { Figures, Slice } from "./measurement.ts";
 import { bootstrapMedian } from "./statistics.ts";

@@ -11,7 +11,7 @@ import { measureWith } from "./generator.ts";
 import type { RunOptions } from "./network_run.ts";
 import type { Verdict } from "./lines.ts";
 import { type Outcome, shortNumber } from "./report.ts";
-import { quantile } from "../../engine/bench/statistics.ts";
+import { quantile } from "../../engine/cli/bench/statistics.ts";
 import { bundledEntry, millraceEntry, newDir, removeDir, startMillrace } from "./targets.ts";
 
 const READY_MS_MAX = 30;

@@ -1,5 +1,5 @@
-import type { Client } from "../../engine/client/client.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import type { Client } from "../../engine/cluster/client/client.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { connect, oneRecord } from "./many_partitions.ts";
 
 const TICK_MS = 1;

@@ -2,13 +2,13 @@
  * One decision of the authorizer among 10,000 ACLs, each timed by itself: of the ACLs alone, as the first request
  * for a topic has it, and of a connection that asks again for the topics that it uses.
  */
-import { Authorizer } from "../../engine/broker/authorizer.ts";
-import { WRITE_TOPIC } from "../../engine/broker/needs.ts";
+import { Authorizer } from "../../engine/server/security/authorizer.ts";
+import { WRITE_TOPIC } from "../../engine/server/security/needs.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
-import { AclIndex } from "../../engine/metadata/acl_index.ts";
-import { planAclCreation } from "../../engine/metadata/acls.ts";
-import { EMPTY_IMAGE } from "../../engine/metadata/image.ts";
-import type { Acl } from "../../engine/model/acl.ts";
+import { AclIndex } from "../../engine/server/security/acl_index.ts";
+import { planAclCreation } from "../../engine/server/security/acls.ts";
+import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";
+import type { Acl } from "../../engine/core/model/acl.ts";
 import { planContext, replayed } from "../../test/support/images.ts";
 
 const ACLS = 10_000;

@@ -1,6 +1,6 @@
 /** What an assertion that holds costs: raw values against a message built from them. */
 import { bench, group, run, summary } from "mitata";
-import { assert } from "../../engine/base/assert.ts";
+import { assert } from "../../engine/core/base/assert.ts";
 
 const ROUNDS = 1000;
 const values = Int32Array.from({ length: ROUNDS }, (_, index) => index);

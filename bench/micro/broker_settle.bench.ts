@@ -3,7 +3,7 @@
  * against a promise reaction for each.
  */
 import { bench, run, summary } from "mitata";
-import { Settlements } from "../../engine/broker/settlements.ts";
+import { Settlements } from "../../engine/server/kafka/settlements.ts";
 
 const REQUESTS = 100;
 let told = 0;

@@ -8,8 +8,8 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DescriptorPool } from "../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../engine/io/disk_node.ts";
+import { DescriptorPool } from "../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../engine/io/system/disk_node.ts";
 import { loadNative } from "../../native/native.ts";
 
 const ROUNDS = 7;

@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bench, do_not_optimize, group, run, summary } from "mitata";
 import { openLog } from "../../engine/embed/index.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
-import { Codec } from "../../engine/model/compression.ts";
-import type { TimestampMs } from "../../engine/model/offsets.ts";
-import { encodeRecords, plainBatch, readRecords, sealBatch } from "../../engine/model/records.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
+import { Codec } from "../../engine/core/model/compression.ts";
+import type { TimestampMs } from "../../engine/core/model/offsets.ts";
+import { encodeRecords, plainBatch, readRecords, sealBatch } from "../../engine/core/model/records.ts";
 import { loadNative } from "../../native/native.ts";
 
 const native = loadNative();

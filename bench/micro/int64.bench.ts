@@ -1,6 +1,6 @@
 /** Ways to read a 64-bit integer from bytes: two halves as a number, through a bigint, or kept as one. */
 import { bench, group, run, summary } from "mitata";
-import { readInt64, writeInt64 } from "../../engine/base/int64.ts";
+import { readInt64, writeInt64 } from "../../engine/core/base/int64.ts";
 
 const COUNT = 1000;
 const bytes = new Uint8Array(COUNT * 8);

@@ -1,17 +1,17 @@
 /**
  * What it costs to judge a compressed batch: within the call, and beside the event loop, in processor time of the
  * whole process. Batches of 1,000 B records of words, by their size once packed; two numbers decide where the one
- * becomes the other (engine/log/batch_preparation.ts).
+ * becomes the other (engine/storage/log/batch_preparation.ts).
  */
-import { encodeBatch } from "../../engine/bench/batch.ts";
-import { DEFAULT_PLANS } from "../../engine/bench/plan.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
-import { UNPACKED_BYTES_MAX } from "../../engine/log/batch_preparation.ts";
-import { inspectNow, inspectRecords } from "../../engine/log/record_inspection.ts";
-import { Codec } from "../../engine/model/compression.ts";
-import type { CodecName } from "../../engine/model/compression.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../engine/model/log_config.ts";
-import type { TimestampMs } from "../../engine/model/offsets.ts";
+import { encodeBatch } from "../../engine/cli/bench/batch.ts";
+import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
+import { UNPACKED_BYTES_MAX } from "../../engine/storage/log/batch_preparation.ts";
+import { inspectNow, inspectRecords } from "../../engine/storage/log/record_inspection.ts";
+import { Codec } from "../../engine/core/model/compression.ts";
+import type { CodecName } from "../../engine/core/model/compression.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
+import type { TimestampMs } from "../../engine/core/model/offsets.ts";
 import { loadNative } from "../../native/native.ts";
 import { BatchScan, SCAN_DENSE } from "../../native/scan.ts";
 

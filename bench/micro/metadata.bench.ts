@@ -4,18 +4,18 @@
  * few times and take the smallest.
  */
 import { bench, group, run, summary } from "mitata";
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { EMPTY_IMAGE } from "../../engine/metadata/image.ts";
-import { ImageDelta } from "../../engine/metadata/image_delta.ts";
-import { interpretDecode, interpretEncode } from "../../engine/metadata/record_interpreter.ts";
-import type { MetadataRecord } from "../../engine/metadata/records.ts";
-import { configRecord } from "../../engine/metadata/topic_configs.ts";
-import { decode, encode } from "../../engine/wire/codec.ts";
-import { compileDecoder } from "../../engine/wire/compile_decoder.ts";
-import { compileEncoder } from "../../engine/wire/compile_encoder.ts";
-import { defaultStruct } from "../../engine/wire/layout.ts";
-import * as declared from "../../engine/wire/records/metadata_records.ts";
-import type { Message } from "../../engine/wire/schema.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";
+import { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
+import { interpretDecode, interpretEncode } from "../../engine/cluster/metadata/record_interpreter.ts";
+import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
+import { configRecord } from "../../engine/cluster/metadata/topic_configs.ts";
+import { decode, encode } from "../../engine/core/wire/codec.ts";
+import { compileDecoder } from "../../engine/core/wire/compile_decoder.ts";
+import { compileEncoder } from "../../engine/core/wire/compile_encoder.ts";
+import { defaultStruct } from "../../engine/core/wire/layout.ts";
+import * as declared from "../../engine/core/wire/records/metadata_records.ts";
+import type { Message } from "../../engine/core/wire/schema.ts";
 
 const { partitionRecord } = declared;
 

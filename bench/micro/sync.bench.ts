@@ -9,7 +9,7 @@ import { closeSync, fdatasync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FALLOCATE_GROW, SYNC_FILE_RANGE_WRITE, loadNative } from "../../native/native.ts";
-import { ZerosAhead } from "../../engine/log/zeros_ahead.ts";
+import { ZerosAhead } from "../../engine/storage/segment/zeros_ahead.ts";
 
 const native = loadNative();
 const seconds = Number(process.argv[2] ?? 20);

@@ -1,6 +1,6 @@
 /** Reading varints of one to three bytes through a cursor, and through a tuple of value and length. */
 import { bench, group, run, summary } from "mitata";
-import { VarintCursor, writeVarint } from "../../engine/base/varint.ts";
+import { VarintCursor, writeVarint } from "../../engine/core/base/varint.ts";
 
 const COUNT = 1000;
 const bytes = new Uint8Array(COUNT * 5);

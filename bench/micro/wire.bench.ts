@@ -4,21 +4,21 @@
  * uuids beside decoding afresh.
  */
 import { bench, group, run, summary } from "mitata";
-import { uuidFromBytes, uuidToBytes } from "../../engine/base/uuid.ts";
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { decode, decodeFrom, encode, encodeInto } from "../../engine/wire/codec.ts";
-import { compileDecoder } from "../../engine/wire/compile_decoder.ts";
-import { compileEncoder } from "../../engine/wire/compile_encoder.ts";
-import { FrameSplitter } from "../../engine/wire/frame_splitter.ts";
-import { requestHeader } from "../../engine/wire/headers.ts";
-import { decodeProduce } from "../../engine/wire/produce_request.ts";
-import { Reader } from "../../engine/wire/reader.ts";
-import { internString } from "../../engine/wire/string_cache.ts";
-import { internUuid, writeUuid } from "../../engine/wire/uuid_text.ts";
-import { RecordsHole, Writer } from "../../engine/wire/writer.ts";
+import { uuidFromBytes, uuidToBytes } from "../../engine/core/base/uuid.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { decode, decodeFrom, encode, encodeInto } from "../../engine/core/wire/codec.ts";
+import { compileDecoder } from "../../engine/core/wire/compile_decoder.ts";
+import { compileEncoder } from "../../engine/core/wire/compile_encoder.ts";
+import { FrameSplitter } from "../../engine/core/wire/frame_splitter.ts";
+import { requestHeader } from "../../engine/core/wire/headers.ts";
+import { decodeProduce } from "../../engine/core/wire/produce_request.ts";
+import { Reader } from "../../engine/core/wire/reader.ts";
+import { internString } from "../../engine/core/wire/string_cache.ts";
+import { internUuid, writeUuid } from "../../engine/core/wire/uuid_text.ts";
+import { RecordsHole, Writer } from "../../engine/core/wire/writer.ts";
 
 const HEADER_HEAP_BYTES = 64 * 1024;
 const records = new Uint8Array(170).fill(7);

@@ -1,7 +1,7 @@
 /** What is measured of three nodes: for each row how one sample is taken, and the goals. */
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { ask, eventually } from "../../test/support/node/nodes.ts";
 import { deleteTopic } from "../load/admin.ts";
 import { STEADY, bringBack, failUnlessWhole, load } from "../load/cluster_scenario.ts";

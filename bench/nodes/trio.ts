@@ -1,12 +1,12 @@
 /** Three nodes of one kind on this machine, each broker and controller, with the default timeouts. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { formatProperties } from "../../engine/model/properties.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
-import { electLeadersRequest, electLeadersResponse } from "../../engine/wire/api/43_elect_leaders.ts";
-import { describeQuorumRequest, describeQuorumResponse } from "../../engine/wire/api/55_describe_quorum.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { formatProperties } from "../../engine/core/config/properties.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { electLeadersRequest, electLeadersResponse } from "../../engine/core/wire/api/43_elect_leaders.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../engine/core/wire/api/55_describe_quorum.ts";
 import { Program, freePorts, mustRun } from "../../test/support/programs/process.ts";
 import { ask, eventually } from "../../test/support/node/nodes.ts";
 import { BenchCluster, type ClusterBroker } from "../load/clusters.ts";

@@ -1,7 +1,7 @@
 /** The same rows on several kinds of processor, side by side: a lead on one may be none on another. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { shortNumber } from "../../engine/bench/units.ts";
+import { shortNumber } from "../../engine/cli/shell/units.ts";
 import { DISTURBED } from "../load/network_run.ts";
 import { RESULTS, readRelease } from "./release_file.ts";
 import type { Measurement, Release } from "./release_file.ts";

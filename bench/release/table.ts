@@ -1,7 +1,7 @@
 /** A release's figures as Markdown: the short table for docs/benchmarks.md, and one with every line and goal. */
-import { conditionsText } from "../../engine/bench/conditions_text.ts";
-import { median } from "../../engine/bench/statistics.ts";
-import { shortNumber } from "../../engine/bench/units.ts";
+import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
+import { median } from "../../engine/cli/bench/statistics.ts";
+import { shortNumber } from "../../engine/cli/shell/units.ts";
 import type { EmbeddedTable } from "../load/embedded_scenario.ts";
 import type { Line } from "../load/lines.ts";
 import { DISTURBED, NOT_WARM } from "../load/network_run.ts";

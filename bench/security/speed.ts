@@ -1,6 +1,6 @@
 /** Requests with ACLs, bytes and handshakes under TLS, and a start with TLS and SCRAM. */
-import { Operation, PatternType, Permission, ResourceType } from "../../engine/model/acl.ts";
-import { createAclsRequest, createAclsResponse } from "../../engine/wire/api/30_create_acls.ts";
+import { Operation, PatternType, Permission, ResourceType } from "../../engine/core/model/acl.ts";
+import { createAclsRequest, createAclsResponse } from "../../engine/core/wire/api/30_create_acls.ts";
 import { connectAt } from "../../test/support/broker/secured.ts";
 import { deleteTopic } from "../load/admin.ts";
 import { touchMemory } from "../load/machine.ts";

@@ -5,7 +5,7 @@
  *
  *   node engine/cli/launcher.mjs <millrace arguments>
  *   node engine/cli/launcher.mjs --run-tests <arguments of bun test>
- *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/compile.ts>
+ *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/package/compile.ts>
  *   node engine/cli/launcher.mjs --run-conformance <arguments of test/external/conformance/run.ts>
  *   node engine/cli/launcher.mjs --run-lint <arguments of test/lint/run.ts>
  *   node engine/cli/launcher.mjs --run-simulation <arguments of test/simulation/run.ts>
@@ -264,7 +264,7 @@ function entryPoint(bun) {
   const packages = found === null ? join(ROOT, "node_modules") : dirname(found.dir);
   const bundle = join(packages, ".cache/millrace", hashOfSources(), "main.js");
   if (existsSync(bundle)) return bundle;
-  const built = spawnSync(bun, [join(ROOT, "engine/cli/bundle.ts"), bundle], { encoding: "utf8" });
+  const built = spawnSync(bun, [join(ROOT, "engine/cli/package/bundle.ts"), bundle], { encoding: "utf8" });
   return built.status === 0 && existsSync(bundle) ? bundle : source;
 }
 
@@ -352,7 +352,7 @@ async function main() {
   if (runsTests) {
     handOver(bun, ["test", `--timeout=${TEST_TIMEOUT_MS}`, ...args.slice(1)], ROOT);
   } else if (args[0] === "--run-compile") {
-    handOver(bun, [join(ROOT, "engine/cli/compile.ts"), ...args.slice(1)], undefined);
+    handOver(bun, [join(ROOT, "engine/cli/package/compile.ts"), ...args.slice(1)], undefined);
   } else if (program !== null) {
     handOver(bun, [program, ...args.slice(1)], ROOT);
   } else {

@@ -3,14 +3,14 @@
  * the bundle of main.ts that lies beside it.
  */
 import { SystemClock } from "../io/clock.ts";
-import { runProcess } from "./process.ts";
+import { runProcess } from "./shell/process.ts";
 
 const ALL_COMMANDS = "./all.js";
 
 const FIRST_ANSWERS_MS = 100;
 
 const ended = process.argv[2] === "serve"
-  ? runProcess({ serve: async () => (await import("./serve.ts")).serveCommand })
+  ? runProcess({ serve: async () => (await import("./serve/serve.ts")).serveCommand })
   : void require(ALL_COMMANDS);
 
 /**

@@ -1,4 +1,4 @@
-import type { Offset } from "../model/offsets.ts";
+import type { Offset } from "../core/model/offsets.ts";
 
 /**
  * An append whose signal fired. What a log holds cannot be taken back: `baseOffset` is null when

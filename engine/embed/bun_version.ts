@@ -1,4 +1,4 @@
-import { UsageError } from "../model/errors.ts";
+import { UsageError } from "../core/model/errors.ts";
 
 /** Before it, memory that was lent to native functions could move: reads failed with EFAULT. */
 const BUN_MIN = "1.4.0";

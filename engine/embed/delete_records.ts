@@ -1,10 +1,10 @@
-import { ErrorCode } from "../model/error_code.ts";
-import { KafkaError, UsageError } from "../model/errors.ts";
-import { isCompacted } from "../model/log_config.ts";
-import type { Offset } from "../model/offsets.ts";
-import { isInternalTopic } from "../model/topic_name.ts";
-import type { Partition } from "../partition/partition.ts";
-import type { Store } from "../store/store.ts";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../core/model/errors.ts";
+import { isCompacted } from "../core/config/log_config.ts";
+import type { Offset } from "../core/model/offsets.ts";
+import { isInternalTopic } from "../core/model/topic_name.ts";
+import type { Partition } from "../storage/partition/partition.ts";
+import type { Store } from "../cluster/store/store.ts";
 
 /** Resolves to the new log start offset, once no crash can bring the records back. */
 export async function deleteRecords(store: Store, partition: Partition, before: number): Promise<Offset> {

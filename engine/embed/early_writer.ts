@@ -1,5 +1,5 @@
 import type { Clock } from "../io/clock.ts";
-import type { Log } from "../log/log.ts";
+import type { Log } from "../storage/log/log.ts";
 
 /**
  * So many pauses of one turn of the event loop are used; then appends settle at its end. A program that

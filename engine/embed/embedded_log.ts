@@ -1,22 +1,22 @@
-import { writeInt64 } from "../base/int64.ts";
-import type { AppendRefused, AppendResult } from "../log/append_result.ts";
-import type { Log } from "../log/log.ts";
-import { Codec } from "../model/compression.ts";
-import type { CodecName } from "../model/compression.ts";
-import { ErrorCode } from "../model/error_code.ts";
-import { KafkaError, UsageError } from "../model/errors.ts";
-import type { Offset, TimestampMs } from "../model/offsets.ts";
+import { writeInt64 } from "../core/base/int64.ts";
+import type { AppendRefused, AppendResult } from "../storage/log/append_result.ts";
+import type { Log } from "../storage/log/log.ts";
+import { Codec } from "../core/model/compression.ts";
+import type { CodecName } from "../core/model/compression.ts";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../core/model/errors.ts";
+import type { Offset, TimestampMs } from "../core/model/offsets.ts";
 import {
   BASE_OFFSET_AT,
   BATCH_HEADER_BYTES,
   NO_PRODUCER_EPOCH,
   NO_PRODUCER_ID,
   NO_SEQUENCE,
-} from "../model/record_batch.ts";
-import { encodeRecords, plainBatch, sealBatch } from "../model/records.ts";
-import type { Crc32c, RecordInput, StoredRecord, TakeField } from "../model/records.ts";
-import type { Partition } from "../partition/partition.ts";
-import type { Store } from "../store/store.ts";
+} from "../core/model/record_batch.ts";
+import { encodeRecords, plainBatch, sealBatch } from "../core/model/records.ts";
+import type { Crc32c, RecordInput, StoredRecord, TakeField } from "../core/model/records.ts";
+import type { Partition } from "../storage/partition/partition.ts";
+import type { Store } from "../cluster/store/store.ts";
 import { AppendAborted } from "./append_aborted.ts";
 import { deleteRecords } from "./delete_records.ts";
 import { EarlyWriter } from "./early_writer.ts";

@@ -1,4 +1,4 @@
-import { UsageError } from "../model/errors.ts";
+import { UsageError } from "../core/model/errors.ts";
 
 /** Every option there is: what to give where it cannot be left out (a text), null where it can. */
 export type OptionTable<Options> = { readonly [Name in keyof Required<Options>]: string | null };

@@ -1,8 +1,8 @@
-import { Coordinators } from "../broker/coordinators.ts";
-import { ErrorCode, errorName } from "../model/error_code.ts";
-import { KafkaError, UsageError } from "../model/errors.ts";
-import type { Partition } from "../partition/partition.ts";
-import type { Store } from "../store/store.ts";
+import { Coordinators } from "../server/kafka/coordinators.ts";
+import { ErrorCode, errorName } from "../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../core/model/errors.ts";
+import type { Partition } from "../storage/partition/partition.ts";
+import type { Store } from "../cluster/store/store.ts";
 import type { Machine } from "./machine.ts";
 
 /**

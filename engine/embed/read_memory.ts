@@ -1,4 +1,4 @@
-import type { TakeField } from "../model/records.ts";
+import type { TakeField } from "../core/model/records.ts";
 
 /**
  * Fields up to this size are copied out of what was read: the runtime keeps typed arrays of so many bytes in

@@ -1,9 +1,9 @@
 import type { Cancel } from "../io/clock.ts";
-import type { FileRange } from "../log/read_plan.ts";
-import type { TimestampHit } from "../log/timestamp_lookup.ts";
-import type { ErrorCode } from "../model/error_code.ts";
-import type { Offset, TimestampMs } from "../model/offsets.ts";
-import type { AbortedProducer, Isolation, PartitionWaiter } from "../partition/partition.ts";
+import type { FileRange } from "../storage/segment/read_plan.ts";
+import type { TimestampHit } from "../storage/log/timestamp_lookup.ts";
+import type { ErrorCode } from "../core/model/error_code.ts";
+import type { Offset, TimestampMs } from "../core/model/offsets.ts";
+import type { AbortedProducer, Isolation, PartitionWaiter } from "../storage/partition/partition.ts";
 
 /** Where records are, or why there are none to be had. */
 export interface RecordsPlan {

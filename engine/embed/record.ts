@@ -1,5 +1,5 @@
-import { UsageError } from "../model/errors.ts";
-import type { RecordHeader, RecordInput } from "../model/records.ts";
+import { UsageError } from "../core/model/errors.ts";
+import type { RecordHeader, RecordInput } from "../core/model/records.ts";
 
 /** A record to append. Strings are stored as UTF-8. */
 export interface EmbeddedRecord {

@@ -1,4 +1,4 @@
-import type { StoredRecord } from "../model/records.ts";
+import type { StoredRecord } from "../core/model/records.ts";
 
 /** Records that are there already. */
 export interface RecordSource {

@@ -1,11 +1,11 @@
-import { UNPACKED_BYTES_MAX, packedRecordsOf } from "../model/batch_run.ts";
-import type { BatchSpan, PackedRecords } from "../model/batch_run.ts";
-import { Codec, CompressionError } from "../model/compression.ts";
-import type { Codecs } from "../model/compression.ts";
-import type { Offset } from "../model/offsets.ts";
-import * as batch from "../model/record_batch.ts";
-import { RecordCursor, RecordsError } from "../model/records.ts";
-import type { StoredRecord, TakeField } from "../model/records.ts";
+import { UNPACKED_BYTES_MAX, packedRecordsOf } from "../core/model/batch_run.ts";
+import type { BatchSpan, PackedRecords } from "../core/model/batch_run.ts";
+import { Codec, CompressionError } from "../core/model/compression.ts";
+import type { Codecs } from "../core/model/compression.ts";
+import type { Offset } from "../core/model/offsets.ts";
+import * as batch from "../core/model/record_batch.ts";
+import { RecordCursor, RecordsError } from "../core/model/records.ts";
+import type { StoredRecord, TakeField } from "../core/model/records.ts";
 import type { RecordSource } from "./record_iterator.ts";
 
 /** Whole batches of one read from disk, those of aborted transactions left out. */

@@ -1,8 +1,8 @@
-import { Broker } from "../broker/broker.ts";
-import type { BrokerAddress } from "../broker/broker.ts";
-import { SystemNet } from "../io/net_system.ts";
-import { chosenListener, partAdvertised } from "../model/chosen_listener.ts";
-import { UsageError } from "../model/errors.ts";
+import { Broker } from "../server/kafka/broker.ts";
+import type { BrokerAddress } from "../server/kafka/broker.ts";
+import { SystemNet } from "../io/bun/net_system.ts";
+import { chosenListener, partAdvertised } from "../core/config/chosen_listener.ts";
+import { UsageError } from "../core/model/errors.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
 import type { DirectoryOptions } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";

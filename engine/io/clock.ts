@@ -1,4 +1,4 @@
-import type { MonotonicMs, TimestampMs } from "../model/offsets.ts";
+import type { MonotonicMs, TimestampMs } from "../core/model/offsets.ts";
 
 /** Cancels what it was returned for; harmless when that has already happened. */
 export type Cancel = () => void;

@@ -1,7 +1,7 @@
 import { EALREADY, EINPROGRESS, ENOSYS, errnoName } from "../../native/errno.ts";
 import type { Native } from "../../native/native.ts";
-import { addressBytes } from "../base/ip_address.ts";
-import { isLoopback } from "../model/listener.ts";
+import { addressBytes } from "../core/base/ip_address.ts";
+import { isLoopback } from "../core/config/listener.ts";
 import { pause } from "./clock.ts";
 
 /** The connect failed, and the reason cannot be established. */

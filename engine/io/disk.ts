@@ -1,7 +1,7 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
 import type { Native } from "../../native/native.ts";
-import type { Durations } from "../base/durations.ts";
-import { DiskFault } from "../model/errors.ts";
+import type { Durations } from "../core/base/durations.ts";
+import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
 import type { PendingSyncs } from "./pending_syncs.ts";
 

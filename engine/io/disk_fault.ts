@@ -1,4 +1,4 @@
-import { DiskFault } from "../model/errors.ts";
+import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
 
 /** The stage of every sync, of files and of directories: a fault at this stage always latches. */

@@ -1,6 +1,6 @@
 import { SystemClock } from "./clock.ts";
 import type { Cancel } from "./clock.ts";
-import type { MonotonicMs, TimestampMs } from "../model/offsets.ts";
+import type { MonotonicMs, TimestampMs } from "../core/model/offsets.ts";
 
 interface Timer {
   readonly at: number;

@@ -1,5 +1,5 @@
 import type { DiskFile } from "./disk.ts";
-import type { TlsIdentity } from "./tls_context.ts";
+import type { TlsIdentity } from "./bun/tls_context.ts";
 
 /**
  * Net: what a broker serves its clients through: stream connections that others open.

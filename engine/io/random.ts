@@ -1,4 +1,4 @@
-import type { Uuid } from "../base/uuid.ts";
+import type { Uuid } from "../core/base/uuid.ts";
 
 /** Chance, behind an interface so that a simulation can replay it. */
 export interface Random {

@@ -1,5 +1,5 @@
 import type { Transform } from "node:stream";
-import type { TakePiece } from "../model/compression.ts";
+import type { TakePiece } from "../core/model/compression.ts";
 
 /** Most batches come in one piece; more would only be touched for a larger one. */
 export const PIECE_BYTES = 1024 * 1024;

@@ -1,11 +1,11 @@
-import type { RequestMeter } from "../broker/call.ts";
+import type { RequestMeter } from "../server/kafka/call.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Net } from "../io/net.ts";
-import type { Dialer } from "../io/tcp.ts";
-import { clusterIdOf } from "../store/join_cluster.ts";
-import { holdAll } from "../store/held_directories.ts";
-import type { StoreOptions } from "../store/store.ts";
-import { openIdentity } from "../store/store_start.ts";
+import type { Dialer } from "../io/bun/tcp.ts";
+import { clusterIdOf } from "../cluster/member/join_cluster.ts";
+import { holdAll } from "../cluster/store/held_directories.ts";
+import type { StoreOptions } from "../cluster/store/store.ts";
+import { openIdentity } from "../cluster/store/store_start.ts";
 import { ControllerNode } from "./controller_node.ts";
 
 export interface LoneControllerOptions extends StoreOptions {

@@ -1,8 +1,8 @@
-import type { EpochLag } from "../metadata/epoch_lag.ts";
-import type { MetadataImage } from "../metadata/image.ts";
-import type { ImageDelta } from "../metadata/image_delta.ts";
-import type { MetadataSource } from "../quorum/metadata_source.ts";
-import type { QuorumLeader } from "../quorum/quorum_leader.ts";
+import type { EpochLag } from "../cluster/metadata/epoch_lag.ts";
+import type { MetadataImage } from "../cluster/metadata/image.ts";
+import type { ImageDelta } from "../cluster/metadata/image_delta.ts";
+import type { MetadataSource } from "../cluster/quorum/metadata_source.ts";
+import type { QuorumLeader } from "../cluster/quorum/quorum_leader.ts";
 import type { ControllerNode } from "./controller_node.ts";
 
 /** For people. */

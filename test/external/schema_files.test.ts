@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { APIS } from "../../engine/wire/apis.ts";
+import { APIS } from "../../engine/core/wire/apis.ts";
 import { ALL_MESSAGES } from "../support/wire/messages.ts";
 import { differences, findSchemas, readSchemas } from "./schema_files.ts";
 

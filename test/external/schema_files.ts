@@ -1,11 +1,11 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ZERO_UUID } from "../../engine/base/uuid.ts";
-import { OWN_TAGS_FROM } from "../../engine/wire/own_tags.ts";
-import type { Field, Fields, Message } from "../../engine/wire/schema.ts";
-import { defaultOf, isNullableIn, isPresent } from "../../engine/wire/layout.ts";
-import type { VersionRange } from "../../engine/wire/version_range.ts";
-import { ALL_VERSIONS, includesVersion, parseVersions } from "../../engine/wire/version_range.ts";
+import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
+import { OWN_TAGS_FROM } from "../../engine/core/wire/own_tags.ts";
+import type { Field, Fields, Message } from "../../engine/core/wire/schema.ts";
+import { defaultOf, isNullableIn, isPresent } from "../../engine/core/wire/layout.ts";
+import type { VersionRange } from "../../engine/core/wire/version_range.ts";
+import { ALL_VERSIONS, includesVersion, parseVersions } from "../../engine/core/wire/version_range.ts";
 
 /** Kafka's own message schemas, as its build reads them. Only what this project compares. */
 export interface SchemaFile {

@@ -1,15 +1,15 @@
 /** Clients that do what real ones do: try again, find the new leader, and keep to the protocol of producers. */
-import { AbortedProducers } from "../../engine/model/aborted_producers.ts";
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import type { BatchSpan } from "../../engine/model/batch_run.ts";
-import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
-import * as batch from "../../engine/model/record_batch.ts";
-import { readRecords } from "../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../../engine/wire/api/08_offset_commit.ts";
-import { offsetFetchRequest, offsetFetchResponse } from "../../engine/wire/api/09_offset_fetch.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../engine/wire/api/22_init_producer_id.ts";
+import { AbortedProducers } from "../../engine/core/model/aborted_producers.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import type { BatchSpan } from "../../engine/core/model/batch_run.ts";
+import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
+import * as batch from "../../engine/core/model/record_batch.ts";
+import { readRecords } from "../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../../engine/core/wire/api/08_offset_commit.ts";
+import { offsetFetchRequest, offsetFetchResponse } from "../../engine/core/wire/api/09_offset_fetch.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
 import { crc32c, makeBatch } from "../support/log_harness.ts";
 import { NoAnswer } from "./caller.ts";
 import type { Caller } from "./caller.ts";

@@ -1,14 +1,14 @@
 /** Requests of an administrator who goes on until the controller has answered. */
-import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
+import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import {
   alterPartitionReassignmentsRequest,
   alterPartitionReassignmentsResponse,
-} from "../../engine/wire/api/45_alter_partition_reassignments.ts";
+} from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
 import type { Chance } from "../support/chance.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";

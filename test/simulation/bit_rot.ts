@@ -1,8 +1,8 @@
 /** Bits that flip under running brokers, in any topic and any byte of a batch. The scrub has to find and repair them. */
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { Impairment } from "../../engine/model/impairment.ts";
-import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/model/record_batch.ts";
-import type { Partition } from "../../engine/partition/partition.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { Impairment } from "../../engine/core/model/impairment.ts";
+import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/core/model/record_batch.ts";
+import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { Chance } from "../support/chance.ts";
 import type { Cluster, Machine } from "./machine.ts";
 

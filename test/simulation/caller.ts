@@ -1,12 +1,12 @@
 /** A client of the whole cluster: knows who leads what, and gives up on who says nothing. */
-import { Client } from "../../engine/client/client.ts";
-import type { Call } from "../../engine/client/client.ts";
+import { Client } from "../../engine/cluster/client/client.ts";
+import type { Call } from "../../engine/cluster/client/client.ts";
 import type { Cancel } from "../../engine/io/clock.ts";
-import { SimulatedClock } from "../../engine/io/time_simulated.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
-import type { Fields, InputOfFields, ValueOfFields } from "../../engine/wire/schema.ts";
+import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import type { Fields, InputOfFields, ValueOfFields } from "../../engine/core/wire/schema.ts";
 import { NOW } from "../support/log_harness.ts";
 import { PORT } from "./world.ts";
 import type { World } from "./world.ts";

@@ -1,16 +1,16 @@
 /** What clients are told while leaders and coordinators move. */
 import { expect, test } from "bun:test";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { listOffsetsRequest, listOffsetsResponse } from "../../engine/wire/api/02_list_offsets.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
-import { joinGroupRequest, joinGroupResponse } from "../../engine/wire/api/11_join_group.ts";
-import { heartbeatRequest, heartbeatResponse } from "../../engine/wire/api/12_heartbeat.ts";
-import { syncGroupRequest, syncGroupResponse } from "../../engine/wire/api/14_sync_group.ts";
-import { describeClusterRequest, describeClusterResponse } from "../../engine/wire/api/60_describe_cluster.ts";
-import { consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse } from "../../engine/wire/api/68_consumer_group_heartbeat.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../engine/core/wire/api/02_list_offsets.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import { joinGroupRequest, joinGroupResponse } from "../../engine/core/wire/api/11_join_group.ts";
+import { heartbeatRequest, heartbeatResponse } from "../../engine/core/wire/api/12_heartbeat.ts";
+import { syncGroupRequest, syncGroupResponse } from "../../engine/core/wire/api/14_sync_group.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../engine/core/wire/api/60_describe_cluster.ts";
+import { consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse } from "../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";

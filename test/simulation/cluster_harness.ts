@@ -1,14 +1,14 @@
 /** A cluster for tests of single events: asked step by step, with waits for conditions. */
-import type { Call } from "../../engine/client/client.ts";
-import type { Log } from "../../engine/log/log.ts";
-import { planCreateTopics } from "../../engine/metadata/plan_topics.ts";
-import { planDeleteTopics } from "../../engine/metadata/plan_topic_deletion.ts";
-import type { PartitionImage } from "../../engine/metadata/image.ts";
-import { ZERO_UUID } from "../../engine/base/uuid.ts";
-import type { RecordInput } from "../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/wire/api/45_alter_partition_reassignments.ts";
-import type { Fields, InputOfFields, ValueOfFields } from "../../engine/wire/schema.ts";
+import type { Call } from "../../engine/cluster/client/client.ts";
+import type { Log } from "../../engine/storage/log/log.ts";
+import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
+import { planDeleteTopics } from "../../engine/cluster/metadata/plan_topic_deletion.ts";
+import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
+import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
+import type { RecordInput } from "../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
+import type { Fields, InputOfFields, ValueOfFields } from "../../engine/core/wire/schema.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
 import { SimulatedCluster } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";

@@ -1,10 +1,10 @@
 /** A broker's connections to the controllers, when one of them, or a controller's machine, goes silent. */
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../engine/base/uuid.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { fetchRequest } from "../../engine/wire/api/01_fetch.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../engine/wire/api/20_delete_topics.ts";
-import { brokerHeartbeatRequest } from "../../engine/wire/api/63_broker_heartbeat.ts";
+import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { fetchRequest } from "../../engine/core/wire/api/01_fetch.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../engine/core/wire/api/20_delete_topics.ts";
+import { brokerHeartbeatRequest } from "../../engine/core/wire/api/63_broker_heartbeat.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
 const DELETE = { request: deleteTopicsRequest, response: deleteTopicsResponse };

@@ -3,13 +3,13 @@
  * of a cluster that is whole. Where recovery reads, the broker has to cope by itself. Below that place a check has to
  * find it, and an operator does what docs/cluster.md says.
  */
-import type { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../engine/log/check/check.ts";
-import { RECOVERY_POINT_FILE, parseOffsetCheckpoint } from "../../engine/log/checkpoint_file.ts";
-import { CLEAN_SHUTDOWN_FILE } from "../../engine/log/clean_shutdown.ts";
-import { METADATA_LOG_DIRECTORY } from "../../engine/log/directory_names.ts";
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf, leaderEpochOf } from "../../engine/model/record_batch.ts";
+import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../engine/storage/inspect/check.ts";
+import { RECOVERY_POINT_FILE, parseOffsetCheckpoint } from "../../engine/storage/log/checkpoint_file.ts";
+import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";
+import { METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf, leaderEpochOf } from "../../engine/core/model/record_batch.ts";
 import type { Chance } from "../support/chance.ts";
 import { numberedId } from "../support/images.ts";
 import { DATA_DIR, codecs } from "../support/log_harness.ts";

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { BATCH_LENGTH_AT, LEADER_EPOCH_AT, MAGIC_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { BATCH_LENGTH_AT, LEADER_EPOCH_AT, MAGIC_AT, RECORDS_AT } from "../../engine/core/model/record_batch.ts";
 import { DATA_DIR, readBytes } from "../support/log_harness.ts";
 import { IdempotentProducer, TOPIC } from "./actors.ts";
 import { findingsIn, giveUpReplica } from "./damage.ts";

@@ -1,7 +1,7 @@
 /** DeleteRecords where a partition has several replicas: answered when all of them have let go. */
 import { expect, test } from "bun:test";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;

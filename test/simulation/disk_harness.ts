@@ -1,14 +1,14 @@
 /** Three whole nodes with min.insync.replicas=2 whose log lines are kept, for tests of bad disks. */
 import type { LogFields, Logger } from "../../engine/io/logger.ts";
-import type { Log } from "../../engine/log/log.ts";
-import { ConfigResourceType } from "../../engine/metadata/image.ts";
-import type { PartitionImage } from "../../engine/metadata/image.ts";
-import type { RecordInput } from "../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import type { Log } from "../../engine/storage/log/log.ts";
+import { ConfigResourceType } from "../../engine/cluster/metadata/image.ts";
+import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
+import type { RecordInput } from "../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
 import { WholeHarness } from "./whole_harness.ts";
 import type { WholeNode } from "./whole_node.ts";

@@ -1,9 +1,9 @@
 /** What a cluster has finalized: today's levels, or those that an older Apache Kafka formatted it with. */
-import type { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
-import { BOOTSTRAP_FILE } from "../../engine/metadata/format.ts";
-import { featureLevelRecord } from "../../engine/metadata/image_records.ts";
-import { encodeSnapshot } from "../../engine/metadata/snapshot.ts";
-import type { LeaderEpoch, TimestampMs } from "../../engine/model/offsets.ts";
+import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import { BOOTSTRAP_FILE } from "../../engine/cluster/metadata/format.ts";
+import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
+import { encodeSnapshot } from "../../engine/cluster/metadata/snapshot.ts";
+import type { LeaderEpoch, TimestampMs } from "../../engine/core/model/offsets.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 
 /** Of Apache Kafka 3.3, 3.5, 3.6, 3.7 before and with directory ids, 3.8 and 3.9: none has another feature. */

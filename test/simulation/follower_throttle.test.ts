@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import {
   alterPartitionReassignmentsRequest,
   alterPartitionReassignmentsResponse,
-} from "../../engine/wire/api/45_alter_partition_reassignments.ts";
+} from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const ALTER = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;

@@ -1,5 +1,5 @@
 /** A producer that asks for no more than acks=1: what it writes may be lost, and be on a single replica until then. */
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { TOPIC } from "./actors.ts";

@@ -2,14 +2,14 @@
  * The owner of a topic whose records go away: by retention and DeleteRecords, or by compaction. It moves the topic,
  * changes its configs, and checks that offsets only grow and that nothing goes which should stay.
  */
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
-import * as batch from "../../engine/model/record_batch.ts";
-import { readRecords } from "../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { listOffsetsRequest, listOffsetsResponse } from "../../engine/wire/api/02_list_offsets.ts";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
+import * as batch from "../../engine/core/model/record_batch.ts";
+import { readRecords } from "../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../engine/core/wire/api/02_list_offsets.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN, isIntact } from "./actors.ts";

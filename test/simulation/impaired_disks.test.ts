@@ -1,7 +1,7 @@
 /** Disks that hang or fill up in whole nodes: the controller moves partitions away from them one by one. */
 import { expect, test } from "bun:test";
-import type { PartitionImage } from "../../engine/metadata/image.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
+import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { DiskHarness } from "./disk_harness.ts";
 import { WholeHarness } from "./whole_harness.ts";
 

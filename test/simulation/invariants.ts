@@ -1,9 +1,9 @@
 /** What must be true of a cluster's replicas at every moment. Looks into the brokers, as no client could. */
-import type { Log } from "../../engine/log/log.ts";
-import type { MetadataImage } from "../../engine/metadata/image.ts";
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/model/record_batch.ts";
-import type { Partition } from "../../engine/partition/partition.ts";
+import type { Log } from "../../engine/storage/log/log.ts";
+import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/core/model/record_batch.ts";
+import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { Rot } from "./bit_rot.ts";
 import type { Cluster, Machine } from "./machine.ts";
 import { Violation } from "./history.ts";

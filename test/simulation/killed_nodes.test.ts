@@ -1,7 +1,7 @@
 /** A killed node that has lost nothing stays an eligible leader; one that may have lost records does not. */
 import { expect, test } from "bun:test";
-import { RecoveryState } from "../../engine/controller/partition_change.ts";
-import { CRASH_NOTE_FILE, LOCK_FILE } from "../../engine/log/directory_names.ts";
+import { RecoveryState } from "../../engine/cluster/controller/partition_change.ts";
+import { CRASH_NOTE_FILE, LOCK_FILE } from "../../engine/storage/log/directory_names.ts";
 import { Chance } from "../support/chance.ts";
 import { DATA_DIR } from "../support/log_harness.ts";
 import { IdempotentProducer, TOPIC } from "./actors.ts";

@@ -1,6 +1,6 @@
 /** A process sends its registration and dies; the request arrives when the next process has registered. */
 import { expect, test } from "bun:test";
-import { brokerRegistrationRequest } from "../../engine/wire/api/62_broker_registration.ts";
+import { brokerRegistrationRequest } from "../../engine/core/wire/api/62_broker_registration.ts";
 import { API_KEY_AT } from "./faults.ts";
 import { WholeHarness } from "./whole_harness.ts";
 

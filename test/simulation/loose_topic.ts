@@ -2,10 +2,10 @@
  * A topic that would rather lose records than stand still, and what may be lost of it: only what was acknowledged in
  * an epoch before an election that says so.
  */
-import { RecoveryState } from "../../engine/controller/partition_change.ts";
-import { planCreateTopics } from "../../engine/metadata/plan_topics.ts";
-import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
+import { RecoveryState } from "../../engine/cluster/controller/partition_change.ts";
+import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
+import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN } from "./actors.ts";

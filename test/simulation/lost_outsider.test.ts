@@ -1,6 +1,6 @@
 /** The high watermark waits for a follower that is about to join the ISR, but not once that one is gone. */
 import { expect, spyOn, test } from "bun:test";
-import { ErrorCode } from "../../engine/model/error_code.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { MEMBER_SETTINGS, SESSION_MS } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 

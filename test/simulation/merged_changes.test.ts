@@ -1,7 +1,7 @@
 /** A broker that lags behind the metadata log gets changes merged into one delta, or later than their effects. */
 import { expect, spyOn, test } from "bun:test";
-import { METADATA_TOPIC_ID } from "../../engine/base/uuid.ts";
-import { Client } from "../../engine/client/client.ts";
+import { METADATA_TOPIC_ID } from "../../engine/core/base/uuid.ts";
+import { Client } from "../../engine/cluster/client/client.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { configure } from "./admin.ts";
 import { Caller } from "./caller.ts";

@@ -1,11 +1,11 @@
 /** A new replica copies whatever its leader has: an empty log, a start inside a batch, old formats. */
 import { expect, test } from "bun:test";
-import { checkDirectory } from "../../engine/log/check/check.ts";
-import { segmentPath } from "../../engine/log/segment_names.ts";
-import type { Offset } from "../../engine/model/offsets.ts";
-import { stampBatch } from "../../engine/model/record_batch.ts";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
-import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../engine/wire/api/44_incremental_alter_configs.ts";
+import { checkDirectory } from "../../engine/storage/inspect/check.ts";
+import { segmentPath } from "../../engine/storage/segment/segment_names.ts";
+import type { Offset } from "../../engine/core/model/offsets.ts";
+import { stampBatch } from "../../engine/core/model/record_batch.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
+import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { Chance } from "../support/chance.ts";
 import { DATA_DIR, codecs, makeBatch, readBytes } from "../support/log_harness.ts";
 import { oldLog } from "../support/old_log.ts";

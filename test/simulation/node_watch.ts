@@ -1,8 +1,8 @@
 /** Invariants of one machine, which hold whatever happens to the others. */
-import type { Call } from "../../engine/broker/call.ts";
-import { Connection } from "../../engine/broker/connection.ts";
+import type { Call } from "../../engine/server/kafka/call.ts";
+import { Connection } from "../../engine/server/net/connection.ts";
 import type { SocketHandler } from "../../engine/io/net.ts";
-import type { Store } from "../../engine/store/store.ts";
+import type { Store } from "../../engine/cluster/store/store.ts";
 
 /** The timeout that the stories' clients give, and the steps in which a broker looks at deadlines. */
 const OWN_TIMEOUT_MS = 1_500 + 1_100;

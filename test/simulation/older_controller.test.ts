@@ -1,9 +1,9 @@
 /** A forwarded request reaches the controller as it is, so a broker offers only the versions that its controller serves. */
 import { expect, spyOn, test } from "bun:test";
-import { SERVED_APIS } from "../../engine/broker/apis.ts";
-import { Client } from "../../engine/client/client.ts";
-import { alterPartitionReassignmentsRequest } from "../../engine/wire/api/45_alter_partition_reassignments.ts";
-import { addRaftVoterRequest } from "../../engine/wire/api/80_add_raft_voter.ts";
+import { SERVED_APIS } from "../../engine/server/kafka/apis.ts";
+import { Client } from "../../engine/cluster/client/client.ts";
+import { alterPartitionReassignmentsRequest } from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
+import { addRaftVoterRequest } from "../../engine/core/wire/api/80_add_raft_voter.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
 const [REASSIGN, ADD_VOTER] = [alterPartitionReassignmentsRequest, addRaftVoterRequest];

@@ -1,9 +1,9 @@
 /** One seed, one story: a whole broker and its client do the same in every run. */
 import { expect, test } from "bun:test";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { Codec } from "../../engine/model/compression.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { Codec } from "../../engine/core/model/compression.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { World } from "./world.ts";
 

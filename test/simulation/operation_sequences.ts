@@ -1,7 +1,7 @@
 /** Known bugs that ordinary operations and late packets bring out, step by step. As sequences.ts, but each makes its cluster. */
 import { expect } from "bun:test";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { committedValues } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { ClusterHarness } from "./cluster_harness.ts";

@@ -1,6 +1,6 @@
 /** Ordinary operations at an awkward moment. */
 import { expect, test } from "bun:test";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { Chance } from "../support/chance.ts";
 import { configure } from "./admin.ts";
 import { Caller } from "./caller.ts";

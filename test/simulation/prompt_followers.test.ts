@@ -1,8 +1,8 @@
 /** Producers do not wait for the timers of followers, nor for what those have to catch up with. */
 import { expect, spyOn, test } from "bun:test";
-import { Client } from "../../engine/client/client.ts";
-import { fetchRequest } from "../../engine/wire/api/01_fetch.ts";
-import type { InputOf } from "../../engine/wire/schema.ts";
+import { Client } from "../../engine/cluster/client/client.ts";
+import { fetchRequest } from "../../engine/core/wire/api/01_fetch.ts";
+import type { InputOf } from "../../engine/core/wire/schema.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 /** A fetch waits for 1,000 simulated ms here, and a partition that failed for 200 at most. */

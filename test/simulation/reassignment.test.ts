@@ -1,7 +1,7 @@
 /** Partitions that move to other brokers: asked for by clients, as administrators do. */
 import { expect, test } from "bun:test";
-import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/wire/api/45_alter_partition_reassignments.ts";
-import { listPartitionReassignmentsRequest, listPartitionReassignmentsResponse } from "../../engine/wire/api/46_list_partition_reassignments.ts";
+import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
+import { listPartitionReassignmentsRequest, listPartitionReassignmentsResponse } from "../../engine/core/wire/api/46_list_partition_reassignments.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const ALTER = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;

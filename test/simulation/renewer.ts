@@ -1,11 +1,11 @@
 /** Somebody who deletes a topic and makes it anew, again and again, and looks whether each has its own records. */
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { ErrorCode, errorName } from "../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../engine/wire/api/20_delete_topics.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../engine/core/wire/api/20_delete_topics.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN, readCommitted } from "./actors.ts";

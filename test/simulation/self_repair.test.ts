@@ -1,9 +1,9 @@
 /** Whole nodes find a flipped bit, do not serve it, and repair it over the network. */
 import { expect, test } from "bun:test";
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import type { Offset } from "../../engine/model/offsets.ts";
-import { BATCH_LENGTH_AT, LAST_OFFSET_DELTA_AT, MAX_TIMESTAMP_AT, RECORDS_AT } from "../../engine/model/record_batch.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import type { Offset } from "../../engine/core/model/offsets.ts";
+import { BATCH_LENGTH_AT, LAST_OFFSET_DELTA_AT, MAX_TIMESTAMP_AT, RECORDS_AT } from "../../engine/core/model/record_batch.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { findingsIn, giveUpReplica } from "./damage.ts";
 import { DiskHarness } from "./disk_harness.ts";

@@ -1,10 +1,10 @@
 /** The shortest way to what some known bugs do, step by step: stories meet it by chance, and now and then. */
 import { expect } from "bun:test";
-import { TRANSACTIONAL_BIT } from "../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../engine/wire/api/22_init_producer_id.ts";
-import { endTxnRequest, endTxnResponse } from "../../engine/wire/api/26_end_txn.ts";
+import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
+import { endTxnRequest, endTxnResponse } from "../../engine/core/wire/api/26_end_txn.ts";
 import { Chance } from "../support/chance.ts";
 import { committedValues } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";

@@ -1,6 +1,6 @@
 /** Brokers of a cluster with two data directories each: replicas are spread, move, and outlive kills. */
 import { expect, test } from "bun:test";
-import { directoryOf } from "../../engine/store/replica_moves.ts";
+import { directoryOf } from "../../engine/cluster/store/replica_moves.ts";
 import { SECOND_DIR } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 

@@ -1,8 +1,8 @@
 /** Share groups where partitions, groups and what is stored of them are led by different brokers. */
 import { expect, test } from "bun:test";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/wire/api/10_find_coordinator.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { LAST_OFFSET_DELTA_AT } from "../../engine/model/record_batch.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { LAST_OFFSET_DELTA_AT } from "../../engine/core/model/record_batch.ts";
 import { ShareMemberClient } from "../support/share/wire_shares.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 

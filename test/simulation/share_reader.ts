@@ -1,10 +1,10 @@
 /** A member of a share group, who wants nothing again of which the cluster has said that it is done. */
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { metadataRequest, metadataResponse } from "../../engine/wire/api/03_metadata.ts";
-import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../engine/wire/api/76_share_group_heartbeat.ts";
-import { shareFetchRequest, shareFetchResponse } from "../../engine/wire/api/78_share_fetch.ts";
-import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../engine/wire/api/79_share_acknowledge.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../engine/core/wire/api/76_share_group_heartbeat.ts";
+import { shareFetchRequest, shareFetchResponse } from "../../engine/core/wire/api/78_share_fetch.ts";
+import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../engine/core/wire/api/79_share_acknowledge.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
 import { NoAnswer } from "./caller.ts";

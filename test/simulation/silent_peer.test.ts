@@ -1,5 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
-import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../engine/wire/api/27_write_txn_markers.ts";
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../engine/core/wire/api/27_write_txn_markers.ts";
 import { SESSION_MS } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 

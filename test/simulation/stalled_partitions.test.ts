@@ -1,11 +1,11 @@
 /** A partition that cannot commit, or cannot be copied, holds up nobody else, and somebody says so. */
 import { expect, test } from "bun:test";
-import { partitionOfKey } from "../../engine/coordinator/key_partition.ts";
+import { partitionOfKey } from "../../engine/server/coordinators/runtime/key_partition.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import { TRANSACTIONAL_BIT } from "../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../engine/wire/api/01_fetch.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
 import { committedValues } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { CONTROLLER } from "./cluster.ts";

@@ -2,10 +2,10 @@
  * One seed, one story: a cluster whose nodes die, whose network breaks, and clients that go on all the same. In the
  * end all is mended, everybody must come to an end in time, and the logs must hold what the clients were told.
  */
-import { CALM_NETWORK } from "../../engine/io/network_simulated.ts";
+import { CALM_NETWORK } from "../../engine/io/simulated/network_simulated.ts";
 import type { Logger } from "../../engine/io/logger.ts";
-import { KafkaError } from "../../engine/model/errors.ts";
-import { CUT_MESSAGE } from "../../engine/replication/replica_fetcher.ts";
+import { KafkaError } from "../../engine/core/model/errors.ts";
+import { CUT_MESSAGE } from "../../engine/cluster/replication/replica_fetcher.ts";
 import { Chance } from "../support/chance.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { readBytes } from "../support/log_harness.ts";

@@ -1,6 +1,6 @@
 /** Topics that are deleted and made anew under their old name while replicas of them are anywhere. */
 import { expect, test } from "bun:test";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;

@@ -1,9 +1,9 @@
 /** A transactional producer, step by step, with the protocol of librdkafka: one epoch for all its transactions. */
-import { TRANSACTIONAL_BIT } from "../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../engine/wire/api/00_produce.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../engine/wire/api/22_init_producer_id.ts";
-import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from "../../engine/wire/api/24_add_partitions_to_txn.ts";
-import { endTxnRequest, endTxnResponse } from "../../engine/wire/api/26_end_txn.ts";
+import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
+import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from "../../engine/core/wire/api/24_add_partitions_to_txn.ts";
+import { endTxnRequest, endTxnResponse } from "../../engine/core/wire/api/26_end_txn.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import type { ClusterHarness } from "./cluster_harness.ts";
 

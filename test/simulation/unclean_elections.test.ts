@@ -1,9 +1,9 @@
 /** Where a topic would rather lose records than stand still, and what its replicas make of that. */
 import { expect, test } from "bun:test";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import type { Offset } from "../../engine/model/offsets.ts";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/wire/api/21_delete_records.ts";
-import { electLeadersRequest, electLeadersResponse } from "../../engine/wire/api/43_elect_leaders.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import type { Offset } from "../../engine/core/model/offsets.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
+import { electLeadersRequest, electLeadersResponse } from "../../engine/core/wire/api/43_elect_leaders.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;

@@ -1,6 +1,6 @@
 /** Upkeep may recover a log before its partition can be opened: the log's end is not known to be committed. */
 import { expect, spyOn, test } from "bun:test";
-import { LazyPartitions } from "../../engine/store/lazy_partitions.ts";
+import { LazyPartitions } from "../../engine/cluster/store/lazy_partitions.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 test("a replica whose partition cannot be opened checkpoints no more than it knew to be committed", () => {

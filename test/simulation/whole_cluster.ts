@@ -1,7 +1,7 @@
 /** Brokers, controllers and their quorum in one world: all of it is the product, and all talk over the network. */
-import type { MetadataImage } from "../../engine/metadata/image.ts";
-import type { MetadataQuorum } from "../../engine/quorum/metadata_quorum.ts";
-import { KRAFT_VERSIONS, voterControls } from "../../engine/quorum/voter_set.ts";
+import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
+import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
+import { KRAFT_VERSIONS, voterControls } from "../../engine/cluster/quorum/voter_set.ts";
 import { numberedId } from "../support/images.ts";
 import { CONTROLLER, MEMBER_SETTINGS, SESSION_MS, configFrom } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";

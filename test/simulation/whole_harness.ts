@@ -1,6 +1,6 @@
 /** A cluster with its quorum for tests of single events. Each wait looks at the invariants of the quorum. */
 import { expect } from "bun:test";
-import { createTopicsRequest, createTopicsResponse } from "../../engine/wire/api/19_create_topics.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import { Caller } from "./caller.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import type { WholeClusterOptions } from "./whole_cluster.ts";

@@ -1,16 +1,16 @@
 /** A node as `millrace serve` puts it together, under a supervisor that starts it again when it gives up. */
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { Broker } from "../../engine/broker/broker.ts";
-import { SimulatedClock } from "../../engine/io/time_simulated.ts";
-import { formatDirectory } from "../../engine/metadata/format.ts";
-import type { ControlRecord } from "../../engine/metadata/raft_batch.ts";
-import type { BrokerConfig } from "../../engine/model/broker_config.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { Broker } from "../../engine/server/kafka/broker.ts";
+import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
+import { formatDirectory } from "../../engine/cluster/metadata/format.ts";
+import type { ControlRecord } from "../../engine/cluster/metadata/raft_batch.ts";
+import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import { ControllerNode } from "../../engine/node/controller_node.ts";
 import { startController } from "../../engine/node/lone_controller.ts";
 import { OwnSource } from "../../engine/node/own_source.ts";
-import type { MetadataQuorum } from "../../engine/quorum/metadata_quorum.ts";
-import { joinCluster } from "../../engine/store/join_cluster.ts";
-import type { JoinOptions } from "../../engine/store/join_cluster.ts";
+import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
+import { joinCluster } from "../../engine/cluster/member/join_cluster.ts";
+import type { JoinOptions } from "../../engine/cluster/member/join_cluster.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { CLUSTER_ID } from "./cluster.ts";
 import { bootstrapWith } from "./feature_levels.ts";

@@ -2,19 +2,19 @@
  * A world under one seed: time, network, and nodes on disks of their own. Two worlds of one seed that are told the
  * same do the same, byte for byte.
  */
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { Broker } from "../../engine/broker/broker.ts";
-import { Client } from "../../engine/client/client.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
-import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { Broker } from "../../engine/server/kafka/broker.ts";
+import { Client } from "../../engine/cluster/client/client.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
+import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
-import { SimulatedNetwork } from "../../engine/io/network_simulated.ts";
+import { SimulatedNetwork } from "../../engine/io/simulated/network_simulated.ts";
 import type { Random } from "../../engine/io/random.ts";
-import { SimulatedClock, SimulatedTime } from "../../engine/io/time_simulated.ts";
-import { parseBrokerConfig } from "../../engine/model/broker_config.ts";
-import type { Codec } from "../../engine/model/compression.ts";
-import { Store } from "../../engine/store/store.ts";
+import { SimulatedClock, SimulatedTime } from "../../engine/io/simulated/time_simulated.ts";
+import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
+import type { Codec } from "../../engine/core/model/compression.ts";
+import { Store } from "../../engine/cluster/store/store.ts";
 import { Chance } from "../support/chance.ts";
 import { NOW, native } from "../support/log_harness.ts";
 

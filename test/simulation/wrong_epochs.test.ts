@@ -1,7 +1,7 @@
 /** Snapshots of early releases hold partition epochs that are too low: the ISR must not freeze over that. */
 import { expect, spyOn, test } from "bun:test";
-import type { MetadataSource } from "../../engine/quorum/metadata_source.ts";
-import { QuorumObserver } from "../../engine/quorum/quorum_observer.ts";
+import type { MetadataSource } from "../../engine/cluster/quorum/metadata_source.ts";
+import { QuorumObserver } from "../../engine/cluster/quorum/quorum_observer.ts";
 import { WholeHarness } from "./whole_harness.ts";
 import type { WholeNode } from "./whole_node.ts";
 

@@ -1,14 +1,14 @@
 /** Cleaning one log by hand, as LogCleaner does, and what readers see of it. */
-import { cleanLog } from "../../engine/log/clean/clean_log.ts";
-import type { CleaningResult, CleaningSettings } from "../../engine/log/clean/clean_log.ts";
-import { CleaningBudget, CleaningPace } from "../../engine/log/clean/clean_pace.ts";
-import { dirtyRange } from "../../engine/log/clean/clean_selection.ts";
-import type { DirtyRange } from "../../engine/log/clean/clean_selection.ts";
-import type { Log } from "../../engine/log/log.ts";
-import type { LogEnvironment } from "../../engine/log/log_environment.ts";
-import { AbortedProducers } from "../../engine/model/aborted_producers.ts";
-import { batchesIn, recordsOfBatch } from "../../engine/model/batch_run.ts";
-import type { Offset } from "../../engine/model/offsets.ts";
+import { cleanLog } from "../../engine/storage/cleaner/clean_log.ts";
+import type { CleaningResult, CleaningSettings } from "../../engine/storage/cleaner/clean_log.ts";
+import { CleaningBudget, CleaningPace } from "../../engine/storage/log/clean_pace.ts";
+import { dirtyRange } from "../../engine/storage/cleaner/clean_selection.ts";
+import type { DirtyRange } from "../../engine/storage/cleaner/clean_selection.ts";
+import type { Log } from "../../engine/storage/log/log.ts";
+import type { LogEnvironment } from "../../engine/storage/segment/log_environment.ts";
+import { AbortedProducers } from "../../engine/core/model/aborted_producers.ts";
+import { batchesIn, recordsOfBatch } from "../../engine/core/model/batch_run.ts";
+import type { Offset } from "../../engine/core/model/offsets.ts";
 import { codecs, readBytes } from "./log_harness.ts";
 
 export const SMALL_CLEANING: CleaningSettings = {

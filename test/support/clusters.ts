@@ -1,12 +1,12 @@
 /** Clusters of several brokers as their metadata tells of them. */
-import type { Uuid } from "../../engine/base/uuid.ts";
-import { ClusterView } from "../../engine/controller/cluster_view.ts";
-import type { BrokerImage, PartitionImage } from "../../engine/metadata/image.ts";
-import { EMPTY_IMAGE, MetadataImage } from "../../engine/metadata/image.ts";
-import { imageRecords, partitionRecord } from "../../engine/metadata/image_records.ts";
-import type { MetadataRecord } from "../../engine/metadata/records.ts";
-import { BrokerConfig } from "../../engine/model/broker_config.ts";
-import type { LeaderEpoch } from "../../engine/model/offsets.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import { ClusterView } from "../../engine/cluster/controller/cluster_view.ts";
+import type { BrokerImage, PartitionImage } from "../../engine/cluster/metadata/image.ts";
+import { EMPTY_IMAGE, MetadataImage } from "../../engine/cluster/metadata/image.ts";
+import { imageRecords, partitionRecord } from "../../engine/cluster/metadata/image_records.ts";
+import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
+import { BrokerConfig } from "../../engine/core/config/broker_config.ts";
+import type { LeaderEpoch } from "../../engine/core/model/offsets.ts";
 import { numberedId, replayed } from "./images.ts";
 
 export const directoryOf = (id: number): Uuid => numberedId(500 + id);

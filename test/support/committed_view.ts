@@ -1,11 +1,11 @@
 /** What a read_committed consumer sees of a partition, by the rules of the protocol. */
-import { AbortedProducers } from "../../engine/model/aborted_producers.ts";
-import { batchesIn } from "../../engine/model/batch_run.ts";
-import { ErrorCode } from "../../engine/model/error_code.ts";
-import type { Offset } from "../../engine/model/offsets.ts";
-import * as batch from "../../engine/model/record_batch.ts";
-import { readRecords } from "../../engine/model/records.ts";
-import type { Partition } from "../../engine/partition/partition.ts";
+import { AbortedProducers } from "../../engine/core/model/aborted_producers.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import type { Offset } from "../../engine/core/model/offsets.ts";
+import * as batch from "../../engine/core/model/record_batch.ts";
+import { readRecords } from "../../engine/core/model/records.ts";
+import type { Partition } from "../../engine/storage/partition/partition.ts";
 
 const utf8 = new TextDecoder();
 

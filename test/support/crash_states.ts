@@ -8,9 +8,9 @@
  *                                                 `-> for each point of the recovery x variant: again
  */
 import type { Disk } from "../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
-import type { DiskPoint, PointOutcome } from "../../engine/io/disk_simulated_point.ts";
-import type { CrashChoice } from "../../engine/io/disk_simulated_tree.ts";
+import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import type { DiskPoint, PointOutcome } from "../../engine/io/simulated/disk_simulated_point.ts";
+import type { CrashChoice } from "../../engine/io/simulated/disk_simulated_tree.ts";
 
 /** Another stream of the same seed for each purpose: a new draw moves no old one. */
 export function randomBits(seed: number): () => number {

@@ -1,20 +1,20 @@
 /** A formatted data directory on a simulated disk, opened as often as a test likes. */
-import type { Uuid } from "../../engine/base/uuid.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Disk } from "../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
-import { Journal } from "../../engine/log/journal/journal.ts";
-import type { JournalSettings } from "../../engine/log/journal/journal.ts";
-import { DIRECTORY_SETTINGS_DEFAULTS } from "../../engine/log/directory_upkeep.ts";
-import type { DirectorySettings } from "../../engine/log/directory_upkeep.ts";
-import type { Log } from "../../engine/log/log.ts";
-import { LogDirectory } from "../../engine/log/log_directory.ts";
-import { createLogEnvironment } from "../../engine/log/log_environment.ts";
-import { FileSyncer } from "../../engine/log/syncer.ts";
-import { formatMetaProperties } from "../../engine/log/meta_properties.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../engine/model/log_config.ts";
-import type { LogConfig } from "../../engine/model/log_config.ts";
+import { Journal } from "../../engine/storage/journal/journal.ts";
+import type { JournalSettings } from "../../engine/storage/journal/journal.ts";
+import { DIRECTORY_SETTINGS_DEFAULTS } from "../../engine/storage/directory/directory_upkeep.ts";
+import type { DirectorySettings } from "../../engine/storage/directory/directory_upkeep.ts";
+import type { Log } from "../../engine/storage/log/log.ts";
+import { LogDirectory } from "../../engine/storage/directory/log_directory.ts";
+import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
+import { FileSyncer } from "../../engine/storage/segment/syncer.ts";
+import { formatMetaProperties } from "../../engine/storage/directory/meta_properties.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../engine/core/config/log_config.ts";
 import { NOW, codecs, native } from "./log_harness.ts";
 import { ManualClock } from "./manual_clock.ts";
 

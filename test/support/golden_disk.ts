@@ -1,13 +1,13 @@
 /** A golden data directory of Kafka, or a part of it, on a simulated disk: to be damaged at will. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
-import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
 import {
   OFFSET_CHECKPOINT_FILES,
   OffsetCheckpoint,
   formatOffsetCheckpoint,
   parseOffsetCheckpoint,
-} from "../../engine/log/checkpoint_file.ts";
+} from "../../engine/storage/log/checkpoint_file.ts";
 import { loadNative } from "../../native/native.ts";
 import { unpackGolden } from "./golden.ts";
 import type { GoldenName } from "./golden.ts";

@@ -1,15 +1,15 @@
 /** Images of cluster metadata for tests: made from plans, and compared by content. */
-import type { Uuid } from "../../engine/base/uuid.ts";
-import type { MetadataImage } from "../../engine/metadata/image.ts";
-import { EMPTY_IMAGE } from "../../engine/metadata/image.ts";
-import { ImageDelta } from "../../engine/metadata/image_delta.ts";
-import { featureLevelRecord } from "../../engine/metadata/image_records.ts";
-import { planStart } from "../../engine/metadata/plan_broker.ts";
-import type { PlanContext } from "../../engine/metadata/plan.ts";
-import type { MetadataRecord } from "../../engine/metadata/records.ts";
-import { imageSnapshotBatches } from "../../engine/metadata/snapshot.ts";
-import { parseBrokerConfig } from "../../engine/model/broker_config.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/model/offsets.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
+import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
+import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";
+import { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
+import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
+import { planStart } from "../../engine/cluster/metadata/plan_broker.ts";
+import type { PlanContext } from "../../engine/cluster/metadata/plan.ts";
+import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
+import { imageSnapshotBatches } from "../../engine/cluster/metadata/snapshot.ts";
+import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";
 
 /** The bytes of an image's snapshot. */
 export function imageSnapshot(...[snapshot, id, nowMs, crc32c]: Parameters<typeof imageSnapshotBatches>) {

@@ -1,34 +1,34 @@
 /**
- * A log on a simulated disk with a clock that moves when told to: what the tests of engine/log and
- * engine/partition stand on.
+ * A log on a simulated disk with a clock that moves when told to: what the tests of engine/storage and
+ * engine/storage/partition stand on.
  */
 import { afterEach, beforeEach, expect } from "bun:test";
 import { loadNative } from "../../native/native.ts";
-import { DescriptorPool } from "../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../engine/io/disk_node.ts";
-import { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
+import { DescriptorPool } from "../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../engine/io/system/disk_node.ts";
+import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import type { Disk } from "../../engine/io/disk.ts";
 import type { Random } from "../../engine/io/random.ts";
-import type { Appended, AppendResult, AppendSource } from "../../engine/log/append_result.ts";
-import { checkDirectory } from "../../engine/log/check/check.ts";
-import { Journal } from "../../engine/log/journal/journal.ts";
-import type { JournalSettings } from "../../engine/log/journal/journal.ts";
-import { replayJournal } from "../../engine/log/journal/journal_replay.ts";
-import { Log } from "../../engine/log/log.ts";
-import { formatMetaProperties } from "../../engine/log/meta_properties.ts";
-import { createLogEnvironment } from "../../engine/log/log_environment.ts";
-import type { LogEnvironment } from "../../engine/log/log_environment.ts";
-import { isOutOfRange } from "../../engine/log/read_plan.ts";
-import { Codec } from "../../engine/model/compression.ts";
-import { upgradedMessage } from "../../engine/model/legacy_upgrade.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../engine/model/log_config.ts";
-import type { LogConfig } from "../../engine/model/log_config.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/model/offsets.ts";
-import * as batch from "../../engine/model/record_batch.ts";
-import { encodeRecords, readRecords, sealBatch } from "../../engine/model/records.ts";
-import type { RecordInput } from "../../engine/model/records.ts";
-import type { Uuid } from "../../engine/base/uuid.ts";
+import type { Appended, AppendResult, AppendSource } from "../../engine/storage/log/append_result.ts";
+import { checkDirectory } from "../../engine/storage/inspect/check.ts";
+import { Journal } from "../../engine/storage/journal/journal.ts";
+import type { JournalSettings } from "../../engine/storage/journal/journal.ts";
+import { replayJournal } from "../../engine/storage/journal/journal_replay.ts";
+import { Log } from "../../engine/storage/log/log.ts";
+import { formatMetaProperties } from "../../engine/storage/directory/meta_properties.ts";
+import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
+import type { LogEnvironment } from "../../engine/storage/segment/log_environment.ts";
+import { isOutOfRange } from "../../engine/storage/segment/read_plan.ts";
+import { Codec } from "../../engine/core/model/compression.ts";
+import { upgradedMessage } from "../../engine/core/model/legacy_upgrade.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../engine/core/config/log_config.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";
+import * as batch from "../../engine/core/model/record_batch.ts";
+import { encodeRecords, readRecords, sealBatch } from "../../engine/core/model/records.ts";
+import type { RecordInput } from "../../engine/core/model/records.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 export const NOW = 1_700_000_000_000 as TimestampMs;

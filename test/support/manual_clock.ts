@@ -1,5 +1,5 @@
 import type { Cancel, Clock } from "../../engine/io/clock.ts";
-import type { MonotonicMs, TimestampMs } from "../../engine/model/offsets.ts";
+import type { MonotonicMs, TimestampMs } from "../../engine/core/model/offsets.ts";
 
 interface Timer {
   readonly at: number;

@@ -2,11 +2,11 @@
  * Record batches whose head, records or compressed stream are not what a careful producer sends: each by
  * name, in any codec. What becomes of them stands with the tests.
  */
-import { writeInt16, writeInt32, writeInt64 } from "../../engine/base/int64.ts";
-import { writeVarint, writeVarlong } from "../../engine/base/varint.ts";
-import { NativeCodecs } from "../../engine/io/compression.ts";
-import { Codec } from "../../engine/model/compression.ts";
-import * as batch from "../../engine/model/record_batch.ts";
+import { writeInt16, writeInt32, writeInt64 } from "../../engine/core/base/int64.ts";
+import { writeVarint, writeVarlong } from "../../engine/core/base/varint.ts";
+import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
+import { Codec } from "../../engine/core/model/compression.ts";
+import * as batch from "../../engine/core/model/record_batch.ts";
 import { crc32c } from "../../native/crc32c.ts";
 
 export const BASE_TIME = 1_760_000_000_000;

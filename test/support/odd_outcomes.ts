@@ -1,4 +1,4 @@
-import type { CodecName } from "../../engine/model/compression.ts";
+import type { CodecName } from "../../engine/core/model/compression.ts";
 import { BASE_TIME } from "./odd_batches.ts";
 
 /** What becomes of an odd batch on a topic without configs of its own. */

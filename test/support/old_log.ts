@@ -1,6 +1,6 @@
 /** A log of all formats, as a topic that was upgraded ever since has it, with the records that are in it. */
-import { Codec } from "../../engine/model/compression.ts";
-import { stampBatch } from "../../engine/model/record_batch.ts";
+import { Codec } from "../../engine/core/model/compression.ts";
+import { stampBatch } from "../../engine/core/model/record_batch.ts";
 import { oldMessage, oldWrapper } from "./legacy_messages.ts";
 import type { OldRecord } from "./legacy_messages.ts";
 import { NOW, makeBatch } from "./log_harness.ts";

@@ -1,18 +1,18 @@
 /** Stores and metadata logs on a simulated disk, with time that a test moves and ticks that end by themselves. */
-import type { Uuid } from "../../engine/base/uuid.ts";
+import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Disk } from "../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../engine/io/disk_simulated.ts";
+import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { LogFields, Logger } from "../../engine/io/logger.ts";
 import type { Random } from "../../engine/io/random.ts";
-import { createLogEnvironment } from "../../engine/log/log_environment.ts";
-import { MetadataLog } from "../../engine/metadata/metadata_log.ts";
-import type { MetadataLogSettings } from "../../engine/metadata/metadata_log.ts";
-import { parseBrokerConfig } from "../../engine/model/broker_config.ts";
-import type { Partition } from "../../engine/partition/partition.ts";
-import type { AppendStart } from "../../engine/store/adoption.ts";
-import type { DirectoryPlace } from "../../engine/store/several_directories.ts";
-import { Store } from "../../engine/store/store.ts";
+import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
+import { MetadataLog } from "../../engine/cluster/metadata/metadata_log.ts";
+import type { MetadataLogSettings } from "../../engine/cluster/metadata/metadata_log.ts";
+import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
+import type { Partition } from "../../engine/storage/partition/partition.ts";
+import type { AppendStart } from "../../engine/cluster/store/adoption.ts";
+import type { DirectoryPlace } from "../../engine/cluster/store/several_directories.ts";
+import { Store } from "../../engine/cluster/store/store.ts";
 import { numberedId } from "./images.ts";
 import { DATA_DIR, NOW, codecs, makeBatch, readValues } from "./log_harness.ts";
 import { ManualClock } from "./manual_clock.ts";

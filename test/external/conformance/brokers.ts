@@ -4,7 +4,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { formatProperties } from "../../../engine/model/properties.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
 import manifest from "../../../package.json" with { type: "json" };
 import { Kafka, KAFKA_VERSION, formatKafka, whyNoKafka } from "../../support/kafka/kafka.ts";
 import { Millrace } from "../../support/programs/millrace.ts";

@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";
-import { placeOf } from "../../../engine/cli/cluster_flags.ts";
-import { parseCommand } from "../../../engine/cli/command.ts";
-import { readSeat, takePlace, writeSeat } from "../../../engine/cli/node_directory.ts";
-import { serveCommand } from "../../../engine/cli/serve.ts";
+import { placeOf } from "../../../engine/cli/serve/cluster_flags.ts";
+import { parseCommand } from "../../../engine/cli/shell/command.ts";
+import { readSeat, takePlace, writeSeat } from "../../../engine/node/node_directory.ts";
+import { serveCommand } from "../../../engine/cli/serve/serve.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import { SystemNet } from "../../../engine/io/net_system.ts";
-import { parseBrokerConfig } from "../../../engine/model/broker_config.ts";
+import { SystemNet } from "../../../engine/io/bun/net_system.ts";
+import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { freePorts } from "../../support/programs/process.ts";
 
 /** Reserved for documentation: no machine has it. */

@@ -8,7 +8,7 @@ import type {
   EmbeddedRecord,
   OpenLogOptions,
 } from "../../../engine/embed/index.ts";
-import { CODEC_MASK, attributesOf, recordsCountOf } from "../../../engine/model/record_batch.ts";
+import { CODEC_MASK, attributesOf, recordsCountOf } from "../../../engine/core/model/record_batch.ts";
 import { batchOf, codeOf, newFolder, removeFolders, text, values } from "./folders.ts";
 
 afterAll(removeFolders);

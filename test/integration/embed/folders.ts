@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { EmbeddedLog, StoredRecord } from "../../../engine/embed/index.ts";
-import { NativeCodecs } from "../../../engine/io/compression.ts";
-import type { TimestampMs } from "../../../engine/model/offsets.ts";
-import { plainBatch } from "../../../engine/model/records.ts";
-import type { RecordInput } from "../../../engine/model/records.ts";
+import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
+import type { TimestampMs } from "../../../engine/core/model/offsets.ts";
+import { plainBatch } from "../../../engine/core/model/records.ts";
+import type { RecordInput } from "../../../engine/core/model/records.ts";
 import { loadNative } from "../../../native/native.ts";
 
 export const native = loadNative();

@@ -2,9 +2,9 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { openLog, startBroker } from "../../../engine/embed/index.ts";
-import { offsetsDecoder } from "../../../engine/cli/coordinator_records.ts";
-import { OFFSETS_TOPIC } from "../../../engine/coordinator/internal_topic.ts";
-import { partitionOfKey } from "../../../engine/coordinator/key_partition.ts";
+import { offsetsDecoder } from "../../../engine/cli/data/coordinator_records.ts";
+import { OFFSETS_TOPIC } from "../../../engine/server/coordinators/runtime/internal_topic.ts";
+import { partitionOfKey } from "../../../engine/server/coordinators/runtime/key_partition.ts";
 import { run } from "../../support/programs/process.ts";
 import { append, codeOf, newFolder, removeFolders, values } from "./folders.ts";
 

@@ -4,18 +4,18 @@ import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { loadNative } from "../../../native/native.ts";
 import { UNKNOWN_FAILURE, connectFailure } from "../../../engine/io/connect_failure.ts";
-import { dialFirst } from "../../../engine/io/dial.ts";
-import { connectTcp } from "../../../engine/io/tcp.ts";
-import type { TcpEvents, TcpStream } from "../../../engine/io/tcp.ts";
-import { TlsIdentity } from "../../../engine/io/tls_context.ts";
-import { tlsDialer } from "../../../engine/io/tls_dialer.ts";
-import { readTlsSettings } from "../../../engine/model/tls_settings.ts";
+import { dialFirst } from "../../../engine/io/bun/dial.ts";
+import { connectTcp } from "../../../engine/io/bun/tcp.ts";
+import type { TcpEvents, TcpStream } from "../../../engine/io/bun/tcp.ts";
+import { TlsIdentity } from "../../../engine/io/bun/tls_context.ts";
+import { tlsDialer } from "../../../engine/io/bun/tls_dialer.ts";
+import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
 import { freePorts, hasProgram, run } from "../../support/programs/process.ts";
 import { certificatePath, certificateText } from "../../support/certificates.ts";
 
 const DEAF: TcpEvents = { onData() {}, onEnd() {} };
 const CLI = `${import.meta.dir}/../../../engine/cli/main.ts`;
-const TCP = `${import.meta.dir}/../../../engine/io/tcp.ts`;
+const TCP = `${import.meta.dir}/../../../engine/io/bun/tcp.ts`;
 
 function failure(code: string): Promise<never> {
   return Promise.reject(Object.assign(new Error(code), { code }));

@@ -1,8 +1,8 @@
 /** Long answers come whole, whatever way their bytes took; everything else as it came. */
 import { describe, expect, test } from "bun:test";
-import { DirectDialer, FrameReceiver } from "../../../engine/io/direct_dialer.ts";
-import { systemDisk } from "../../../engine/io/disk_system.ts";
-import { seededRandom } from "../../../engine/bench/statistics.ts";
+import { DirectDialer, FrameReceiver } from "../../../engine/io/bun/direct_dialer.ts";
+import { systemDisk } from "../../../engine/io/system/disk_system.ts";
+import { seededRandom } from "../../../engine/cli/bench/statistics.ts";
 
 const LONG = 100_000;
 

@@ -1,7 +1,7 @@
 /** Listeners on every address, with and without IPv6 in the kernel. */
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { networkInterfaces } from "node:os";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { startTestBroker } from "../../support/broker/harness.ts";
 import type { TestBroker } from "../../support/broker/harness.ts";
 import { freePort } from "../../support/programs/process.ts";

@@ -24,7 +24,7 @@ import {
   SCAN_TOO_SHORT,
   scanReasonText,
 } from "../../../native/scan.ts";
-import { writeInt32 } from "../../../engine/base/int64.ts";
+import { writeInt32 } from "../../../engine/core/base/int64.ts";
 import {
   ATTRIBUTES_AT,
   BATCH_LENGTH_AT,
@@ -33,7 +33,7 @@ import {
   MAX_TIMESTAMP_AT,
   RECORDS_AT,
   RECORDS_COUNT_AT,
-} from "../../../engine/model/record_batch.ts";
+} from "../../../engine/core/model/record_batch.ts";
 import { crc32cBitwise } from "../../support/crc32c_bitwise.ts";
 import { COMMIT_MARKER, TWO_RECORDS, encodeBatch, randomBytes, randomFrom, sealBatch } from "../../support/native/batches.ts";
 

@@ -1,13 +1,13 @@
 /** The active controller on a simulated quorum of three: what it answers, and when. */
 import { expect, test } from "bun:test";
-import { Controller } from "../../../engine/controller/controller.ts";
+import { Controller } from "../../../engine/cluster/controller/controller.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import { featureLevelRecord } from "../../../engine/metadata/image_records.ts";
-import { KNOWN_FEATURES } from "../../../engine/metadata/known_features.ts";
-import { planCreateTopics } from "../../../engine/metadata/plan_topics.ts";
-import { BrokerConfig } from "../../../engine/model/broker_config.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
+import { featureLevelRecord } from "../../../engine/cluster/metadata/image_records.ts";
+import { KNOWN_FEATURES } from "../../../engine/cluster/metadata/known_features.ts";
+import { planCreateTopics } from "../../../engine/cluster/metadata/plan_topics.ts";
+import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { CLUSTER_ID, Quorum } from "../quorum/voters.ts";
 import { directoryOf } from "../../support/clusters.ts";
 import { ManualClock } from "../../support/manual_clock.ts";

@@ -11,12 +11,12 @@ import {
   RECOVERY_POINT_FILE,
   formatOffsetCheckpoint,
   parseOffsetCheckpoint,
-} from "../../../engine/log/checkpoint_file.ts";
-import { replayJournal } from "../../../engine/log/journal/journal_replay.ts";
-import type { Log } from "../../../engine/log/log.ts";
-import { Codec } from "../../../engine/model/compression.ts";
-import type { LogConfig } from "../../../engine/model/log_config.ts";
-import * as batch from "../../../engine/model/record_batch.ts";
+} from "../../../engine/storage/log/checkpoint_file.ts";
+import { replayJournal } from "../../../engine/storage/journal/journal_replay.ts";
+import type { Log } from "../../../engine/storage/log/log.ts";
+import { Codec } from "../../../engine/core/model/compression.ts";
+import type { LogConfig } from "../../../engine/core/config/log_config.ts";
+import * as batch from "../../../engine/core/model/record_batch.ts";
 import { clean, rangeOf, readSeen } from "../../support/clean_harness.ts";
 import { crashVariants, enumerateCrashes, randomBits } from "../../support/crash_states.ts";
 import type { CrashVariant } from "../../support/crash_states.ts";

@@ -4,9 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import type { Log } from "../../../engine/log/log.ts";
-import type { LogConfig } from "../../../engine/model/log_config.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
+import type { Log } from "../../../engine/storage/log/log.ts";
+import type { LogConfig } from "../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { formattedDisk, openDirectory } from "../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../support/directory_harness.ts";

@@ -5,10 +5,10 @@
  */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../engine/log/check/check.ts";
-import type { LogConfig } from "../../../engine/model/log_config.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../engine/model/log_config.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
+import { checkDirectory } from "../../../engine/storage/inspect/check.ts";
+import type { LogConfig } from "../../../engine/core/config/log_config.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../support/directory_harness.ts";
 import { appended, batchOfSize, codecs, makeBatch, microtasks, readValues } from "../../support/log_harness.ts";

@@ -3,11 +3,11 @@
  * ended with its transaction is so after the next start, and the coordinator goes on.
  */
 import { expect, test } from "bun:test";
-import { GroupCoordinator } from "../../../engine/group/group_coordinator.ts";
-import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
+import { GroupCoordinator } from "../../../engine/server/coordinators/group/group_coordinator.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import type { Store } from "../../../engine/store/store.ts";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
+import type { Store } from "../../../engine/cluster/store/store.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";
 import { CountingRandom, TickingClock, createTopics, openStore, topic } from "../../support/store_harness.ts";

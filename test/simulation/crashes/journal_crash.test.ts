@@ -4,13 +4,13 @@
  * the place of a deleted one has nothing of it, and a clean stop leaves no journal.
  */
 import { expect, test } from "bun:test";
-import type { Uuid } from "../../../engine/base/uuid.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../engine/log/check/check.ts";
-import { JOURNAL_DIRECTORY } from "../../../engine/log/directory_names.ts";
-import type { Log } from "../../../engine/log/log.ts";
-import type { LogConfig } from "../../../engine/model/log_config.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../engine/model/log_config.ts";
+import { checkDirectory } from "../../../engine/storage/inspect/check.ts";
+import { JOURNAL_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
+import type { Log } from "../../../engine/storage/log/log.ts";
+import type { LogConfig } from "../../../engine/core/config/log_config.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../engine/core/config/log_config.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../support/directory_harness.ts";

@@ -5,11 +5,11 @@
  */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../engine/log/check/check.ts";
-import type { Log } from "../../../engine/log/log.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../engine/model/log_config.ts";
-import type { LogConfig } from "../../../engine/model/log_config.ts";
-import type { Offset, TimestampMs } from "../../../engine/model/offsets.ts";
+import { checkDirectory } from "../../../engine/storage/inspect/check.ts";
+import type { Log } from "../../../engine/storage/log/log.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../../engine/core/config/log_config.ts";
+import type { Offset, TimestampMs } from "../../../engine/core/model/offsets.ts";
 import { crashVariants, enumerateCrashes, randomBits } from "../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../support/directory_harness.ts";

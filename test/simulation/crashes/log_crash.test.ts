@@ -5,10 +5,10 @@
  */
 import { describe, expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
-import { replayJournal } from "../../../engine/log/journal/journal_replay.ts";
-import type { Log } from "../../../engine/log/log.ts";
-import type { LogConfig } from "../../../engine/model/log_config.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { replayJournal } from "../../../engine/storage/journal/journal_replay.ts";
+import type { Log } from "../../../engine/storage/log/log.ts";
+import type { LogConfig } from "../../../engine/core/config/log_config.ts";
 import type { CrashVariant } from "../../support/crash_states.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import {
@@ -24,7 +24,7 @@ import {
   logProblems,
 } from "../../support/log_harness.ts";
 import type { OpenedLog } from "../../support/log_harness.ts";
-import * as batch from "../../../engine/model/record_batch.ts";
+import * as batch from "../../../engine/core/model/record_batch.ts";
 
 interface Model {
   /** Every batch sent, as stored, in order. */

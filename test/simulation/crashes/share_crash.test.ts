@@ -3,13 +3,13 @@
  * after the next start, and nothing else is lost.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
-import { Acknowledgement } from "../../../engine/share/in_flight.ts";
-import type { SharePartition } from "../../../engine/share/share_partition.ts";
-import { Shares } from "../../../engine/share/shares.ts";
-import type { Store } from "../../../engine/store/store.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { Acknowledgement } from "../../../engine/server/coordinators/share/in_flight.ts";
+import type { SharePartition } from "../../../engine/server/coordinators/share/share_partition.ts";
+import { Shares } from "../../../engine/server/coordinators/share/shares.ts";
+import type { Store } from "../../../engine/cluster/store/store.ts";
 import { batchOf } from "../../support/broker/harness.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";

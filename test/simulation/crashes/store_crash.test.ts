@@ -3,11 +3,11 @@
  * What was acknowledged is there, nothing of a deleted topic comes back, and the store goes on.
  */
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
-import { ownTopicConfigs } from "../../../engine/metadata/topic_configs.ts";
-import type { Store } from "../../../engine/store/store.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { ownTopicConfigs } from "../../../engine/cluster/metadata/topic_configs.ts";
+import type { Store } from "../../../engine/cluster/store/store.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { simulatedDisk } from "../../support/log_harness.ts";
 import { append, createTopics, openStore, topic, valuesOf } from "../../support/store_harness.ts";

@@ -4,8 +4,8 @@
  * and producers that were fenced stay fenced.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { committedValues } from "../../support/committed_view.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import type { CrashVariant } from "../../support/crash_states.ts";

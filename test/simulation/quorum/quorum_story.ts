@@ -2,7 +2,7 @@
  * One seed is one story: voters are killed, lose power and links, while operations go through whoever leads. What
  * was acknowledged must be there at the end, everywhere, and nobody may ever see two pasts.
  */
-import type { MetadataImage } from "../../../engine/metadata/image.ts";
+import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
 import { Chance } from "../../support/chance.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 import type { VoterNode } from "./voters.ts";

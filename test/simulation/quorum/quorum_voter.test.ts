@@ -1,8 +1,8 @@
 /** A quorum of three on simulated machines: who leads, what is committed, and what survives. */
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import type { QuorumRequests } from "../../../engine/quorum/quorum_requests.ts";
+import type { QuorumRequests } from "../../../engine/cluster/quorum/quorum_requests.ts";
 import { numberedId } from "../../support/images.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 import type { VoterNode } from "./voters.ts";

@@ -1,6 +1,6 @@
 /** Voters come and go while the quorum works (KIP-853). */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 import type { VoterNode } from "./voters.ts";
 

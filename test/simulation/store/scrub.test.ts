@@ -1,14 +1,14 @@
 /** The scrub on a single node: its schedule and rate, and what it reports where nothing can be repaired. */
 import { expect, test } from "bun:test";
-import { Exposition } from "../../../engine/broker/metrics/exposition.ts";
-import { addUpkeep } from "../../../engine/broker/metrics/storage_metrics.ts";
-import type { ScrubFigures } from "../../../engine/log/scrub/scrubber.ts";
-import { ConfigResourceType } from "../../../engine/metadata/image.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { DiskFault } from "../../../engine/model/errors.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
-import { RECORDS_AT } from "../../../engine/model/record_batch.ts";
-import type { Partition } from "../../../engine/partition/partition.ts";
+import { Exposition } from "../../../engine/server/metrics/exposition.ts";
+import { addUpkeep } from "../../../engine/server/metrics/storage_metrics.ts";
+import type { ScrubFigures } from "../../../engine/storage/directory/scrubber.ts";
+import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { RECORDS_AT } from "../../../engine/core/model/record_batch.ts";
+import type { Partition } from "../../../engine/storage/partition/partition.ts";
 import { World } from "../world.ts";
 import type { SimulatedNode } from "../world.ts";
 import { makeBatch } from "../../support/log_harness.ts";

@@ -2,8 +2,8 @@
  * What each API needs, written down from Kafka's rules a second time, for the requests of version_cases.ts. Each
  * need is met by any one of its rights, and told by its code when all of them are missing.
  */
-import type { Acl } from "../../../engine/model/acl.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import type { Acl } from "../../../engine/core/model/acl.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 
 type Right = readonly [type: keyof typeof TYPES, operation: keyof typeof OPERATIONS];
 

@@ -1,6 +1,6 @@
 /** What is asked of the APIs of the consumer protocol in each of their versions. */
 import { expect } from "bun:test";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { MembershipCase } from "./membership_cases.ts";
 
 const UUID_TEXT = /^[A-Za-z0-9_-]{22}$/;

@@ -1,6 +1,6 @@
 /** What is asked of the membership APIs of classic groups in each of their versions. */
 import { expect } from "bun:test";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 
 type Value = Record<string, unknown>;
 

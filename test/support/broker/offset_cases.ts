@@ -1,7 +1,7 @@
 /** What is asked about committed offsets and groups in each version of those APIs. */
 import { expect } from "bun:test";
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 
 type Value = Record<string, unknown>;
 

@@ -1,6 +1,6 @@
 /** A broker with a listener of each kind, and clients of ours for it. */
-import { Client } from "../../../engine/client/client.ts";
-import { readClientSecurity } from "../../../engine/client/client_security.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
 import type { Clock } from "../../../engine/io/clock.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { certificatePath } from "../certificates.ts";

@@ -1,9 +1,9 @@
 /** What is asked of the APIs of share groups in each of their versions. */
 import { expect } from "bun:test";
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
-import type { Shares } from "../../../engine/share/shares.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import type { Shares } from "../../../engine/server/coordinators/share/shares.ts";
 import type { MembershipCase } from "./membership_cases.ts";
 
 const GROUP = "every-share";

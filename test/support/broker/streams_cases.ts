@@ -1,6 +1,6 @@
 /** What is asked of the APIs of streams groups in each of their versions. */
 import { expect } from "bun:test";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { topologyOf } from "../group/streams/topologies.ts";
 import type { MembershipCase } from "./membership_cases.ts";
 

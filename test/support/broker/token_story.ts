@@ -1,13 +1,13 @@
 /** The life of delegation tokens, told to any broker: one of ours alone, one in a cluster, or Apache Kafka. */
 import { expect } from "bun:test";
-import type { Client } from "../../../engine/client/client.ts";
-import { Operation, PatternType, Permission, ResourceType } from "../../../engine/model/acl.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { createAclsRequest, createAclsResponse } from "../../../engine/wire/api/30_create_acls.ts";
-import * as creation from "../../../engine/wire/api/38_create_delegation_token.ts";
-import * as renewal from "../../../engine/wire/api/39_renew_delegation_token.ts";
-import * as expiry from "../../../engine/wire/api/40_expire_delegation_token.ts";
-import * as description from "../../../engine/wire/api/41_describe_delegation_token.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { Operation, PatternType, Permission, ResourceType } from "../../../engine/core/model/acl.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { createAclsRequest, createAclsResponse } from "../../../engine/core/wire/api/30_create_acls.ts";
+import * as creation from "../../../engine/core/wire/api/38_create_delegation_token.ts";
+import * as renewal from "../../../engine/core/wire/api/39_renew_delegation_token.ts";
+import * as expiry from "../../../engine/core/wire/api/40_expire_delegation_token.ts";
+import * as description from "../../../engine/core/wire/api/41_describe_delegation_token.ts";
 import { eventually } from "../node/nodes.ts";
 import { TRUST, connectAt, credentials } from "./secured.ts";
 

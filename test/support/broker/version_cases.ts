@@ -1,12 +1,12 @@
 /** A broker with what the cases of every version need, and these cases. */
 import { expect } from "bun:test";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { SERVED_APIS } from "../../../engine/broker/apis.ts";
-import type { Client } from "../../../engine/client/client.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import type { Api } from "../../../engine/wire/apis.ts";
-import type { Fields, Message } from "../../../engine/wire/schema.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { SERVED_APIS } from "../../../engine/server/kafka/apis.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { Api } from "../../../engine/core/wire/apis.ts";
+import type { Fields, Message } from "../../../engine/core/wire/schema.ts";
 import { adminCases } from "./admin_cases.ts";
 import { CONSUMER_CASES } from "./consumer_cases.ts";
 import { batchOf, startTestBroker } from "./harness.ts";

@@ -1,9 +1,9 @@
 /** Partitions, wishes and rules by chance: for tests that hold for all of them. */
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import type { ElectionKind } from "../../../engine/controller/election.ts";
-import type { PartitionEdit, PartitionRules } from "../../../engine/controller/partition_change.ts";
-import type { PartitionImage } from "../../../engine/metadata/image.ts";
-import type { LeaderEpoch } from "../../../engine/model/offsets.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import type { ElectionKind } from "../../../engine/cluster/controller/election.ts";
+import type { PartitionEdit, PartitionRules } from "../../../engine/cluster/controller/partition_change.ts";
+import type { PartitionImage } from "../../../engine/cluster/metadata/image.ts";
+import type { LeaderEpoch } from "../../../engine/core/model/offsets.ts";
 import type { Chance } from "../chance.ts";
 import { numberedId } from "../images.ts";
 

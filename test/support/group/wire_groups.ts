@@ -1,16 +1,16 @@
 /** The group APIs as tests say them: short calls over one connection. */
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import type { Client } from "../../../engine/client/client.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/wire/api/08_offset_commit.ts";
-import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/wire/api/09_offset_fetch.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/wire/api/10_find_coordinator.ts";
-import { describeGroupsRequest, describeGroupsResponse } from "../../../engine/wire/api/15_describe_groups.ts";
-import { listGroupsRequest, listGroupsResponse } from "../../../engine/wire/api/16_list_groups.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../../engine/wire/api/20_delete_topics.ts";
-import { deleteGroupsRequest, deleteGroupsResponse } from "../../../engine/wire/api/42_delete_groups.ts";
-import { offsetDeleteRequest, offsetDeleteResponse } from "../../../engine/wire/api/47_offset_delete.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/core/wire/api/08_offset_commit.ts";
+import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/core/wire/api/09_offset_fetch.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
+import { describeGroupsRequest, describeGroupsResponse } from "../../../engine/core/wire/api/15_describe_groups.ts";
+import { listGroupsRequest, listGroupsResponse } from "../../../engine/core/wire/api/16_list_groups.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../../engine/core/wire/api/20_delete_topics.ts";
+import { deleteGroupsRequest, deleteGroupsResponse } from "../../../engine/core/wire/api/42_delete_groups.ts";
+import { offsetDeleteRequest, offsetDeleteResponse } from "../../../engine/core/wire/api/47_offset_delete.ts";
 
 /** Up to this version topics are named. */
 const NAMED = 9;

@@ -7,7 +7,7 @@ import {
 } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { KAFKA_VERSION, kafkaProperties } from "../../../engine/bench/kafka_side.ts";
+import { KAFKA_VERSION, kafkaProperties } from "../../../engine/cli/bench/kafka_side.ts";
 import { freePorts, hasProgram, mustFetch, mustRun, Program, type RunResult, run } from "../programs/process.ts";
 
 export { KAFKA_VERSION };

@@ -1,5 +1,5 @@
 /** ACLs and questions by chance: few names, so that rules meet; and a plain judge of them, written from Kafka's rules. */
-import type { Acl } from "../../../engine/model/acl.ts";
+import type { Acl } from "../../../engine/core/model/acl.ts";
 import type { Chance } from "../chance.ts";
 
 const NAMES = ["a", "ab", "abc", "abd", "b", "ba", "*", "*a", "a*", "kafka-cluster", "é", "ab-c"];

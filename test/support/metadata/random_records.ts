@@ -1,14 +1,14 @@
 /** Metadata logs by chance, with every kind of record; each record is valid where it stands. */
-import { EMPTY_IMAGE } from "../../../engine/metadata/image.ts";
-import type { MetadataImage } from "../../../engine/metadata/image.ts";
-import { featureLevelRecord } from "../../../engine/metadata/image_records.ts";
-import { storedAcls } from "../../../engine/metadata/preserved.ts";
+import { EMPTY_IMAGE } from "../../../engine/cluster/metadata/image.ts";
+import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
+import { featureLevelRecord } from "../../../engine/cluster/metadata/image_records.ts";
+import { storedAcls } from "../../../engine/cluster/metadata/preserved.ts";
 import {
   ELR_FEATURE, ELR_METADATA_VERSION_MIN, allowsControllerRegistration, brokerRegistrationChangeVersion, partitionVersion,
   registerBrokerVersion,
-} from "../../../engine/metadata/record_versions.ts";
-import { decodeMetadataRecord, encodeMetadataRecord } from "../../../engine/metadata/records.ts";
-import type { InputOfRecord, MetadataRecord, RecordKind } from "../../../engine/metadata/records.ts";
+} from "../../../engine/cluster/metadata/record_versions.ts";
+import { decodeMetadataRecord, encodeMetadataRecord } from "../../../engine/cluster/metadata/records.ts";
+import type { InputOfRecord, MetadataRecord, RecordKind } from "../../../engine/cluster/metadata/records.ts";
 import type { Chance } from "../chance.ts";
 import { numberedId, replayed } from "../images.ts";
 

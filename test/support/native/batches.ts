@@ -1,5 +1,5 @@
-import { writeInt16, writeInt32, writeInt64 } from "../../../engine/base/int64.ts";
-import { writeVarint, writeVarlong } from "../../../engine/base/varint.ts";
+import { writeInt16, writeInt32, writeInt64 } from "../../../engine/core/base/int64.ts";
+import { writeVarint, writeVarlong } from "../../../engine/core/base/varint.ts";
 import {
   ATTRIBUTES_AT,
   BASE_SEQUENCE_AT,
@@ -15,7 +15,7 @@ import {
   PRODUCER_EPOCH_AT,
   PRODUCER_ID_AT,
   RECORDS_COUNT_AT,
-} from "../../../engine/model/record_batch.ts";
+} from "../../../engine/core/model/record_batch.ts";
 import { crc32c } from "../../../native/crc32c.ts";
 
 /** Two records: k1 -> v1, and null -> v2 with header h=x, 5 ms later. From Kafka's format notes. */

@@ -2,13 +2,13 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import { systemDisk } from "../../../engine/io/disk_system.ts";
+import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
-import { formatDirectory } from "../../../engine/metadata/format.ts";
-import { formatProperties } from "../../../engine/model/properties.ts";
-import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../engine/wire/schema.ts";
+import { formatDirectory } from "../../../engine/cluster/metadata/format.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
+import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../engine/core/wire/schema.ts";
 import { Program, freePort } from "../programs/process.ts";
 
 /** That of the foreign nodes in test/external/foreign, too. */

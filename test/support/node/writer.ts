@@ -1,14 +1,14 @@
 /** Records that are written one after the other with acks=all, whoever leads, and what became of them. */
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { Client } from "../../../engine/client/client.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import { NativeCodecs } from "../../../engine/io/compression.ts";
-import { batchesIn, recordsOfBatch } from "../../../engine/model/batch_run.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
-import { produceRequest, produceResponse } from "../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
+import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
+import { batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { batchOf } from "../broker/harness.ts";
 import { ask } from "./nodes.ts";
 

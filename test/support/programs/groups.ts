@@ -2,26 +2,26 @@
  * Groups of every kind on a broker, and what the broker tells of them: committed offsets, transactions that
  * committed, aborted or are open, members of the classic and of the consumer protocol.
  */
-import { Client } from "../../../engine/client/client.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/wire/api/08_offset_commit.ts";
-import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/wire/api/09_offset_fetch.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/wire/api/10_find_coordinator.ts";
-import { joinGroupRequest, joinGroupResponse } from "../../../engine/wire/api/11_join_group.ts";
-import { syncGroupRequest, syncGroupResponse } from "../../../engine/wire/api/14_sync_group.ts";
-import { describeGroupsRequest, describeGroupsResponse } from "../../../engine/wire/api/15_describe_groups.ts";
-import { listGroupsRequest, listGroupsResponse } from "../../../engine/wire/api/16_list_groups.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/wire/api/22_init_producer_id.ts";
-import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../engine/wire/api/25_add_offsets_to_txn.ts";
-import { endTxnRequest, endTxnResponse } from "../../../engine/wire/api/26_end_txn.ts";
-import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../engine/wire/api/28_txn_offset_commit.ts";
-import { deleteGroupsRequest, deleteGroupsResponse } from "../../../engine/wire/api/42_delete_groups.ts";
-import { offsetDeleteRequest, offsetDeleteResponse } from "../../../engine/wire/api/47_offset_delete.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/core/wire/api/08_offset_commit.ts";
+import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/core/wire/api/09_offset_fetch.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
+import { joinGroupRequest, joinGroupResponse } from "../../../engine/core/wire/api/11_join_group.ts";
+import { syncGroupRequest, syncGroupResponse } from "../../../engine/core/wire/api/14_sync_group.ts";
+import { describeGroupsRequest, describeGroupsResponse } from "../../../engine/core/wire/api/15_describe_groups.ts";
+import { listGroupsRequest, listGroupsResponse } from "../../../engine/core/wire/api/16_list_groups.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/core/wire/api/22_init_producer_id.ts";
+import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../engine/core/wire/api/25_add_offsets_to_txn.ts";
+import { endTxnRequest, endTxnResponse } from "../../../engine/core/wire/api/26_end_txn.ts";
+import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../engine/core/wire/api/28_txn_offset_commit.ts";
+import { deleteGroupsRequest, deleteGroupsResponse } from "../../../engine/core/wire/api/42_delete_groups.ts";
+import { offsetDeleteRequest, offsetDeleteResponse } from "../../../engine/core/wire/api/47_offset_delete.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../../../engine/wire/api/68_consumer_group_heartbeat.ts";
+} from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 
 const PATIENCE_MS = 180_000;
 const SESSION_MS = 120_000;

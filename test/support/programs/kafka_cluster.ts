@@ -1,6 +1,6 @@
 /** Apache Kafka as one of several nodes: a controller alone, and brokers beside it, for clusters with ours among them. */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { formatProperties } from "../../../engine/model/properties.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { KAFKA_CLUSTER_ID, Kafka, type KafkaOptions, kafkaTool } from "../kafka/kafka.ts";
 import { MAIN, millrace } from "./millrace.ts";
 import { Program, freePorts } from "./process.ts";

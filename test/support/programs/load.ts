@@ -2,20 +2,20 @@
  * Load with a history: producers and consumers that talk to one broker over the wire client, write
  * down in a ledger what they were told, and pick up after the broker was killed.
  */
-import { Client, ConnectionLost } from "../../../engine/client/client.ts";
-import { NativeCodecs } from "../../../engine/io/compression.ts";
-import { batchesIn, recordsOfBatch } from "../../../engine/model/batch_run.ts";
-import type { Codec } from "../../../engine/model/compression.ts";
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import type { Offset, TimestampMs } from "../../../engine/model/offsets.ts";
-import { nextOffsetOf, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE } from "../../../engine/model/record_batch.ts";
-import { encodeRecords, sealBatch } from "../../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../engine/wire/api/01_fetch.ts";
-import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/wire/api/02_list_offsets.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/wire/api/22_init_producer_id.ts";
+import { Client, ConnectionLost } from "../../../engine/cluster/client/client.ts";
+import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
+import { batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.ts";
+import type { Codec } from "../../../engine/core/model/compression.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import type { Offset, TimestampMs } from "../../../engine/core/model/offsets.ts";
+import { nextOffsetOf, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE } from "../../../engine/core/model/record_batch.ts";
+import { encodeRecords, sealBatch } from "../../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/core/wire/api/22_init_producer_id.ts";
 import { crc32c } from "../../../native/crc32c.ts";
 import { Lane, type LedgerBatch, type LogRecord, PartitionLedger, recordValue } from "./ledger.ts";
 import type { SeededRandom } from "./seeded_random.ts";

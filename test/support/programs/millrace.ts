@@ -11,7 +11,7 @@ const READY_TIMEOUT_MS = 180_000;
 
 /** False only in a tree whose broker is not whole yet. */
 export function hasMillrace(): boolean {
-  return [MAIN, join(ROOT, "engine/store/store.ts"), join(ROOT, "engine/broker/broker.ts")].every(existsSync);
+  return [MAIN, join(ROOT, "engine/cluster/store/store.ts"), join(ROOT, "engine/server/kafka/broker.ts")].every(existsSync);
 }
 
 export interface ServeOptions {

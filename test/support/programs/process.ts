@@ -2,7 +2,7 @@
  * Programs under test: started, watched by their output, ended by process id.
  */
 import type { Subprocess } from "bun";
-import { OutputFile } from "../../../engine/io/output_file.ts";
+import { OutputFile } from "../../../engine/io/system/output_file.ts";
 
 /** Of the output only the end is kept: a broker that logs for minutes must not fill the memory. */
 const OUTPUT_KEPT_MAX = 1 << 20;

@@ -1,6 +1,6 @@
 /** One place for a broker in a cluster with Kafka's controllers: an id, a port and a directory, for either kind. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { formatProperties } from "../../../engine/model/properties.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { KAFKA_CLUSTER_ID, Kafka } from "../kafka/kafka.ts";
 import { type Controller, brokerProperties } from "./kafka_cluster.ts";
 import { MAIN, millrace } from "./millrace.ts";

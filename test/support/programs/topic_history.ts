@@ -1,11 +1,11 @@
 import { expect } from "bun:test";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import { type Client, ConnectionLost } from "../../../engine/client/client.ts";
-import type { TimestampMs } from "../../../engine/model/offsets.ts";
-import { plainBatch } from "../../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../../engine/wire/api/00_produce.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../../engine/wire/api/20_delete_topics.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import { type Client, ConnectionLost } from "../../../engine/cluster/client/client.ts";
+import type { TimestampMs } from "../../../engine/core/model/offsets.ts";
+import { plainBatch } from "../../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../../engine/core/wire/api/20_delete_topics.ts";
 import { crc32c } from "../../../native/crc32c.ts";
 import { connect, createTopic } from "./load.ts";
 

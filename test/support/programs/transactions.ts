@@ -2,32 +2,32 @@
  * Transactions on a broker in every state that lasts, by both flows of clients; and all that a broker tells
  * of them: the read_committed view of each partition, with the list of what was aborted, and the ids.
  */
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import { Client } from "../../../engine/client/client.ts";
-import { AbortedProducers } from "../../../engine/model/aborted_producers.ts";
-import { batchesIn } from "../../../engine/model/batch_run.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import type { TimestampMs } from "../../../engine/model/offsets.ts";
-import * as batch from "../../../engine/model/record_batch.ts";
-import { encodeRecords, readRecords, sealBatch } from "../../../engine/model/records.ts";
-import { produceRequest, produceResponse } from "../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../engine/wire/api/01_fetch.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/wire/api/10_find_coordinator.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/wire/api/22_init_producer_id.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { AbortedProducers } from "../../../engine/core/model/aborted_producers.ts";
+import { batchesIn } from "../../../engine/core/model/batch_run.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { TimestampMs } from "../../../engine/core/model/offsets.ts";
+import * as batch from "../../../engine/core/model/record_batch.ts";
+import { encodeRecords, readRecords, sealBatch } from "../../../engine/core/model/records.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/core/wire/api/22_init_producer_id.ts";
 import {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,
-} from "../../../engine/wire/api/24_add_partitions_to_txn.ts";
-import { endTxnRequest, endTxnResponse } from "../../../engine/wire/api/26_end_txn.ts";
+} from "../../../engine/core/wire/api/24_add_partitions_to_txn.ts";
+import { endTxnRequest, endTxnResponse } from "../../../engine/core/wire/api/26_end_txn.ts";
 import {
   describeTransactionsRequest,
   describeTransactionsResponse,
-} from "../../../engine/wire/api/65_describe_transactions.ts";
+} from "../../../engine/core/wire/api/65_describe_transactions.ts";
 import {
   listTransactionsRequest,
   listTransactionsResponse,
-} from "../../../engine/wire/api/66_list_transactions.ts";
+} from "../../../engine/core/wire/api/66_list_transactions.ts";
 import { loadNative } from "../../../native/native.ts";
 
 export const PARTITIONS = 3;

@@ -1,12 +1,12 @@
 /** The share group APIs as tests say them: one member over one connection of its own. */
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import type { Client } from "../../../engine/client/client.ts";
-import { batchesIn, recordsOfBatch } from "../../../engine/model/batch_run.ts";
-import type { Offset } from "../../../engine/model/offsets.ts";
-import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../../engine/wire/api/76_share_group_heartbeat.ts";
-import { shareFetchRequest, shareFetchResponse } from "../../../engine/wire/api/78_share_fetch.ts";
-import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../../engine/wire/api/79_share_acknowledge.ts";
-import type { InputOf, ValueOf } from "../../../engine/wire/schema.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../../engine/core/wire/api/76_share_group_heartbeat.ts";
+import { shareFetchRequest, shareFetchResponse } from "../../../engine/core/wire/api/78_share_fetch.ts";
+import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../../engine/core/wire/api/79_share_acknowledge.ts";
+import type { InputOf, ValueOf } from "../../../engine/core/wire/schema.ts";
 import { codecs, until } from "../broker/harness.ts";
 
 export const ACCEPT = 1;

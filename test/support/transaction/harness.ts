@@ -1,13 +1,13 @@
 /** A transaction coordinator over a store on a simulated disk, and producers that go by its rules. */
-import type { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
-import { ONGOING_ONLY, VerificationGuard } from "../../../engine/log/verification.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { TRANSACTIONAL_BIT } from "../../../engine/model/record_batch.ts";
-import type { Partition } from "../../../engine/partition/partition.ts";
-import type { Store } from "../../../engine/store/store.ts";
-import type { Transaction } from "../../../engine/transaction/transaction.ts";
-import { TransactionCoordinator } from "../../../engine/transaction/transaction_coordinator.ts";
-import { isIdle } from "../../../engine/transaction/transaction_state.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { ONGOING_ONLY, VerificationGuard } from "../../../engine/storage/segment/verification.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { TRANSACTIONAL_BIT } from "../../../engine/core/model/record_batch.ts";
+import type { Partition } from "../../../engine/storage/partition/partition.ts";
+import type { Store } from "../../../engine/cluster/store/store.ts";
+import type { Transaction } from "../../../engine/server/coordinators/transaction/transaction.ts";
+import { TransactionCoordinator } from "../../../engine/server/coordinators/transaction/transaction_coordinator.ts";
+import { isIdle } from "../../../engine/server/coordinators/transaction/transaction_state.ts";
 import { NOW, codecs, makeBatch } from "../log_harness.ts";
 import { RecordingLogger, TickingClock, createTopics, openStore, topic } from "../store_harness.ts";
 

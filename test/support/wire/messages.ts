@@ -1,15 +1,15 @@
-import { APIS } from "../../../engine/wire/apis.ts";
-import * as headers from "../../../engine/wire/headers.ts";
-import * as consumerProtocol from "../../../engine/wire/records/consumer_protocol.ts";
-import * as controlRecords from "../../../engine/wire/records/control_records.ts";
-import * as groupRecords from "../../../engine/wire/records/group_records.ts";
-import * as metadataRecords from "../../../engine/wire/records/metadata_records.ts";
-import * as principal from "../../../engine/wire/records/principal.ts";
-import * as quorumState from "../../../engine/wire/records/quorum_state.ts";
-import * as shareGroupRecords from "../../../engine/wire/records/share_group_records.ts";
-import * as streamsGroupRecords from "../../../engine/wire/records/streams_group_records.ts";
-import * as transactionRecords from "../../../engine/wire/records/transaction_records.ts";
-import type { Message } from "../../../engine/wire/schema.ts";
+import { APIS } from "../../../engine/core/wire/apis.ts";
+import * as headers from "../../../engine/core/wire/headers.ts";
+import * as consumerProtocol from "../../../engine/core/wire/records/consumer_protocol.ts";
+import * as controlRecords from "../../../engine/core/wire/records/control_records.ts";
+import * as groupRecords from "../../../engine/core/wire/records/group_records.ts";
+import * as metadataRecords from "../../../engine/core/wire/records/metadata_records.ts";
+import * as principal from "../../../engine/core/wire/records/principal.ts";
+import * as quorumState from "../../../engine/core/wire/records/quorum_state.ts";
+import * as shareGroupRecords from "../../../engine/core/wire/records/share_group_records.ts";
+import * as streamsGroupRecords from "../../../engine/core/wire/records/streams_group_records.ts";
+import * as transactionRecords from "../../../engine/core/wire/records/transaction_records.ts";
+import type { Message } from "../../../engine/core/wire/schema.ts";
 
 /** Every declared message. */
 export const ALL_MESSAGES: readonly Message[] = [

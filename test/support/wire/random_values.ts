@@ -1,8 +1,8 @@
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { INT64_MAX } from "../../../engine/base/int64.ts";
-import { uuidFromBytes } from "../../../engine/base/uuid.ts";
-import { defaultOf, isNullableIn, isPresent } from "../../../engine/wire/layout.ts";
-import type { Field, Fields, Message } from "../../../engine/wire/schema.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { INT64_MAX } from "../../../engine/core/base/int64.ts";
+import { uuidFromBytes } from "../../../engine/core/base/uuid.ts";
+import { defaultOf, isNullableIn, isPresent } from "../../../engine/core/wire/layout.ts";
+import type { Field, Fields, Message } from "../../../engine/core/wire/schema.ts";
 
 /** A repeatable stream of numbers (mulberry32): the seed of a failed run makes the same values again. */
 export class Dice {

@@ -1,6 +1,6 @@
 /** Backups by another process while everything happens that changes files. MILLRACE_ROUNDS: more of them. */
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { until } from "../../support/broker/harness.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { adminAt, producerAt } from "../../support/testing/clients.ts";

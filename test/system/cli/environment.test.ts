@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { environmentProperties } from "../../../engine/cli/environment_properties.ts";
+import { environmentProperties } from "../../../engine/cli/serve/environment_properties.ts";
 import { Program, freePort, hasProgram, run } from "../../support/programs/process.ts";
 import { MAIN, printed } from "../../support/cli/harness.ts";
 

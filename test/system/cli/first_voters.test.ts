@@ -3,10 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemDisk } from "../../../engine/io/disk_system.ts";
-import { formatProperties } from "../../../engine/model/properties.ts";
-import { loadMetadata } from "../../../engine/metadata/metadata_reader.ts";
-import { fixedVoters, votersOf } from "../../../engine/quorum/voter_set.ts";
+import { systemDisk } from "../../../engine/io/system/disk_system.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
+import { loadMetadata } from "../../../engine/cluster/metadata/metadata_reader.ts";
+import { fixedVoters, votersOf } from "../../../engine/cluster/quorum/voter_set.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-voters-"));

@@ -3,11 +3,11 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Kafka, logLevel } from "kafkajs";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../../../engine/wire/api/68_consumer_group_heartbeat.ts";
+} from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import { ACCEPT, ShareMemberClient } from "../../support/share/wire_shares.ts";
 import { until } from "../../support/broker/harness.ts";
 import { Program } from "../../support/programs/process.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { formatProperties } from "../../../engine/model/properties.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { TRUST, credentials } from "../../support/broker/secured.ts";
 import { servingWorld } from "../../support/broker/serving.ts";
 import { certificatePath } from "../../support/certificates.ts";

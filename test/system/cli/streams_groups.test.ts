@@ -1,11 +1,11 @@
 /** Groups of Kafka Streams applications, from the command line; and a cluster without newer protocols. */
 import { expect, test } from "bun:test";
-import { Client } from "../../../engine/client/client.ts";
-import { updateFeaturesRequest, updateFeaturesResponse } from "../../../engine/wire/api/57_update_features.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { updateFeaturesRequest, updateFeaturesResponse } from "../../../engine/core/wire/api/57_update_features.ts";
 import {
   streamsGroupHeartbeatRequest,
   streamsGroupHeartbeatResponse,
-} from "../../../engine/wire/api/88_streams_group_heartbeat.ts";
+} from "../../../engine/core/wire/api/88_streams_group_heartbeat.ts";
 import { commit, findGroup } from "../../support/group/wire_groups.ts";
 import { topologyOf } from "../../support/group/streams/topologies.ts";
 import { cliWorld, printed } from "../../support/cli/harness.ts";

@@ -2,8 +2,8 @@
 import { beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../../../engine/client/cluster.ts";
-import { commit } from "../../../engine/client/group_commit.ts";
+import { Cluster } from "../../../engine/cluster/client/cluster.ts";
+import { commit } from "../../../engine/cluster/client/group_commit.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { cliWorld, MAIN, millrace, printed } from "../../support/cli/harness.ts";
 

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import type { SASLOptions } from "kafkajs";
 import { MessagesStreamModes, Consumer, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka";
-import { saltedPassword } from "../../../engine/io/scram_keys.ts";
+import { saltedPassword } from "../../../engine/io/crypto/scram_keys.ts";
 import {
   alterUserScramCredentialsRequest,
   alterUserScramCredentialsResponse,
-} from "../../../engine/wire/api/51_alter_user_scram_credentials.ts";
+} from "../../../engine/core/wire/api/51_alter_user_scram_credentials.ts";
 import type { TestBroker } from "../../support/broker/harness.ts";
 import { connectAs, portOf, startSecured } from "../../support/broker/secured.ts";
 import { certificatePath, certificateText } from "../../support/certificates.ts";

@@ -1,7 +1,7 @@
 /** Compares the tables of docs/reference.md with what the code says. */
 import { describe, expect, test } from "bun:test";
-import { serveCommand } from "../../../engine/cli/serve.ts";
-import { BROKER_CONFIGS } from "../../../engine/model/broker_config_table.ts";
+import { serveCommand } from "../../../engine/cli/serve/serve.ts";
+import { BROKER_CONFIGS } from "../../../engine/core/config/broker_config_table.ts";
 import { readPage } from "../../support/docs/pages.ts";
 
 const PAGE = readPage("docs/reference.md");

@@ -16,10 +16,10 @@ import {
   DescriptorPool,
   descriptorBudget,
   processDescriptorLimit,
-} from "../../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../../engine/io/disk_node.ts";
-import { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
-import { DiskFault } from "../../../engine/model/errors.ts";
+} from "../../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
+import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { EAGAIN, ENOSYS } from "../../../native/errno.ts";
 import { SYNC_FILE_RANGE_WRITE, loadNative } from "../../../native/native.ts";
 import type { Native, NativeBuild } from "../../../native/native.ts";

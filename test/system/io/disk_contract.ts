@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { FILE_CLOSED } from "../../../engine/io/disk.ts";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { DiskFault } from "../../../engine/model/errors.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
 
 export interface DiskUnderTest {
   readonly disk: Disk;

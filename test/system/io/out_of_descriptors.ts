@@ -1,9 +1,9 @@
 /** Run with few descriptors allowed: uses more files than that, and says how it went. See disk.test.ts. */
 import { openSync } from "node:fs";
 import { join } from "node:path";
-import { DescriptorPool } from "../../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../../engine/io/disk_node.ts";
-import { DiskFault } from "../../../engine/model/errors.ts";
+import { DescriptorPool } from "../../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { loadNative } from "../../../native/native.ts";
 
 const FILES = 200;

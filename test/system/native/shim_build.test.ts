@@ -43,7 +43,7 @@ class Installation {
   readonly env: Record<string, string>;
 
   constructor() {
-    for (const folder of ["native", "engine/base", "engine/model"]) {
+    for (const folder of ["native", "engine/core/base", "engine/core/model"]) {
       cpSync(join(REPOSITORY, folder), join(this.root, folder), { recursive: true });
     }
     mkdirSync(this.path);

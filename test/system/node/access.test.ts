@@ -1,12 +1,12 @@
 /** A cluster with an authorizer: what a broker passes on is judged by the controller, for the client who asked. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { Client } from "../../../engine/client/client.ts";
-import { readClientSecurity } from "../../../engine/client/client_security.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { createAclsRequest, createAclsResponse } from "../../../engine/wire/api/30_create_acls.ts";
-import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../engine/wire/api/49_alter_client_quotas.ts";
-import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../engine/wire/api/67_allocate_producer_ids.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { createAclsRequest, createAclsResponse } from "../../../engine/core/wire/api/30_create_acls.ts";
+import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../engine/core/wire/api/49_alter_client_quotas.ts";
+import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../engine/core/wire/api/67_allocate_producer_ids.ts";
 import { USERS, credentials } from "../../support/broker/secured.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 

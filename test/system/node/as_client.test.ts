@@ -1,9 +1,9 @@
 /** A broker and a controller in processes of their own: whose name, limits and keys count between them. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import type { Client } from "../../../engine/client/client.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
-import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../../engine/wire/api/44_incremental_alter_configs.ts";
-import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../engine/wire/api/49_alter_client_quotas.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
+import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../engine/core/wire/api/49_alter_client_quotas.ts";
 import { TRUST, USERS, connectAt, credentials } from "../../support/broker/secured.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";

@@ -1,9 +1,9 @@
 /** A controller joins those that are there, which were named in everybody's properties until then (KIP-853). */
 import { afterAll, expect, test } from "bun:test";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/wire/api/55_describe_quorum.ts";
-import { updateFeaturesRequest, updateFeaturesResponse } from "../../../engine/wire/api/57_update_features.ts";
-import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../engine/wire/api/81_remove_raft_voter.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/core/wire/api/55_describe_quorum.ts";
+import { updateFeaturesRequest, updateFeaturesResponse } from "../../../engine/core/wire/api/57_update_features.ts";
+import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../engine/core/wire/api/81_remove_raft_voter.ts";
 import { freePort } from "../../support/programs/process.ts";
 import { CLUSTER_ID, ClusterNode, Nodes, eventually } from "../../support/node/nodes.ts";
 

@@ -3,14 +3,14 @@
  * passwords, and a node with a wrong one gets no part in it.
  */
 import { afterAll, expect, test } from "bun:test";
-import { Client } from "../../../engine/client/client.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
-import { readClientSecurity } from "../../../engine/client/client_security.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { Cluster } from "../../../engine/cluster/client/cluster.ts";
+import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { alterConfigsRequest, alterConfigsResponse } from "../../../engine/wire/api/33_alter_configs.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { alterConfigsRequest, alterConfigsResponse } from "../../../engine/core/wire/api/33_alter_configs.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { USERS, TRUST, credentials } from "../../support/broker/secured.ts";
 import { WITH_TOKENS, overTls, tellTokenStory } from "../../support/broker/token_story.ts";
 import { certificatePath } from "../../support/certificates.ts";

@@ -1,7 +1,7 @@
 /** A node made by `millrace secure` takes in only nodes whose user may be one, and opens no port to strangers. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 

@@ -1,11 +1,11 @@
 /** Nodes that are brokers and controllers, configured as Kafka's with voters that can change: none names the voters. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
-import { metaOf } from "../../../engine/cli/node_directory.ts";
-import { Client } from "../../../engine/client/client.ts";
-import { formatProperties } from "../../../engine/model/properties.ts";
-import { isRefused } from "../../../engine/quorum/peers.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/wire/api/10_find_coordinator.ts";
+import { metaOf } from "../../../engine/node/node_directory.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
+import { isRefused } from "../../../engine/cluster/quorum/peers.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";

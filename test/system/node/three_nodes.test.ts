@@ -1,9 +1,9 @@
 /** Three nodes, each a broker and a controller: any one may die, and nothing that was acknowledged is lost. */
 import { afterAll, expect, test } from "bun:test";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/wire/api/55_describe_quorum.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/core/wire/api/55_describe_quorum.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 import type { ClusterNode } from "../../support/node/nodes.ts";
 import { Writer } from "../../support/node/writer.ts";

@@ -1,6 +1,6 @@
 /** What an operator sees of a cluster, in its metrics and its log, while brokers die and come back. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { freePorts } from "../../support/programs/process.ts";
 import { scrape } from "../../support/scrape.ts";

@@ -18,7 +18,7 @@ const ROOT = join(import.meta.dir, "../../..");
 /** What programs import, its source, and the file with its types. */
 export const MODULES = [
   { name: "millrace", entry: "engine/embed/index", path: join(ROOT, "engine/embed/millrace.d.ts") },
-  { name: "millrace/testing", entry: "engine/testing/index", path: join(ROOT, "engine/testing/testing.d.ts") },
+  { name: "millrace/testing", entry: "engine/embed/testing/index", path: join(ROOT, "engine/embed/testing/testing.d.ts") },
 ];
 type Module = (typeof MODULES)[number];
 

@@ -39,18 +39,18 @@ type Where = "linked" | "platform" | "other-libc" | "nowhere";
 function makeTree(where: Where, mainText = "console.log(JSON.stringify(process.argv.slice(2)));\n"): string {
   const root = mkdtempSync(join(tmpdir(), "millrace-launcher-"));
   trees.push(root);
-  for (const folder of ["engine/cli", "engine/io", "native", "test", "bin", "node_modules/bun/bin"]) {
+  for (const folder of ["engine/cli/package", "engine/cli/serve", "engine/cli/shell", "engine/io", "native", "test", "bin", "node_modules/bun/bin"]) {
     mkdirSync(join(root, folder), { recursive: true });
   }
-  const sources = ["launcher.mjs", "bundle.ts", "later_part.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
+  const sources = ["launcher.mjs", "package/bundle.ts", "package/later_part.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
   for (const name of [...sources, "engine/io/clock.ts", "bunfig.toml"]) {
     copyFileSync(join(ROOT, name), join(root, name));
   }
   writeJson(join(root, "package.json"), { version: "0.0.1", type: "module", dependencies: { bun: BUN_VERSION } });
   writeFileSync(join(root, "engine/cli/main.ts"), mainText);
   // `serve` does the same here, though the bundle has a part of its own for it.
-  writeFileSync(join(root, "engine/cli/process.ts"), "export const runProcess = () => import('./main.ts');\n");
-  writeFileSync(join(root, "engine/cli/serve.ts"), "export const serveCommand = { name: 'a broker' };\n");
+  writeFileSync(join(root, "engine/cli/shell/process.ts"), "export const runProcess = () => import('../main.ts');\n");
+  writeFileSync(join(root, "engine/cli/serve/serve.ts"), "export const serveCommand = { name: 'a broker' };\n");
   const optionalDependencies: Record<string, string> = {};
   if (where === "other-libc") {
     // As for musl on a glibc machine: a binary by its first bytes, but it does not run.
@@ -347,7 +347,7 @@ describe("the bundled entry", () => {
   test("is the broker alone for serve, and hands any other command over", async () => {
     const root = makeTree("linked", "console.log('every command');\n");
     const runsServe = "export const runProcess = async (table) => console.log((await table.serve()).name);\n";
-    writeFileSync(join(root, "engine/cli/process.ts"), runsServe);
+    writeFileSync(join(root, "engine/cli/shell/process.ts"), runsServe);
     expect((await launch(root, ["serve"], process.execPath)).stdout).toBe("a broker\n");
     const folder = join(root, "node_modules/.cache/millrace", bundles(root)[0]!);
     expect(readFileSync(join(folder, "serve.js"), "utf8")).not.toContain("every command");
@@ -357,11 +357,11 @@ describe("the bundled entry", () => {
   test("has what a broker requires later in a part of its own, and each source once", async () => {
     const root = makeTree("linked");
     const write = (name: string, text: string) => writeFileSync(join(root, "engine/cli", name), text);
-    write("process.ts", "export const runProcess = async (table) => console.log((await table.serve()).name());\n");
-    write("thing.ts", "export class Thing {}\nexport const unused = 1;\n");
-    write("later.ts", `import { Thing } from "./thing.ts";
+    write("shell/process.ts", "export const runProcess = async (table) => console.log((await table.serve()).name());\n");
+    write("serve/thing.ts", "export class Thing {}\nexport const unused = 1;\n");
+    write("serve/later.ts", `import { Thing } from "./thing.ts";
       export const nameOf = (thing) => thing instanceof Thing ? "one Thing" : "two of them";\n`);
-    write("serve.ts", `import { Thing } from "./thing.ts";
+    write("serve/serve.ts", `import { Thing } from "./thing.ts";
       export const serveCommand = { name: () => require("./later.ts").nameOf(new Thing()) };\n`);
     expect((await launch(root, ["serve"], process.execPath)).stdout).toBe("one Thing\n");
     const folder = join(root, "node_modules/.cache/millrace", bundles(root)[0]!);

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CompressionTypes } from "kafkajs";
-import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../../engine/wire/api/76_share_group_heartbeat.ts";
+import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../../engine/core/wire/api/76_share_group_heartbeat.ts";
 import { Program, freePort, run } from "../../support/programs/process.ts";
 import { ask, eventually } from "../../support/node/nodes.ts";
 import { FROM_SOURCES, LIST, QUERY, QUICK_GROUPS, WAIT_MS, settings, startSite } from "../../support/page/site.ts";

@@ -1,7 +1,7 @@
 /** Requests to a broker by the names of Kafka's APIs, with answers as plain values. */
-import type { Client } from "../../../engine/client/client.ts";
-import { APIS } from "../../../engine/wire/apis.ts";
-import type { Fields, Message } from "../../../engine/wire/schema.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { APIS } from "../../../engine/core/wire/apis.ts";
+import type { Fields, Message } from "../../../engine/core/wire/schema.ts";
 
 export type Value = Record<string, unknown>;
 

@@ -1,10 +1,10 @@
 /** What there is to fill a data directory with: every kind of thing that one can hold. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import type { Client } from "../../../engine/client/client.ts";
-import { Codec } from "../../../engine/model/compression.ts";
-import { TRANSACTIONAL_BIT } from "../../../engine/model/record_batch.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { Codec } from "../../../engine/core/model/compression.ts";
+import { TRANSACTIONAL_BIT } from "../../../engine/core/model/record_batch.ts";
 import { batchOf, until } from "../../support/broker/harness.ts";
 import type { BatchOptions } from "../../support/broker/harness.ts";
 import { ask, must } from "./asking.ts";

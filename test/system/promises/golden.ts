@@ -13,13 +13,13 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { Program } from "../../support/programs/process.ts";
 import { fill, fillJournal, TIMELESS, WHILE_FILLING } from "./contents.ts";
 import { readAll, tellAll, topicsOf } from "./inventory.ts";
 import type { Api, Inventory } from "./inventory.ts";
 
-type JournalFormat = typeof import("../../../engine/log/journal/journal_format.ts");
+type JournalFormat = typeof import("../../../engine/storage/journal/journal_format.ts");
 
 const START_MS_MAX = 180_000;
 
@@ -63,7 +63,7 @@ export async function inventoryBy(release: string, dir: string): Promise<Invento
 
 /** Takes from every log what a journal tells of it: as if the device had never got it in its own place. */
 async function cutWhatIsJournaled(release: string, dir: string): Promise<number> {
-  const format = (await import(join(release, "engine/log/journal/journal_format.ts"))) as JournalFormat;
+  const format = (await import(join(release, "engine/storage/journal/journal_format.ts"))) as JournalFormat;
   const native = (await import(join(release, "native/native.ts"))) as typeof import("../../../native/native.ts");
   const { crc32c } = native.loadNative("off");
   const logs = new Map<string, Map<number, number>>();

@@ -8,7 +8,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { fill, WHILE_FILLING } from "./contents.ts";
 import { inventoryBy, pack, withBroker } from "./golden.ts";
 import { GrownCluster, REPLICATED } from "./grown_cluster.ts";

@@ -1,6 +1,6 @@
 /** Three nodes of any release, started by the commands of the README: one plain, two with --join. */
 import { join } from "node:path";
-import { Client } from "../../../engine/client/client.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { Program } from "../../support/programs/process.ts";
 import { eventually } from "../../support/node/nodes.ts";

@@ -1,5 +1,5 @@
 /** What a release serves over HTTP: calls of the web UI and of the test broker, and names of metrics. */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Program, freePort } from "../../support/programs/process.ts";
@@ -8,9 +8,8 @@ const START_MS_MAX = 180_000;
 
 /** Each as one line; empty for a release without them. */
 export async function httpSurfaceOf(root: string): Promise<string[]> {
-  if (!existsSync(join(root, "engine/page"))) return [];
   const main = join(root, "engine/cli/main.ts");
-  const { ROUTES } = (await import(join(root, "engine/page/routes.ts"))) as typeof import("../../../engine/page/routes.ts");
+  const { ROUTES } = (await import(join(root, "engine/server/page/routes.ts"))) as typeof import("../../../engine/server/page/routes.ts");
   const calls = Object.entries(ROUTES).flatMap(([name, { fields }]) =>
     [`web UI ${name}`, ...Object.keys(fields).map((field) => `web UI ${name} ${field}`)]);
   return [...calls, ...await controlRoutes(main), ...await metricNames(main)];

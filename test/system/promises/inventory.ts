@@ -1,7 +1,7 @@
 /** Everything that a data directory holds, as whoever opened it tells: a broker, and the log without a socket. */
-import type { Client } from "../../../engine/client/client.ts";
-import { batchesIn } from "../../../engine/model/batch_run.ts";
-import * as batch from "../../../engine/model/record_batch.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { batchesIn } from "../../../engine/core/model/batch_run.ts";
+import * as batch from "../../../engine/core/model/record_batch.ts";
 import { ask, must } from "./asking.ts";
 import type { Value } from "./asking.ts";
 

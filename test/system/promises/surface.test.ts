@@ -6,9 +6,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseCommand } from "../../../engine/cli/command.ts";
-import type { Client } from "../../../engine/client/client.ts";
-import { parseBrokerConfig } from "../../../engine/model/broker_config.ts";
+import { parseCommand } from "../../../engine/cli/shell/command.ts";
+import type { Client } from "../../../engine/cluster/client/client.ts";
+import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { startTestBroker } from "../../support/broker/harness.ts";
 import type { TestBroker } from "../../support/broker/harness.ts";
 import { ask, must } from "./asking.ts";

@@ -6,18 +6,18 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { Command } from "../../../engine/cli/command.ts";
-import { Client } from "../../../engine/client/client.ts";
-import { findApi } from "../../../engine/wire/apis.ts";
+import type { Command } from "../../../engine/cli/shell/command.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { findApi } from "../../../engine/core/wire/apis.ts";
 import { ask } from "./asking.ts";
 import { httpSurfaceOf } from "./http_surface.ts";
 
 /** The parts of a release that know its surface: every release that is asked has them in these places. */
-type Configs = typeof import("../../../engine/model/broker_config.ts");
-type Definitions = typeof import("../../../engine/model/broker_config_table.ts");
-type TopicConfigs = typeof import("../../../engine/model/topic_config.ts");
-type GroupConfigs = typeof import("../../../engine/model/group_config.ts");
-type ClientMetrics = typeof import("../../../engine/model/client_metrics_config.ts");
+type Configs = typeof import("../../../engine/core/config/broker_config.ts");
+type Definitions = typeof import("../../../engine/core/config/broker_config_table.ts");
+type TopicConfigs = typeof import("../../../engine/core/config/topic_config.ts");
+type GroupConfigs = typeof import("../../../engine/core/config/group_config.ts");
+type ClientMetrics = typeof import("../../../engine/core/config/client_metrics_config.ts");
 type Embedded = typeof import("../../../engine/embed/index.ts");
 
 export interface FlagUse {
@@ -57,9 +57,9 @@ const SAMPLES = ["1", "x", "", "localhost:1", "PLAINTEXT://127.0.0.1:9092", "/sr
 export async function commandsOf(root: string): Promise<Map<string, Command>> {
   const folder = join(root, "engine/cli");
   const found = new Map<string, Command>();
-  for (const file of readdirSync(folder).filter((name) => /^[a-z_]+\.ts$/.test(name)).sort()) {
+  for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => /^[a-z_/]+\.ts$/.test(name)).sort()) {
     // Programs start when they are loaded.
-    if (/main\.ts$|^(bundle|compile)\.ts$/.test(file)) continue;
+    if (/main\.ts$|^package\//.test(file)) continue;
     const parts = (await import(join(folder, file))) as Record<string, unknown>;
     for (const [name, part] of Object.entries(parts)) {
       if (!/^[a-z]\w*Command$/.test(name) || typeof part !== "object") continue;
@@ -71,8 +71,8 @@ export async function commandsOf(root: string): Promise<Map<string, Command>> {
 }
 
 async function propertiesOf(root: string): Promise<Surface["properties"]> {
-  const { parseBrokerConfig } = (await import(join(root, "engine/model/broker_config.ts"))) as Configs;
-  const table = (await import(join(root, "engine/model/broker_config_table.ts"))) as Definitions;
+  const { parseBrokerConfig } = (await import(join(root, "engine/core/config/broker_config.ts"))) as Configs;
+  const table = (await import(join(root, "engine/core/config/broker_config_table.ts"))) as Definitions;
   const found: Record<string, PropertyUse> = {};
   for (const name of [...table.knownBrokerConfigs().keys(), ...table.REFUSED_BROKER_CONFIGS.keys()].sort()) {
     const fallback = table.findBrokerConfig(name)?.fallback ?? null;
@@ -89,9 +89,9 @@ async function propertiesOf(root: string): Promise<Surface["properties"]> {
 }
 
 export async function surfaceOf(root: string): Promise<Surface> {
-  const { TOPIC_CONFIGS } = (await import(join(root, "engine/model/topic_config.ts"))) as TopicConfigs;
-  const { GROUP_CONFIGS } = (await import(join(root, "engine/model/group_config.ts"))) as GroupConfigs;
-  const metrics = (await import(join(root, "engine/model/client_metrics_config.ts"))) as ClientMetrics;
+  const { TOPIC_CONFIGS } = (await import(join(root, "engine/core/config/topic_config.ts"))) as TopicConfigs;
+  const { GROUP_CONFIGS } = (await import(join(root, "engine/core/config/group_config.ts"))) as GroupConfigs;
+  const metrics = (await import(join(root, "engine/core/config/client_metrics_config.ts"))) as ClientMetrics;
   const fallbacks = (table: ReadonlyMap<string, { fallback: string | null }>) =>
     Object.fromEntries([...table].map(([name, { fallback }]) => [name, fallback]));
   const commands = [...await commandsOf(root)].map(([name, { flags }]) => {

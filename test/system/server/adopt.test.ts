@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { Client } from "../../../engine/client/client.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../../engine/wire/api/00_produce.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/wire/api/10_find_coordinator.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/wire/api/22_init_producer_id.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../engine/core/wire/api/22_init_producer_id.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { commit, createTopic, fetch, findGroup } from "../../support/group/wire_groups.ts";
 import { batchOf, until } from "../../support/broker/harness.ts";

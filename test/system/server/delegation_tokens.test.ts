@@ -1,9 +1,9 @@
 /** Delegation tokens on a node that is alone, and their command. */
 import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
-import { storedTokens } from "../../../engine/metadata/preserved.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { formatProperties } from "../../../engine/model/properties.ts";
+import { storedTokens } from "../../../engine/cluster/metadata/preserved.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 import { until } from "../../support/programs/until.ts";
 import { LeapingClock } from "../../support/leaping_clock.ts";

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { connect as connectSocket } from "node:net";
 import type { Socket as NodeSocket } from "node:net";
 import { join } from "node:path";
-import { Client } from "../../../engine/client/client.ts";
-import { fetchRequest, fetchResponse } from "../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../engine/wire/api/03_metadata.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { until } from "../../support/broker/harness.ts";
 import { servingWorld } from "../../support/broker/serving.ts";
 

@@ -2,14 +2,14 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Uuid } from "../../../engine/base/uuid.ts";
-import { Client } from "../../../engine/client/client.ts";
-import { ErrorCode } from "../../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../engine/wire/api/01_fetch.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../engine/wire/api/19_create_topics.ts";
-import { alterReplicaLogDirsRequest, alterReplicaLogDirsResponse } from "../../../engine/wire/api/34_alter_replica_log_dirs.ts";
-import { describeLogDirsRequest, describeLogDirsResponse } from "../../../engine/wire/api/35_describe_log_dirs.ts";
+import type { Uuid } from "../../../engine/core/base/uuid.ts";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { alterReplicaLogDirsRequest, alterReplicaLogDirsResponse } from "../../../engine/core/wire/api/34_alter_replica_log_dirs.ts";
+import { describeLogDirsRequest, describeLogDirsResponse } from "../../../engine/core/wire/api/35_describe_log_dirs.ts";
 import { batchOf } from "../../support/broker/harness.ts";
 import { servingWorld } from "../../support/broker/serving.ts";
 

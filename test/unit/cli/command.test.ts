@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { helpText, parseCommand } from "../../../engine/cli/command.ts";
-import type { Command } from "../../../engine/cli/command.ts";
-import { UsageError } from "../../../engine/model/errors.ts";
+import { helpText, parseCommand } from "../../../engine/cli/shell/command.ts";
+import type { Command } from "../../../engine/cli/shell/command.ts";
+import { UsageError } from "../../../engine/core/model/errors.ts";
 
 const command: Command = {
   name: "try",

@@ -1,7 +1,7 @@
 /** The line that is left of an error. */
 import { expect, test } from "bun:test";
-import { errorLine } from "../../../engine/cli/error_line.ts";
-import { DiskFault, UsageError } from "../../../engine/model/errors.ts";
+import { errorLine } from "../../../engine/cli/shell/error_line.ts";
+import { DiskFault, UsageError } from "../../../engine/core/model/errors.ts";
 
 test.each([
   ["ENOSPC", "no room for /srv/log/x: the disk is full. Make room and start again"],

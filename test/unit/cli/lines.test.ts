@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LineSplitter } from "../../../engine/cli/lines.ts";
+import { LineSplitter } from "../../../engine/cli/shell/lines.ts";
 
 const INPUT = "one\r\n\ntwo\nthree";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Terminal } from "../../../engine/cli/command.ts";
-import { Progress } from "../../../engine/cli/progress.ts";
+import type { Terminal } from "../../../engine/cli/shell/command.ts";
+import { Progress } from "../../../engine/cli/shell/progress.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
 function terminal(interactive: boolean): Terminal & { readonly drawn: string[] } {

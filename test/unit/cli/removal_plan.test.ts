@@ -1,8 +1,8 @@
 /** When nodes may be removed, and where their replicas go. */
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../engine/base/uuid.ts";
-import { checkVotes, planRemoval } from "../../../engine/cli/removal_plan.ts";
-import type { DescribedQuorum } from "../../../engine/client/described_quorum.ts";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
+import { checkVotes, planRemoval } from "../../../engine/cli/admin/removal_plan.ts";
+import type { DescribedQuorum } from "../../../engine/cluster/client/described_quorum.ts";
 import { directoryOf } from "../../support/clusters.ts";
 
 /** Three voters, of which 1 leads and 3 is silent. */

@@ -1,8 +1,8 @@
 /** An embedded reader whose log is compacted while it reads. */
 import { expect, test } from "bun:test";
 import { LogReader } from "../../../engine/embed/log_reader.ts";
-import type { LeaderEpoch } from "../../../engine/model/offsets.ts";
-import { Partition } from "../../../engine/partition/partition.ts";
+import type { LeaderEpoch } from "../../../engine/core/model/offsets.ts";
+import { Partition } from "../../../engine/storage/partition/partition.ts";
 import { clean } from "../../support/clean_harness.ts";
 import { appended, codecs, crc32c, makeBatch, openLog } from "../../support/log_harness.ts";
 

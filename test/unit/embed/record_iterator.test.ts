@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { RecordIterator } from "../../../engine/embed/record_iterator.ts";
 import type { RecordSource } from "../../../engine/embed/record_iterator.ts";
-import type { StoredRecord } from "../../../engine/model/records.ts";
+import type { StoredRecord } from "../../../engine/core/model/records.ts";
 
 interface Story {
   /** Offsets of the records of each batch; "broken" stands for a batch whose second record is damaged. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { NativeCodecs } from "../../../engine/io/compression.ts";
-import { Codec, CompressionError } from "../../../engine/model/compression.ts";
-import type { CodecName } from "../../../engine/model/compression.ts";
+import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
+import { Codec, CompressionError } from "../../../engine/core/model/compression.ts";
+import type { CodecName } from "../../../engine/core/model/compression.ts";
 
 const codecs = new NativeCodecs();
 const NAMES = Object.keys(Codec) as CodecName[];

@@ -1,10 +1,10 @@
 /** What only the simulated disk does: forget what was not synced, in every way that a device may. */
 import { describe, expect, test } from "bun:test";
 import { WriteFault } from "../../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../../engine/io/disk_simulated.ts";
-import { PowerCut } from "../../../engine/io/disk_simulated_point.ts";
-import type { CrashChoice } from "../../../engine/io/disk_simulated_tree.ts";
-import { DiskFault } from "../../../engine/model/errors.ts";
+import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { PowerCut } from "../../../engine/io/simulated/disk_simulated_point.ts";
+import type { CrashChoice } from "../../../engine/io/simulated/disk_simulated_tree.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { loadNative } from "../../../native/native.ts";
 
 const native = loadNative("off");

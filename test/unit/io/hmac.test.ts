@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { hash, hmac } from "../../../engine/io/hmac.ts";
+import { hash, hmac } from "../../../engine/io/crypto/hmac.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);

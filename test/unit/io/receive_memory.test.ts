@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ReceiveMemory } from "../../../engine/io/receive_memory.ts";
+import { ReceiveMemory } from "../../../engine/io/bun/receive_memory.ts";
 import { Chance } from "../../support/chance.ts";
 
 /** Reads of any size, of which the last few are needed. Returns how many arrays that took. */

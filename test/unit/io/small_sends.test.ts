@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { SmallSends } from "../../../engine/io/small_sends.ts";
-import type { SmallSender } from "../../../engine/io/small_sends.ts";
+import { SmallSends } from "../../../engine/io/bun/small_sends.ts";
+import type { SmallSender } from "../../../engine/io/bun/small_sends.ts";
 import { EAGAIN, EPIPE } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 

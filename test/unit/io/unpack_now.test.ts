@@ -1,9 +1,9 @@
 /** gzip and zstd within the call: whoever is fast has no cap of its own, and must not need one. */
 import { describe, expect, test } from "bun:test";
 import zlib from "node:zlib";
-import { CompressionError } from "../../../engine/model/compression.ts";
-import { gunzipNow, unzstdNow } from "../../../engine/io/unpack_now.ts";
-import { checkZstdFrames } from "../../../engine/io/zstd_frames.ts";
+import { CompressionError } from "../../../engine/core/model/compression.ts";
+import { gunzipNow, unzstdNow } from "../../../engine/io/codecs/unpack_now.ts";
+import { checkZstdFrames } from "../../../engine/io/codecs/zstd_frames.ts";
 
 const MIB = 1024 * 1024;
 const text = Buffer.from("so many words ".repeat(3000));

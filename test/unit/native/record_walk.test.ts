@@ -4,7 +4,7 @@
  * seed; MILLRACE_SEED=n runs that round alone.
  */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { baseTimestampOf, recordsCountOf } from "../../../engine/model/record_batch.ts";
+import { baseTimestampOf, recordsCountOf } from "../../../engine/core/model/record_batch.ts";
 import type { Native } from "../../../native/native.ts";
 import { RecordWalk, walkRecords } from "../../../native/record_walk.ts";
 import {

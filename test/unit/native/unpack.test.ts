@@ -3,10 +3,10 @@
  * the packages' readers and a walk of what they give, on whole and on damaged streams.
  */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { blocksOf } from "../../../engine/io/packed_blocks.ts";
-import { NativeCodecs } from "../../../engine/io/compression.ts";
-import { Codec, CompressionError } from "../../../engine/model/compression.ts";
-import { baseTimestampOf, recordsCountOf } from "../../../engine/model/record_batch.ts";
+import { blocksOf } from "../../../engine/io/codecs/packed_blocks.ts";
+import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
+import { Codec, CompressionError } from "../../../engine/core/model/compression.ts";
+import { baseTimestampOf, recordsCountOf } from "../../../engine/core/model/record_batch.ts";
 import type { Native } from "../../../native/native.ts";
 import { RecordWalk } from "../../../native/record_walk.ts";
 import { BLOCK_DAMAGED, UNPACKS_TO_MORE } from "../../../native/unpack.ts";

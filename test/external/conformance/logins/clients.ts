@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Consumer, MessagesStreamModes, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka";
 import { Kafka, logLevel } from "kafkajs";
 import type { SASLOptions } from "kafkajs";
-import { formatProperties } from "../../../../engine/model/properties.ts";
+import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
 import { mustRun } from "../../../support/programs/process.ts";
 import type { StartOptions } from "../../../support/programs/process.ts";

@@ -1,8 +1,8 @@
 /** Seven clients on every protocol and mechanism, and the cases of other people's suites that want a login. */
 import manifest from "../../../../package.json" with { type: "json" };
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { USERS, SECURED, connectAt, credentials } from "../../../support/broker/secured.ts";
-import { createDelegationTokenRequest, createDelegationTokenResponse } from "../../../../engine/wire/api/38_create_delegation_token.ts";
+import { createDelegationTokenRequest, createDelegationTokenResponse } from "../../../../engine/core/wire/api/38_create_delegation_token.ts";
 import { MAIN } from "../../../support/programs/millrace.ts";
 import { freePorts, mustRun } from "../../../support/programs/process.ts";
 import { certificatePath } from "../../../support/certificates.ts";

@@ -1,11 +1,11 @@
 /** Who may do what: thousands of cases by chance, beside the authorizer of Apache Kafka. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { AclIndex } from "../../../../engine/metadata/acl_index.ts";
-import { planAclCreation } from "../../../../engine/metadata/acls.ts";
-import { EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import type { Operation, ResourceType } from "../../../../engine/model/acl.ts";
-import { includesOperation } from "../../../../engine/model/acl.ts";
+import { AclIndex } from "../../../../engine/server/security/acl_index.ts";
+import { planAclCreation } from "../../../../engine/server/security/acls.ts";
+import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import type { Operation, ResourceType } from "../../../../engine/core/model/acl.ts";
+import { includesOperation } from "../../../../engine/core/model/acl.ts";
 import { randomAcl, randomQuestion } from "../../../support/metadata/random_acls.ts";
 import { Chance } from "../../../support/chance.ts";
 import { planContext, replayed } from "../../../support/images.ts";

@@ -6,17 +6,17 @@ import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Client } from "../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../../../../engine/wire/api/68_consumer_group_heartbeat.ts";
+} from "../../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import {
   consumerGroupDescribeRequest,
   consumerGroupDescribeResponse,
-} from "../../../../engine/wire/api/69_consumer_group_describe.ts";
-import type { InputOf } from "../../../../engine/wire/schema.ts";
+} from "../../../../engine/core/wire/api/69_consumer_group_describe.ts";
+import type { InputOf } from "../../../../engine/core/wire/schema.ts";
 import { createTopic, findGroup } from "../../../support/group/wire_groups.ts";
 import { Millrace, recover } from "../../../support/programs/millrace.ts";
 import { Program } from "../../../support/programs/process.ts";

@@ -7,7 +7,7 @@ import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { JOURNAL_DIRECTORY } from "../../../../engine/log/directory_names.ts";
+import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import { type GoldenName, unpackGolden } from "../../../support/golden.ts";
 import { differences, type Everything, fillBroker, readEverything, topicConfigs, withoutFront } from "../../../support/programs/everything.ts";
 import { endTransaction, fillGroups, type GroupsTold, readGroups } from "../../../support/programs/groups.ts";

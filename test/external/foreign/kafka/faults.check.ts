@@ -8,21 +8,21 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Client } from "../../../../engine/client/client.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import {
   alterPartitionReassignmentsRequest,
   alterPartitionReassignmentsResponse,
-} from "../../../../engine/wire/api/45_alter_partition_reassignments.ts";
+} from "../../../../engine/core/wire/api/45_alter_partition_reassignments.ts";
 import {
   consumerGroupDescribeRequest,
   consumerGroupDescribeResponse,
-} from "../../../../engine/wire/api/69_consumer_group_describe.ts";
-import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../engine/wire/api/77_share_group_describe.ts";
+} from "../../../../engine/core/wire/api/69_consumer_group_describe.ts";
+import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../engine/core/wire/api/77_share_group_describe.ts";
 import {
   streamsGroupDescribeRequest,
   streamsGroupDescribeResponse,
-} from "../../../../engine/wire/api/89_streams_group_describe.ts";
+} from "../../../../engine/core/wire/api/89_streams_group_describe.ts";
 import { javaCommand, obtainJava } from "../../conformance/java/obtain.ts";
 import { startController } from "../../../support/programs/kafka_cluster.ts";
 import { Program } from "../../../support/programs/process.ts";

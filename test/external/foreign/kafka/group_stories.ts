@@ -2,9 +2,9 @@
  * Stories of classic groups, told to a broker request by request: what it answers is written down with member
  * ids replaced by names, so that two brokers can be compared line by line.
  */
-import { Client } from "../../../../engine/client/client.ts";
-import { SERVED_APIS } from "../../../../engine/broker/apis.ts";
-import type { Fields, Message } from "../../../../engine/wire/schema.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { SERVED_APIS } from "../../../../engine/server/kafka/apis.ts";
+import type { Fields, Message } from "../../../../engine/core/wire/schema.ts";
 
 export type Json = Record<string, unknown>;
 

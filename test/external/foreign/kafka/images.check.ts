@@ -1,10 +1,10 @@
 /** Random metadata logs, replayed here and by Apache Kafka: the snapshots must say the same, epochs included. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import { imageRecords } from "../../../../engine/metadata/image_records.ts";
-import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/metadata/records.ts";
-import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
+import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import { imageRecords } from "../../../../engine/cluster/metadata/image_records.ts";
+import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
+import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { randomLog } from "../../../support/metadata/random_records.ts";
 import { Chance } from "../../../support/chance.ts";
 import { replayed } from "../../../support/images.ts";

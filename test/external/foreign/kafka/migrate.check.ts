@@ -6,7 +6,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatProperties } from "../../../../engine/model/properties.ts";
+import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { blocksOf, readPage } from "../../../support/docs/pages.ts";
 import { brokerProperties, startController, startNode } from "../../../support/programs/kafka_cluster.ts";
 import { MAIN, millrace } from "../../../support/programs/millrace.ts";

@@ -5,9 +5,9 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { CLUSTER_ID, Nodes, ask, eventually } from "../../../support/node/nodes.ts";
 import { Writer } from "../../../support/node/writer.ts";
 import { startNode } from "../../../support/programs/kafka_cluster.ts";

@@ -1,9 +1,9 @@
 /** Elections, in-sync sets and reassignments: thousands of cases by chance, beside the controller of Apache Kafka. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { nextPartition } from "../../../../engine/controller/partition_change.ts";
-import { completedReassignment } from "../../../../engine/controller/reassignment.ts";
-import type { PartitionImage } from "../../../../engine/metadata/image.ts";
+import { nextPartition } from "../../../../engine/cluster/controller/partition_change.ts";
+import { completedReassignment } from "../../../../engine/cluster/controller/reassignment.ts";
+import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
 import { randomCase, rulesOf } from "../../../support/controller/random_partitions.ts";
 import type { RandomCase } from "../../../support/controller/random_partitions.ts";
 import { Chance } from "../../../support/chance.ts";

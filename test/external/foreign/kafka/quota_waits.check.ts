@@ -1,8 +1,8 @@
 /** How long quotas make clients wait: thousands of cases by chance, beside the arithmetic of Apache Kafka. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { Credit } from "../../../../engine/broker/quotas/credit.ts";
-import { WindowedRate } from "../../../../engine/broker/quotas/windowed_rate.ts";
+import { Credit } from "../../../../engine/server/kafka/quotas/credit.ts";
+import { WindowedRate } from "../../../../engine/server/kafka/quotas/windowed_rate.ts";
 import { Chance } from "../../../support/chance.ts";
 import { seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
 import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";

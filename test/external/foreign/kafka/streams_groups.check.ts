@@ -7,24 +7,24 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Client } from "../../../../engine/client/client.ts";
-import { assignSticky } from "../../../../engine/group/streams/assign_sticky.ts";
-import { NO_TASKS, listTasks } from "../../../../engine/group/streams/tasks.ts";
-import type { Tasks, TasksByKind } from "../../../../engine/group/streams/tasks.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { assignSticky } from "../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
+import { NO_TASKS, listTasks } from "../../../../engine/server/coordinators/group/streams/tasks.ts";
+import type { Tasks, TasksByKind } from "../../../../engine/server/coordinators/group/streams/tasks.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../../../../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../../../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import {
   streamsGroupHeartbeatRequest,
   streamsGroupHeartbeatResponse,
-} from "../../../../engine/wire/api/88_streams_group_heartbeat.ts";
+} from "../../../../engine/core/wire/api/88_streams_group_heartbeat.ts";
 import {
   streamsGroupDescribeRequest,
   streamsGroupDescribeResponse,
-} from "../../../../engine/wire/api/89_streams_group_describe.ts";
-import type { InputOf } from "../../../../engine/wire/schema.ts";
+} from "../../../../engine/core/wire/api/89_streams_group_describe.ts";
+import type { InputOf } from "../../../../engine/core/wire/schema.ts";
 import { javaCommand, obtainJava } from "../../conformance/java/obtain.ts";
 import { createTopic, findGroup } from "../../../support/group/wire_groups.ts";
 import { topologyOf } from "../../../support/group/streams/topologies.ts";

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatProperties } from "../../../../engine/model/properties.ts";
+import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { MAIN, millrace } from "../../../support/cli/harness.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { Program, freePorts, hasProgram, mustRun } from "../../../support/programs/process.ts";

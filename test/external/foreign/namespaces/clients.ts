@@ -1,5 +1,5 @@
 /** The clients of the simulated stories, at work on real nodes. What they are told goes into one history. */
-import { Client } from "../../../../engine/client/client.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { Committer, IdempotentProducer, Reader, TransactionalProducer } from "../../../simulation/actors.ts";
 import { Caller } from "../../../simulation/caller.ts";

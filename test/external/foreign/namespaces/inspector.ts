@@ -1,11 +1,11 @@
 /** Looks at the cluster as an operator does: who leads, what is not in sync, what the logs hold. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
-import { describeQuorumRequest, describeQuorumResponse } from "../../../../engine/wire/api/55_describe_quorum.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../../../engine/core/wire/api/55_describe_quorum.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { COME_AGAIN, TOPIC, readCommitted } from "../../../simulation/actors.ts";
 import type { Caller } from "../../../simulation/caller.ts";

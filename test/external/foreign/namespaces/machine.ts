@@ -2,7 +2,7 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatProperties } from "../../../../engine/model/properties.ts";
+import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { CLUSTER_ID } from "../../../support/node/nodes.ts";
 import { PowerCutMachine } from "../../../support/programs/block_device.ts";
 import { MAIN } from "../../../support/programs/millrace.ts";

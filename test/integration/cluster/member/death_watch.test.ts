@@ -1,15 +1,15 @@
 /** When a broker is taken for dead before its session ends, and when not. */
 import { expect, test } from "bun:test";
-import { Controller } from "../../../../engine/controller/controller.ts";
+import { Controller } from "../../../../engine/cluster/controller/controller.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
-import type { TcpStream } from "../../../../engine/io/tcp.ts";
-import type { MetadataImage } from "../../../../engine/metadata/image.ts";
-import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
-import { BrokerConfig } from "../../../../engine/model/broker_config.ts";
-import type { MonotonicMs, Offset } from "../../../../engine/model/offsets.ts";
-import { DeathWatch } from "../../../../engine/node/death_watch.ts";
-import type { ControllerRole } from "../../../../engine/node/controller_role.ts";
+import type { TcpStream } from "../../../../engine/io/bun/tcp.ts";
+import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
+import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import type { MonotonicMs, Offset } from "../../../../engine/core/model/offsets.ts";
+import { DeathWatch } from "../../../../engine/cluster/member/death_watch.ts";
+import type { ControllerRole } from "../../../../engine/cluster/member/controller_role.ts";
 import { broker, clusterImage, partition } from "../../../support/clusters.ts";
 import { replayed } from "../../../support/images.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";

@@ -2,18 +2,18 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { MetadataImage } from "../../../../engine/metadata/image.ts";
-import { ConfigResourceType, EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import { ImageDelta } from "../../../../engine/metadata/image_delta.ts";
-import { planStart } from "../../../../engine/metadata/plan_broker.ts";
-import { readRaftBatches } from "../../../../engine/metadata/raft_batch.ts";
-import { encodeMetadataRecord } from "../../../../engine/metadata/records.ts";
+import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import { ConfigResourceType, EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import { ImageDelta } from "../../../../engine/cluster/metadata/image_delta.ts";
+import { planStart } from "../../../../engine/cluster/metadata/plan_broker.ts";
+import { readRaftBatches } from "../../../../engine/cluster/metadata/raft_batch.ts";
+import { encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import {
   bootstrapRecords,
   decodeSnapshot,
   parseSnapshotName,
-} from "../../../../engine/metadata/snapshot.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
+} from "../../../../engine/cluster/metadata/snapshot.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import type { Golden, GoldenName } from "../../../support/golden.ts";
 import { unpackGolden } from "../../../support/golden.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";

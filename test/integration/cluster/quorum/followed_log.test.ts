@@ -1,14 +1,14 @@
 /** The metadata log of a cluster as one keeps it who has no vote: only what is committed is seen, whatever the disk does. */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
-import { featureLevelRecord } from "../../../../engine/metadata/image_records.ts";
-import { encodeRaftBatch, stampRaftBatch } from "../../../../engine/metadata/raft_batch.ts";
-import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
-import { configRecord } from "../../../../engine/metadata/topic_configs.ts";
-import { DataDirectoryError } from "../../../../engine/model/errors.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
-import { FollowedLog } from "../../../../engine/quorum/followed_log.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
+import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
+import { encodeRaftBatch, stampRaftBatch } from "../../../../engine/cluster/metadata/raft_batch.ts";
+import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import { FollowedLog } from "../../../../engine/cluster/quorum/followed_log.ts";
 import { contentOf, imageSnapshot } from "../../../support/images.ts";
 import { DATA_DIR, NOW, codecs, crc32c, simulatedDisk } from "../../../support/log_harness.ts";
 import { CountingRandom, METADATA_SETTINGS, RecordingLogger, TickingClock, afterKill, afterPowerCut, openMetadataLog } from "../../../support/store_harness.ts";

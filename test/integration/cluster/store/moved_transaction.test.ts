@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type { VerificationGuard } from "../../../../engine/log/verification.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
+import type { VerificationGuard } from "../../../../engine/storage/segment/verification.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import { newPaths, startNode } from "../../../support/backup/world.ts";
 import { batchOf, until } from "../../../support/broker/harness.ts";
 

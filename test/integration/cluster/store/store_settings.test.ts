@@ -1,7 +1,7 @@
 /** Configs of topics and brokers that change what a log keeps, and for how long. */
 import { expect, test } from "bun:test";
-import type { TimestampMs } from "../../../../engine/model/offsets.ts";
-import type { Store } from "../../../../engine/store/store.ts";
+import type { TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { batchOf } from "../../../support/broker/harness.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
 import { createTopics, openStore, topic } from "../../../support/store_harness.ts";
@@ -34,7 +34,7 @@ test("producer.id.expiration.ms is how long an idle producer is known, also when
 });
 
 test("topics of coordinators can be created with any segment size that Kafka takes", async () => {
-  const { OFFSETS_TOPIC } = await import("../../../../engine/coordinator/internal_topic.ts");
+  const { OFFSETS_TOPIC } = await import("../../../../engine/server/coordinators/runtime/internal_topic.ts");
   const store = await openStore({ disk: simulatedDisk(), properties: { "offsets.topic.segment.bytes": "1000" } });
   const request = { ...topic(OFFSETS_TOPIC.name), configs: OFFSETS_TOPIC.configs(store.config, true) };
   expect(await store.createTopics([request], { validateOnly: true })).toMatchObject([{ errorCode: 0 }]);

@@ -1,7 +1,7 @@
 import { Producer, stringSerializers } from "@platformatic/kafka";
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { testBroker } from "../../../../engine/testing/index.ts";
-import type { TestBroker } from "../../../../engine/testing/index.ts";
+import { testBroker } from "../../../../engine/embed/testing/index.ts";
+import type { TestBroker } from "../../../../engine/embed/testing/index.ts";
 import { until } from "../../../support/broker/harness.ts";
 import { adminAt, connected, kafkaAt, producerAt } from "../../../support/testing/clients.ts";
 

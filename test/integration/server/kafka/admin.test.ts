@@ -1,13 +1,13 @@
 /** The admin API over the wire: what is stored is told again, also after a restart, and what is wrong has its code. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { Client } from "../../../../engine/client/client.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { LineLogger } from "../../../../engine/io/logger.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
-import { hash, hmac } from "../../../../engine/io/hmac.ts";
-import { preservedRecords } from "../../../../engine/metadata/preserved.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { findApi } from "../../../../engine/wire/apis.ts";
-import type { Fields, Message } from "../../../../engine/wire/schema.ts";
+import { hash, hmac } from "../../../../engine/io/crypto/hmac.ts";
+import { preservedRecords } from "../../../../engine/cluster/metadata/preserved.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { findApi } from "../../../../engine/core/wire/apis.ts";
+import type { Fields, Message } from "../../../../engine/core/wire/schema.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 

@@ -1,14 +1,14 @@
 /** Configs of a broker that it would not take are no matter for the controllers of a cluster. */
 import { expect, test } from "bun:test";
-import { configRequest } from "../../../../engine/broker/broker_configs.ts";
-import type { Call } from "../../../../engine/broker/call.ts";
+import { configRequest } from "../../../../engine/server/kafka/broker_configs.ts";
+import type { Call } from "../../../../engine/server/kafka/call.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
-import { ConfigResourceType } from "../../../../engine/metadata/image.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { findApi } from "../../../../engine/wire/apis.ts";
-import { alterConfigsRequest } from "../../../../engine/wire/api/33_alter_configs.ts";
-import { incrementalAlterConfigsRequest } from "../../../../engine/wire/api/44_incremental_alter_configs.ts";
-import { decode, encode } from "../../../../engine/wire/codec.ts";
+import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { findApi } from "../../../../engine/core/wire/apis.ts";
+import { alterConfigsRequest } from "../../../../engine/core/wire/api/33_alter_configs.ts";
+import { incrementalAlterConfigsRequest } from "../../../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import { decode, encode } from "../../../../engine/core/wire/codec.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 
 const { BROKER, BROKER_LOGGER, TOPIC } = ConfigResourceType;

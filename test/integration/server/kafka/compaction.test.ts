@@ -1,16 +1,16 @@
 /** A topic that is made a compacted one while it is served, by a broker that is told over the wire to hurry. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import type { Client } from "../../../../engine/client/client.ts";
-import { batchesIn, recordsOfBatch } from "../../../../engine/model/batch_run.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import { lastOffsetOf } from "../../../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import { lastOffsetOf } from "../../../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../../../../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../../../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { batchOf, codecs, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 

@@ -1,12 +1,12 @@
 /** Coordinators that are made late: not before they are needed, and not only when somebody asks. */
 import { describe, expect, test } from "bun:test";
-import type { Client } from "../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../../engine/wire/api/22_init_producer_id.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../../engine/core/wire/api/22_init_producer_id.ts";
 import {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,
-} from "../../../../engine/wire/api/24_add_partitions_to_txn.ts";
+} from "../../../../engine/core/wire/api/24_add_partitions_to_txn.ts";
 import { startTestBroker, until } from "../../../support/broker/harness.ts";
 
 const ID = "left-open";

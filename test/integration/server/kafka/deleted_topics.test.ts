@@ -1,11 +1,11 @@
 /** Metadata after a deletion where topics are created on demand, and what the memory of deletions forgets. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { CREATED_AGAIN_MS, DELETED_NAMES_MAX, DeletedTopics } from "../../../../engine/broker/deleted_topics.ts";
-import type { Client } from "../../../../engine/client/client.ts";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/wire/api/20_delete_topics.ts";
+import { CREATED_AGAIN_MS, DELETED_NAMES_MAX, DeletedTopics } from "../../../../engine/server/kafka/deleted_topics.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 import { startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

@@ -5,14 +5,14 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import type { Socket as BunSocket } from "bun";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { LineLogger } from "../../../../engine/io/logger.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import { fetchRequest } from "../../../../engine/wire/api/01_fetch.ts";
-import { encodeInto } from "../../../../engine/wire/codec.ts";
-import { requestHeader } from "../../../../engine/wire/headers.ts";
-import { Writer } from "../../../../engine/wire/writer.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import { fetchRequest } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { encodeInto } from "../../../../engine/core/wire/codec.ts";
+import { requestHeader } from "../../../../engine/core/wire/headers.ts";
+import { Writer } from "../../../../engine/core/wire/writer.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 

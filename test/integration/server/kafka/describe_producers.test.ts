@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { LeaderEpoch } from "../../../../engine/model/offsets.ts";
-import { describeProducersRequest, describeProducersResponse } from "../../../../engine/wire/api/61_describe_producers.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { LeaderEpoch } from "../../../../engine/core/model/offsets.ts";
+import { describeProducersRequest, describeProducersResponse } from "../../../../engine/core/wire/api/61_describe_producers.ts";
 import { makeBatch } from "../../../support/log_harness.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 

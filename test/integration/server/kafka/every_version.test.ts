@@ -4,8 +4,8 @@
  * would end the connection here instead of at a client's.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { SERVED_APIS } from "../../../../engine/broker/apis.ts";
-import type { Client } from "../../../../engine/client/client.ts";
+import { SERVED_APIS } from "../../../../engine/server/kafka/apis.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { ask, servedVersions, startVersionWorld } from "../../../support/broker/version_cases.ts";
 import type { VersionWorld } from "../../../support/broker/version_cases.ts";
 

@@ -1,13 +1,13 @@
 /** What clients see when the disk fails, fills up, hangs or is merely cold. */
 import { afterEach, describe, expect, test } from "bun:test";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import type { Client } from "../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
-import { describeLogDirsRequest, describeLogDirsResponse } from "../../../../engine/wire/api/35_describe_log_dirs.ts";
-import { CONNECTION_REQUEST_BYTES_MAX } from "../../../../engine/broker/broker_limits.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
+import { describeLogDirsRequest, describeLogDirsResponse } from "../../../../engine/core/wire/api/35_describe_log_dirs.ts";
+import { CONNECTION_REQUEST_BYTES_MAX } from "../../../../engine/server/net/broker_limits.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 

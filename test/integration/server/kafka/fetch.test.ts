@@ -3,18 +3,18 @@
  * away under it.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import type { Client } from "../../../../engine/client/client.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
-import { TRANSACTIONAL_BIT, batchBytesOf, baseOffsetOf } from "../../../../engine/model/record_batch.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { encodeInto } from "../../../../engine/wire/codec.ts";
-import { requestHeader } from "../../../../engine/wire/headers.ts";
-import type { InputOf } from "../../../../engine/wire/schema.ts";
-import { Writer } from "../../../../engine/wire/writer.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import { TRANSACTIONAL_BIT, batchBytesOf, baseOffsetOf } from "../../../../engine/core/model/record_batch.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { encodeInto } from "../../../../engine/core/wire/codec.ts";
+import { requestHeader } from "../../../../engine/core/wire/headers.ts";
+import type { InputOf } from "../../../../engine/core/wire/schema.ts";
+import { Writer } from "../../../../engine/core/wire/writer.ts";
 import { Chance } from "../../../support/chance.ts";
 import { makeBatch } from "../../../support/log_harness.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";

@@ -9,17 +9,17 @@
  * The seed is fixed, so a failure repeats; FUZZ_SEED and FUZZ_ROUNDS look elsewhere and longer.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { writeInt16, writeInt32 } from "../../../../engine/base/int64.ts";
-import { SERVED_APIS } from "../../../../engine/broker/apis.ts";
-import type { Call, Caller } from "../../../../engine/broker/call.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/wire/api/10_find_coordinator.ts";
-import { apiVersionsRequest, apiVersionsResponse } from "../../../../engine/wire/api/18_api_versions.ts";
-import { requestHeaderVersion } from "../../../../engine/wire/apis.ts";
-import type { Api } from "../../../../engine/wire/apis.ts";
-import { encodeInto } from "../../../../engine/wire/codec.ts";
-import type { Frame } from "../../../../engine/wire/frame_splitter.ts";
-import { requestHeader } from "../../../../engine/wire/headers.ts";
-import { Writer } from "../../../../engine/wire/writer.ts";
+import { writeInt16, writeInt32 } from "../../../../engine/core/base/int64.ts";
+import { SERVED_APIS } from "../../../../engine/server/kafka/apis.ts";
+import type { Call, Caller } from "../../../../engine/server/kafka/call.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/core/wire/api/10_find_coordinator.ts";
+import { apiVersionsRequest, apiVersionsResponse } from "../../../../engine/core/wire/api/18_api_versions.ts";
+import { requestHeaderVersion } from "../../../../engine/core/wire/apis.ts";
+import type { Api } from "../../../../engine/core/wire/apis.ts";
+import { encodeInto } from "../../../../engine/core/wire/codec.ts";
+import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
+import { requestHeader } from "../../../../engine/core/wire/headers.ts";
+import { Writer } from "../../../../engine/core/wire/writer.ts";
 import { Dice, randomMessage } from "../../../support/wire/random_values.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

@@ -1,23 +1,23 @@
 /** What the health page tells of a broker that runs, and what clients hear of partitions that cannot be read. */
 import { afterEach, describe, expect, test } from "bun:test";
-import { serveHealth } from "../../../../engine/broker/health.ts";
-import type { Health } from "../../../../engine/broker/health.ts";
-import type { Client } from "../../../../engine/client/client.ts";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { SimulatedNet } from "../../../../engine/io/net_simulated.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { Problems } from "../../../../engine/model/problem.ts";
-import type { ToldProblem } from "../../../../engine/model/problem.ts";
-import { BATCH_HEADER_BYTES } from "../../../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { listOffsetsRequest, listOffsetsResponse } from "../../../../engine/wire/api/02_list_offsets.ts";
-import { deleteRecordsRequest, deleteRecordsResponse } from "../../../../engine/wire/api/21_delete_records.ts";
+import { serveHealth } from "../../../../engine/server/net/health.ts";
+import type { Health } from "../../../../engine/server/net/health.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { Problems } from "../../../../engine/core/model/problem.ts";
+import type { ToldProblem } from "../../../../engine/core/model/problem.ts";
+import { BATCH_HEADER_BYTES } from "../../../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../../../engine/core/wire/api/02_list_offsets.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../../../engine/core/wire/api/21_delete_records.ts";
 import {
   offsetForLeaderEpochRequest,
   offsetForLeaderEpochResponse,
-} from "../../../../engine/wire/api/23_offset_for_leader_epoch.ts";
-import { describeProducersRequest, describeProducersResponse } from "../../../../engine/wire/api/61_describe_producers.ts";
+} from "../../../../engine/core/wire/api/23_offset_for_leader_epoch.ts";
+import { describeProducersRequest, describeProducersResponse } from "../../../../engine/core/wire/api/61_describe_producers.ts";
 import { commit, findGroup } from "../../../support/group/wire_groups.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { RecordingLogger } from "../../../support/store_harness.ts";

@@ -3,20 +3,20 @@
  * flight together keep their order.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { writeInt16, writeInt32 } from "../../../../engine/base/int64.ts";
-import type { Client } from "../../../../engine/client/client.ts";
-import { ConnectionLost } from "../../../../engine/client/connection_lost.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { writeInt16, writeInt32 } from "../../../../engine/core/base/int64.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { ConnectionLost } from "../../../../engine/cluster/client/connection_lost.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import {
   ATTRIBUTES_AT,
   CRC_AT,
   MAGIC_AT,
   RECORDS_COUNT_AT,
   TRANSACTIONAL_BIT,
-} from "../../../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
+} from "../../../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 

@@ -1,29 +1,29 @@
 /** Requests that name a thing many times: told once, or a small request would have an answer of any size. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import type { Client } from "../../../../engine/client/client.ts";
-import { CONFIGS_TOLD_MAX } from "../../../../engine/broker/broker_limits.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from "../../../../engine/wire/api/24_add_partitions_to_txn.ts";
-import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../../engine/wire/api/27_write_txn_markers.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { offsetFetchRequest, offsetFetchResponse } from "../../../../engine/wire/api/09_offset_fetch.ts";
-import { describeGroupsRequest, describeGroupsResponse } from "../../../../engine/wire/api/15_describe_groups.ts";
-import { describeConfigsRequest, describeConfigsResponse } from "../../../../engine/wire/api/32_describe_configs.ts";
-import { describeProducersRequest, describeProducersResponse } from "../../../../engine/wire/api/61_describe_producers.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { CONFIGS_TOLD_MAX } from "../../../../engine/server/net/broker_limits.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from "../../../../engine/core/wire/api/24_add_partitions_to_txn.ts";
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../../engine/core/wire/api/27_write_txn_markers.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { offsetFetchRequest, offsetFetchResponse } from "../../../../engine/core/wire/api/09_offset_fetch.ts";
+import { describeGroupsRequest, describeGroupsResponse } from "../../../../engine/core/wire/api/15_describe_groups.ts";
+import { describeConfigsRequest, describeConfigsResponse } from "../../../../engine/core/wire/api/32_describe_configs.ts";
+import { describeProducersRequest, describeProducersResponse } from "../../../../engine/core/wire/api/61_describe_producers.ts";
 import {
   describeTransactionsRequest,
   describeTransactionsResponse,
-} from "../../../../engine/wire/api/65_describe_transactions.ts";
+} from "../../../../engine/core/wire/api/65_describe_transactions.ts";
 import {
   consumerGroupDescribeRequest,
   consumerGroupDescribeResponse,
-} from "../../../../engine/wire/api/69_consumer_group_describe.ts";
-import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../engine/wire/api/77_share_group_describe.ts";
+} from "../../../../engine/core/wire/api/69_consumer_group_describe.ts";
+import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../engine/core/wire/api/77_share_group_describe.ts";
 import {
   describeShareGroupOffsetsRequest,
   describeShareGroupOffsetsResponse,
-} from "../../../../engine/wire/api/90_describe_share_group_offsets.ts";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
+} from "../../../../engine/core/wire/api/90_describe_share_group_offsets.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { commit, createTopic, findGroup } from "../../../support/group/wire_groups.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

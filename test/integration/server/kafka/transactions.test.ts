@@ -1,23 +1,23 @@
 /** Transactions over the wire: by the flow of older clients, and by that of transaction.version 2. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import type { Client } from "../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/wire/api/10_find_coordinator.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../../engine/wire/api/22_init_producer_id.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/core/wire/api/10_find_coordinator.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../../engine/core/wire/api/22_init_producer_id.ts";
 import {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,
-} from "../../../../engine/wire/api/24_add_partitions_to_txn.ts";
-import { endTxnRequest, endTxnResponse } from "../../../../engine/wire/api/26_end_txn.ts";
-import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../../engine/wire/api/27_write_txn_markers.ts";
+} from "../../../../engine/core/wire/api/24_add_partitions_to_txn.ts";
+import { endTxnRequest, endTxnResponse } from "../../../../engine/core/wire/api/26_end_txn.ts";
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../../engine/core/wire/api/27_write_txn_markers.ts";
 import {
   describeTransactionsRequest,
   describeTransactionsResponse,
-} from "../../../../engine/wire/api/65_describe_transactions.ts";
-import { listTransactionsRequest, listTransactionsResponse } from "../../../../engine/wire/api/66_list_transactions.ts";
+} from "../../../../engine/core/wire/api/65_describe_transactions.ts";
+import { listTransactionsRequest, listTransactionsResponse } from "../../../../engine/core/wire/api/66_list_transactions.ts";
 import { committedValues } from "../../../support/committed_view.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

@@ -1,15 +1,15 @@
 /** The metrics of a broker: their bounds, and that each of our own moves when its work is done. */
 import { afterEach, expect, test } from "bun:test";
-import { BrokerMetrics } from "../../../../engine/broker/metrics/broker_metrics.ts";
-import { Exposition } from "../../../../engine/broker/metrics/exposition.ts";
-import type { Client } from "../../../../engine/client/client.ts";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
+import { BrokerMetrics } from "../../../../engine/server/metrics/broker_metrics.ts";
+import { Exposition } from "../../../../engine/server/metrics/exposition.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import { Turn } from "../../../../engine/io/turn.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../../../../engine/wire/api/08_offset_commit.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/wire/api/10_find_coordinator.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/wire/api/20_delete_topics.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../../../../engine/core/wire/api/08_offset_commit.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/core/wire/api/10_find_coordinator.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
 import { seriesOf } from "../../../support/scrape.ts";
 import type { Series } from "../../../support/scrape.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";

@@ -3,8 +3,8 @@
  * what was sent meanwhile is answered. Only too many of one address are turned away.
  */
 import { afterEach, expect, test } from "bun:test";
-import { Client } from "../../../../engine/client/client.ts";
-import { ConnectionLost } from "../../../../engine/client/connection_lost.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { ConnectionLost } from "../../../../engine/cluster/client/connection_lost.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";

@@ -1,12 +1,12 @@
 /** A broker under load reads its connections past Bun, into memory that it uses again: nobody can tell. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { readFileSync, readdirSync } from "node:fs";
-import type { Client } from "../../../../engine/client/client.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import { MAGIC_AT } from "../../../../engine/model/record_batch.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import { MAGIC_AT } from "../../../../engine/core/model/record_batch.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { Chance } from "../../../support/chance.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import type { Socket as BunSocket } from "bun";
 import { loadNative } from "../../../../native/native.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
-import { DescriptorPool } from "../../../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../../../engine/io/disk_node.ts";
+import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import type { FileSend, Listener, Socket } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/net_system.ts";
+import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
 import { until } from "../../../support/broker/harness.ts";
 
 const ANSWER_BYTES = 1024 * 1024;

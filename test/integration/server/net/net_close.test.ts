@@ -8,7 +8,7 @@ import type { Socket as Peer } from "node:net";
 import { loadNative } from "../../../../native/native.ts";
 import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
 import type { Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/net_system.ts";
+import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
 
 const IDLE: SocketHandler = {
   isReceiving: false,

@@ -5,7 +5,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { SOCKET_CLOSED } from "../../../../engine/io/net.ts";
 import type { Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/net_system.ts";
+import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
 import { loadNative } from "../../../../native/native.ts";
 import type { Native } from "../../../../native/native.ts";
 import type { SendRing } from "../../../../native/send_ring.ts";

@@ -1,34 +1,34 @@
 /** What a client sees of an authorizer. Everybody is User:ANONYMOUS here; test/broker/access_matrix goes through all APIs. */
 import { afterEach, describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import type { Client } from "../../../../engine/client/client.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
 import type { Logger } from "../../../../engine/io/logger.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
-import { planAclCreation, planAclDeletion } from "../../../../engine/metadata/acls.ts";
-import type { Acl } from "../../../../engine/model/acl.ts";
-import { Operation, ResourceType } from "../../../../engine/model/acl.ts";
-import { parseBrokerConfig } from "../../../../engine/model/broker_config.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
-import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/wire/api/20_delete_topics.ts";
-import { createPartitionsRequest, createPartitionsResponse } from "../../../../engine/wire/api/37_create_partitions.ts";
-import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../../engine/wire/api/49_alter_client_quotas.ts";
-import { describeClusterRequest, describeClusterResponse } from "../../../../engine/wire/api/60_describe_cluster.ts";
+import { planAclCreation, planAclDeletion } from "../../../../engine/server/security/acls.ts";
+import type { Acl } from "../../../../engine/core/model/acl.ts";
+import { Operation, ResourceType } from "../../../../engine/core/model/acl.ts";
+import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
+import { createPartitionsRequest, createPartitionsResponse } from "../../../../engine/core/wire/api/37_create_partitions.ts";
+import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../../engine/core/wire/api/49_alter_client_quotas.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../../../engine/core/wire/api/60_describe_cluster.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../../../../engine/wire/api/68_consumer_group_heartbeat.ts";
+} from "../../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import {
   describeTopicPartitionsRequest,
   describeTopicPartitionsResponse,
-} from "../../../../engine/wire/api/75_describe_topic_partitions.ts";
+} from "../../../../engine/core/wire/api/75_describe_topic_partitions.ts";
 import {
   streamsGroupHeartbeatRequest,
   streamsGroupHeartbeatResponse,
-} from "../../../../engine/wire/api/88_streams_group_heartbeat.ts";
+} from "../../../../engine/core/wire/api/88_streams_group_heartbeat.ts";
 import { topologyOf } from "../../../support/group/streams/topologies.ts";
 import { batchOf, startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";

@@ -3,10 +3,10 @@
  * client without limits gets; with all rights but one it is refused, and changes nothing.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { Client } from "../../../../engine/client/client.ts";
-import { planAclCreation, planAclDeletion } from "../../../../engine/metadata/acls.ts";
-import type { Acl } from "../../../../engine/model/acl.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { planAclCreation, planAclDeletion } from "../../../../engine/server/security/acls.ts";
+import type { Acl } from "../../../../engine/core/model/acl.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { NEEDS, allBut, codesIn, justEnough, needsOf } from "../../../support/broker/access_needs.ts";
 import { ask, servedVersions, startVersionWorld } from "../../../support/broker/version_cases.ts";
 import type { Value, VersionWorld } from "../../../support/broker/version_cases.ts";

@@ -5,22 +5,22 @@ import { connect } from "node:net";
 import type { Socket as Peer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Client } from "../../../../engine/client/client.ts";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
-import { saltedPassword } from "../../../../engine/io/scram_keys.ts";
-import { ErrorCode, errorName } from "../../../../engine/model/error_code.ts";
-import { formatPrincipal } from "../../../../engine/model/principal.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { saslHandshakeRequest, saslHandshakeResponse } from "../../../../engine/wire/api/17_sasl_handshake.ts";
-import { describeConfigsRequest, describeConfigsResponse } from "../../../../engine/wire/api/32_describe_configs.ts";
+import { saltedPassword } from "../../../../engine/io/crypto/scram_keys.ts";
+import { ErrorCode, errorName } from "../../../../engine/core/model/error_code.ts";
+import { formatPrincipal } from "../../../../engine/core/model/principal.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { saslHandshakeRequest, saslHandshakeResponse } from "../../../../engine/core/wire/api/17_sasl_handshake.ts";
+import { describeConfigsRequest, describeConfigsResponse } from "../../../../engine/core/wire/api/32_describe_configs.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../../../../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../../../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import {
   alterUserScramCredentialsRequest,
   alterUserScramCredentialsResponse,
-} from "../../../../engine/wire/api/51_alter_user_scram_credentials.ts";
+} from "../../../../engine/core/wire/api/51_alter_user_scram_credentials.ts";
 import { certificatePath } from "../../../support/certificates.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

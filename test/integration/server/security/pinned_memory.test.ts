@@ -1,10 +1,10 @@
 /** What a client without any permission names does not stay in the broker's memory. */
 import { heapStats } from "bun:jsc";
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { Client } from "../../../../engine/client/client.ts";
-import { planClientQuotas } from "../../../../engine/metadata/client_quotas.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { planClientQuotas } from "../../../../engine/server/security/client_quotas.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 

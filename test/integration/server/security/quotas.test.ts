@@ -1,16 +1,16 @@
 /** Clients with quotas, as they see them. Time passes when a test says so. */
 import { afterEach, expect, test } from "bun:test";
-import { Client } from "../../../../engine/client/client.ts";
-import { planClientQuotas } from "../../../../engine/metadata/client_quotas.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import { produceRequest, produceResponse } from "../../../../engine/wire/api/00_produce.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { metadataRequest, metadataResponse } from "../../../../engine/wire/api/03_metadata.ts";
-import { listGroupsRequest, listGroupsResponse } from "../../../../engine/wire/api/16_list_groups.ts";
-import { createTopicsRequest, createTopicsResponse } from "../../../../engine/wire/api/19_create_topics.ts";
-import { createPartitionsRequest, createPartitionsResponse } from "../../../../engine/wire/api/37_create_partitions.ts";
-import { shareFetchRequest, shareFetchResponse } from "../../../../engine/wire/api/78_share_fetch.ts";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { planClientQuotas } from "../../../../engine/server/security/client_quotas.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { listGroupsRequest, listGroupsResponse } from "../../../../engine/core/wire/api/16_list_groups.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
+import { createPartitionsRequest, createPartitionsResponse } from "../../../../engine/core/wire/api/37_create_partitions.ts";
+import { shareFetchRequest, shareFetchResponse } from "../../../../engine/core/wire/api/78_share_fetch.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";

@@ -3,10 +3,10 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isOutOfRange } from "../../../../engine/log/read_plan.ts";
-import { ReadOnlyLog } from "../../../../engine/log/read_only_log.ts";
-import { batchesIn, recordsOfBatch } from "../../../../engine/model/batch_run.ts";
-import { lastOffsetOf } from "../../../../engine/model/record_batch.ts";
+import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";
+import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
+import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
+import { lastOffsetOf } from "../../../../engine/core/model/record_batch.ts";
 import { clean } from "../../../support/clean_harness.ts";
 import {
   DATA_DIR,

@@ -3,18 +3,18 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { chmodSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import { DescriptorPool } from "../../../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../../../engine/io/disk_node.ts";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import { parseOffsetCheckpoint } from "../../../../engine/log/checkpoint_file.ts";
-import type { PartitionSource } from "../../../../engine/log/directory_upkeep.ts";
-import { DataDirectoryError, DiskFault } from "../../../../engine/model/errors.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
+import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { parseOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
+import type { PartitionSource } from "../../../../engine/storage/directory/directory_upkeep.ts";
+import { DataDirectoryError, DiskFault } from "../../../../engine/core/model/errors.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import {
   DATA,
   META,

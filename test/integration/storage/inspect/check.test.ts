@@ -4,15 +4,15 @@
  * find are listed, each with its reason.
  */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { NativeCodecs } from "../../../../engine/io/compression.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { CheckOptions } from "../../../../engine/log/check/check.ts";
-import type { CheckProgress, Problem } from "../../../../engine/log/check/check_report.ts";
-import { parseMetaProperties } from "../../../../engine/log/meta_properties.ts";
-import { parsePartitionMetadata } from "../../../../engine/log/partition_metadata.ts";
-import { DescriptorPool } from "../../../../engine/io/disk_descriptors.ts";
-import { NodeDisk } from "../../../../engine/io/disk_node.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { NativeCodecs } from "../../../../engine/io/codecs/compression.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { CheckOptions } from "../../../../engine/storage/inspect/check.ts";
+import type { CheckProgress, Problem } from "../../../../engine/storage/inspect/check_report.ts";
+import { parseMetaProperties } from "../../../../engine/storage/directory/meta_properties.ts";
+import { parsePartitionMetadata } from "../../../../engine/storage/log/partition_metadata.ts";
+import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import { loadNative } from "../../../../native/native.ts";
 import { unpackGolden } from "../../../support/golden.ts";
 import { diskOf, goldenFiles, keepDirectories } from "../../../support/golden_disk.ts";

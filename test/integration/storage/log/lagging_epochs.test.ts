@@ -1,9 +1,9 @@
 /** A log with other replicas does not wait for the file of its epochs, and no crash loses one. */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { crashVariants, enumerateCrashes } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import { LOG_DIR, appended, codecs, doNotVerify, makeBatch, openLog, simulatedDisk } from "../../../support/log_harness.ts";

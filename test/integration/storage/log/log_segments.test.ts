@@ -1,11 +1,11 @@
 /** Rolling, retention, delayed deletion, DeleteRecords. */
 import { describe, expect, test } from "bun:test";
-import { countExpired } from "../../../../engine/log/retention.ts";
-import type { RetainedSegment } from "../../../../engine/log/retention.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
+import { countExpired } from "../../../../engine/storage/log/retention.ts";
+import type { RetainedSegment } from "../../../../engine/storage/log/retention.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
 import {
   LOG_DIR,
   NOW,

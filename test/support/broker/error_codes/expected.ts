@@ -3,7 +3,7 @@
  * each response. Codes that any API may carry are named once, below, with why one node without access
  * control never answers them.
  */
-import type { ErrorCode } from "../../../../engine/model/error_code.ts";
+import type { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 
 export type CodeName = keyof typeof ErrorCode;
 

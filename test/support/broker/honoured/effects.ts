@@ -2,10 +2,10 @@
  * What broker configs change for whoever talks to the broker: for each name another value than the default, and a
  * question whose answer must then be another one.
  */
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Cancel } from "../../../../engine/io/clock.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { batchOf, until } from "../harness.ts";
 import { World } from "../error_codes/world.ts";
 import type { Value } from "../error_codes/world.ts";

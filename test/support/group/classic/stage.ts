@@ -2,19 +2,19 @@
  * Classic groups on a stage: time that a test moves, a log that a test holds up or lets fail, and members that
  * say what they want in one line.
  */
-import type { StateRecord } from "../../../../engine/coordinator/state_machine.ts";
+import type { StateRecord } from "../../../../engine/server/coordinators/runtime/state_machine.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
-import { parseBrokerConfig } from "../../../../engine/model/broker_config.ts";
-import type { BrokerConfig } from "../../../../engine/model/broker_config.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../engine/model/errors.ts";
-import { ClassicGroups } from "../../../../engine/group/classic/classic_groups.ts";
-import type { JoinAnswer, JoinRequest, LeaveAnswer, SyncAnswer } from "../../../../engine/group/classic/event.ts";
-import type { ClassicState } from "../../../../engine/group/classic/state.ts";
-import type { Group, GroupContext } from "../../../../engine/group/group.ts";
-import { parseGroupRecord } from "../../../../engine/group/group_records.ts";
-import { encode } from "../../../../engine/wire/codec.ts";
-import { consumerProtocolSubscription } from "../../../../engine/wire/records/consumer_protocol.ts";
+import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import type { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../engine/core/model/errors.ts";
+import { ClassicGroups } from "../../../../engine/server/coordinators/group/classic/classic_groups.ts";
+import type { JoinAnswer, JoinRequest, LeaveAnswer, SyncAnswer } from "../../../../engine/server/coordinators/group/classic/event.ts";
+import type { ClassicState } from "../../../../engine/server/coordinators/group/classic/state.ts";
+import type { Group, GroupContext } from "../../../../engine/server/coordinators/group/group.ts";
+import { parseGroupRecord } from "../../../../engine/server/coordinators/group/group_records.ts";
+import { encode } from "../../../../engine/core/wire/codec.ts";
+import { consumerProtocolSubscription } from "../../../../engine/core/wire/records/consumer_protocol.ts";
 import { ManualClock } from "../../manual_clock.ts";
 import { CountingRandom } from "../../store_harness.ts";
 

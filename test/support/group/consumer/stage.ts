@@ -2,24 +2,24 @@
  * Groups of the consumer protocol on a stage: time and topics that a test moves, a log of records, and members
  * that say what they want in one line.
  */
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import type { StateRecord } from "../../../../engine/coordinator/state_machine.ts";
-import { ClassicGroups } from "../../../../engine/group/classic/classic_groups.ts";
-import type { JoinRequest } from "../../../../engine/group/classic/event.ts";
-import type { ConsumerGroup } from "../../../../engine/group/consumer/consumer_group.ts";
-import { ConsumerGroups } from "../../../../engine/group/consumer/consumer_groups.ts";
-import type { HeartbeatAnswer, HeartbeatRequest } from "../../../../engine/group/consumer/heartbeat.ts";
-import type { TopicPartitions } from "../../../../engine/group/consumer/partitions.ts";
-import type { Group, GroupContext } from "../../../../engine/group/group.ts";
-import { isShareRecord, isStreamsRecord, parseGroupRecord } from "../../../../engine/group/group_records.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import type { StateRecord } from "../../../../engine/server/coordinators/runtime/state_machine.ts";
+import { ClassicGroups } from "../../../../engine/server/coordinators/group/classic/classic_groups.ts";
+import type { JoinRequest } from "../../../../engine/server/coordinators/group/classic/event.ts";
+import type { ConsumerGroup } from "../../../../engine/server/coordinators/group/consumer/consumer_group.ts";
+import { ConsumerGroups } from "../../../../engine/server/coordinators/group/consumer/consumer_groups.ts";
+import type { HeartbeatAnswer, HeartbeatRequest } from "../../../../engine/server/coordinators/group/consumer/heartbeat.ts";
+import type { TopicPartitions } from "../../../../engine/server/coordinators/group/consumer/partitions.ts";
+import type { Group, GroupContext } from "../../../../engine/server/coordinators/group/group.ts";
+import { isShareRecord, isStreamsRecord, parseGroupRecord } from "../../../../engine/server/coordinators/group/group_records.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
-import type { MetadataImage, TopicImage } from "../../../../engine/metadata/image.ts";
-import type { ImageDelta } from "../../../../engine/metadata/image_delta.ts";
-import { parseBrokerConfig } from "../../../../engine/model/broker_config.ts";
-import { ErrorCode, errorName } from "../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../engine/model/errors.ts";
-import { encode } from "../../../../engine/wire/codec.ts";
-import { consumerProtocolSubscription } from "../../../../engine/wire/records/consumer_protocol.ts";
+import type { MetadataImage, TopicImage } from "../../../../engine/cluster/metadata/image.ts";
+import type { ImageDelta } from "../../../../engine/cluster/metadata/image_delta.ts";
+import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { ErrorCode, errorName } from "../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../engine/core/model/errors.ts";
+import { encode } from "../../../../engine/core/wire/codec.ts";
+import { consumerProtocolSubscription } from "../../../../engine/core/wire/records/consumer_protocol.ts";
 import { ManualClock } from "../../manual_clock.ts";
 import { CountingRandom } from "../../store_harness.ts";
 import { numberedId } from "../../images.ts";

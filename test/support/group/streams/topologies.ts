@@ -1,5 +1,5 @@
 /** Topologies as tests say them: what a subtopology reads, writes and keeps. */
-import type { Subtopology, Topology } from "../../../../engine/group/streams/topology.ts";
+import type { Subtopology, Topology } from "../../../../engine/server/coordinators/group/streams/topology.ts";
 
 interface Sketch {
   /** External topics. */

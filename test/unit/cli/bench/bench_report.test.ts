@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import type { Comparison } from "../../../../engine/bench/compare.ts";
-import { barPlot, linePlot, plotFile } from "../../../../engine/bench/plot.ts";
-import { comparedRows, compareText, leadsOf } from "../../../../engine/bench/report_compare.ts";
-import { compareHtml } from "../../../../engine/bench/report_compare_html.ts";
-import { loadHtml } from "../../../../engine/bench/report_html.ts";
-import { loadText } from "../../../../engine/bench/report_text.ts";
+import type { Comparison } from "../../../../engine/cli/bench/compare.ts";
+import { barPlot, linePlot, plotFile } from "../../../../engine/cli/bench/plot.ts";
+import { comparedRows, compareText, leadsOf } from "../../../../engine/cli/bench/report_compare.ts";
+import { compareHtml } from "../../../../engine/cli/bench/report_compare_html.ts";
+import { loadHtml } from "../../../../engine/cli/bench/report_html.ts";
+import { loadText } from "../../../../engine/cli/bench/report_text.ts";
 import { FACTS, loadResult } from "./load_results.ts";
 
 const comparison: Comparison = {

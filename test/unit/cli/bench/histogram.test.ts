@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { Histogram, PERCENTILES } from "../../../../engine/bench/histogram.ts";
-import { seededRandom } from "../../../../engine/bench/statistics.ts";
+import { Histogram, PERCENTILES } from "../../../../engine/cli/bench/histogram.ts";
+import { seededRandom } from "../../../../engine/cli/bench/statistics.ts";
 
 /** Nearest rank, from the values themselves. */
 function exactPercentile(sorted: readonly number[], percent: number): number {

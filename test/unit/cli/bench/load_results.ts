@@ -1,7 +1,7 @@
 /** Results of loads that never ran, for reports and comparisons. */
-import { Histogram } from "../../../../engine/bench/histogram.ts";
-import type { LoadResult, RunFacts } from "../../../../engine/bench/load_result.ts";
-import { DEFAULT_PLANS } from "../../../../engine/bench/plan.ts";
+import { Histogram } from "../../../../engine/cli/bench/histogram.ts";
+import type { LoadResult, RunFacts } from "../../../../engine/cli/bench/load_result.ts";
+import { DEFAULT_PLANS } from "../../../../engine/cli/bench/plan.ts";
 
 interface Told {
   readonly seconds?: number;

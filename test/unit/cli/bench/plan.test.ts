@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { DEFAULT_PLANS, LOAD_KINDS, recordsOfBatch } from "../../../../engine/bench/plan.ts";
-import type { LoadKind } from "../../../../engine/bench/plan.ts";
-import { bytesText, millisText, parseBytes, parseDurationMs, shortNumber } from "../../../../engine/bench/units.ts";
-import { WORKLOADS } from "../../../../engine/bench/workloads.ts";
-import { benchCommand } from "../../../../engine/cli/bench.ts";
-import { planOf } from "../../../../engine/cli/bench_flags.ts";
-import { parseCommand } from "../../../../engine/cli/command.ts";
+import { DEFAULT_PLANS, LOAD_KINDS, recordsOfBatch } from "../../../../engine/cli/bench/plan.ts";
+import type { LoadKind } from "../../../../engine/cli/bench/plan.ts";
+import { bytesText, millisText, parseBytes, parseDurationMs, shortNumber } from "../../../../engine/cli/shell/units.ts";
+import { WORKLOADS } from "../../../../engine/cli/bench/workloads.ts";
+import { benchCommand } from "../../../../engine/cli/bench/bench.ts";
+import { planOf } from "../../../../engine/cli/bench/bench_flags.ts";
+import { parseCommand } from "../../../../engine/cli/shell/command.ts";
 
 function plan(kind: LoadKind, ...args: string[]) {
   return planOf(kind, parseCommand(benchCommand, args).flags);

@@ -1,10 +1,10 @@
 /** The statistics of `millrace bench compare`: medians of pairs, their intervals, and what does not count. */
 import { describe, expect, test } from "bun:test";
-import { compareSides, reasonToThrowOut } from "../../../../engine/bench/compare.ts";
-import type { SideIndex, Slice } from "../../../../engine/bench/compare.ts";
-import type { LoadResult } from "../../../../engine/bench/load_result.ts";
-import { DEFAULT_PLANS } from "../../../../engine/bench/plan.ts";
-import { medianRatio, quantile, seededRandom } from "../../../../engine/bench/statistics.ts";
+import { compareSides, reasonToThrowOut } from "../../../../engine/cli/bench/compare.ts";
+import type { SideIndex, Slice } from "../../../../engine/cli/bench/compare.ts";
+import type { LoadResult } from "../../../../engine/cli/bench/load_result.ts";
+import { DEFAULT_PLANS } from "../../../../engine/cli/bench/plan.ts";
+import { medianRatio, quantile, seededRandom } from "../../../../engine/cli/bench/statistics.ts";
 import { loadResult } from "./load_results.ts";
 
 const RULE = { stealShareMax: 0.01, foreignShareMax: 0.12, slowerShareMax: 0.25 };

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { figuresOf, type Measured, reasonToThrowOut, type Slice } from "../../../../bench/load/measurement.ts";
 import { pairedRatio } from "../../../../bench/load/paired_ratio.ts";
 import { bootstrapMedian } from "../../../../bench/load/statistics.ts";
-import { median, quantile, seededRandom } from "../../../../engine/bench/statistics.ts";
+import { median, quantile, seededRandom } from "../../../../engine/cli/bench/statistics.ts";
 
 const LATENCY = { count: 1, mean: 1, p50: 1, p90: 1, p99: 1, p999: 1, max: 1 };
 const QUIET: Measured = {

@@ -1,8 +1,8 @@
 /** What is made of the properties of a client file, before anything is connected to. */
 import { expect, test } from "bun:test";
-import { planClient } from "../../../../engine/client/client_properties.ts";
-import type { ClientPlan } from "../../../../engine/client/client_properties.ts";
-import { parseProperties } from "../../../../engine/model/properties.ts";
+import { planClient } from "../../../../engine/cluster/client/client_properties.ts";
+import type { ClientPlan } from "../../../../engine/cluster/client/client_properties.ts";
+import { parseProperties } from "../../../../engine/core/config/properties.ts";
 
 const plan = (text: string, servers?: string): ClientPlan => planClient(parseProperties(text), servers);
 

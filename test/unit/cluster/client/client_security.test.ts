@@ -1,6 +1,6 @@
 /** What a client.properties says of the way to a broker, and what is wrong with it, without the password. */
 import { expect, test } from "bun:test";
-import { readClientSecurity } from "../../../../engine/client/client_security.ts";
+import { readClientSecurity } from "../../../../engine/cluster/client/client_security.ts";
 import { certificatePath } from "../../../support/certificates.ts";
 
 const read = (properties: Readonly<Record<string, string>>) =>

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { murmur2, partitionOfKey } from "../../../../engine/client/partitioner.ts";
+import { murmur2, partitionOfKey } from "../../../../engine/cluster/client/partitioner.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -1,8 +1,8 @@
 /** AlterPartition: every reason to refuse, and what a grant brings about. */
 import { expect, test } from "bun:test";
-import { planIsr } from "../../../../engine/controller/alter_partition.ts";
-import type { IsrProposal } from "../../../../engine/controller/alter_partition.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { planIsr } from "../../../../engine/cluster/controller/alter_partition.ts";
+import type { IsrProposal } from "../../../../engine/cluster/controller/alter_partition.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 import { numberedId } from "../../../support/images.ts";
 

@@ -1,9 +1,9 @@
 /** Who is alive, and what a heartbeat brings about. */
 import { describe, expect, test } from "bun:test";
-import { oddCombinations } from "../../../../engine/base/decision_table.ts";
-import { BrokerSessions, HEARTBEAT_TABLE } from "../../../../engine/controller/broker_sessions.ts";
-import type { Heartbeat, HeartbeatContext } from "../../../../engine/controller/broker_sessions.ts";
-import type { MonotonicMs, Offset } from "../../../../engine/model/offsets.ts";
+import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
+import { BrokerSessions, HEARTBEAT_TABLE } from "../../../../engine/cluster/controller/broker_sessions.ts";
+import type { Heartbeat, HeartbeatContext } from "../../../../engine/cluster/controller/broker_sessions.ts";
+import type { MonotonicMs, Offset } from "../../../../engine/core/model/offsets.ts";
 
 const at = (ms: number) => ms as MonotonicMs;
 const beat = (brokerId: number, more: Partial<Heartbeat> = {}): Heartbeat =>

@@ -1,8 +1,8 @@
 /** Who leads a partition, by hand for each row of the table. */
 import { describe, expect, test } from "bun:test";
-import { oddCombinations } from "../../../../engine/base/decision_table.ts";
-import { ELECTION_TABLE, NO_LEADER, elect } from "../../../../engine/controller/election.ts";
-import type { Candidates, ElectionKind } from "../../../../engine/controller/election.ts";
+import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
+import { ELECTION_TABLE, NO_LEADER, elect } from "../../../../engine/cluster/controller/election.ts";
+import type { Candidates, ElectionKind } from "../../../../engine/cluster/controller/election.ts";
 
 const THREE: Candidates = { replicas: [1, 2, 3], isr: [1, 2, 3], eligible: [], lastLeader: null, leader: 1 };
 

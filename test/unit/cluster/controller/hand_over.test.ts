@@ -1,8 +1,8 @@
 /** What the controller takes from a broker whose replica is impaired. Broker 1 reports, and min.insync.replicas is 2. */
 import { expect, test } from "bun:test";
-import { ImpairedReplicas, planHandOvers } from "../../../../engine/controller/hand_over.ts";
-import type { PartitionImage } from "../../../../engine/metadata/image.ts";
-import { Impairment } from "../../../../engine/model/impairment.ts";
+import { ImpairedReplicas, planHandOvers } from "../../../../engine/cluster/controller/hand_over.ts";
+import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
+import { Impairment } from "../../../../engine/core/model/impairment.ts";
 import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 
 type Report = readonly [impairment: Impairment, isBlocked: boolean];

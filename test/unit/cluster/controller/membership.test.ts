@@ -1,6 +1,6 @@
 /** What brokers that come and go mean for partitions. */
 import { describe, expect, test } from "bun:test";
-import { beginShutdown, fenceBroker, leadsSomething, replaceIncarnation, unfenceBroker, unregisterBroker } from "../../../../engine/controller/membership.ts";
+import { beginShutdown, fenceBroker, leadsSomething, replaceIncarnation, unfenceBroker, unregisterBroker } from "../../../../engine/cluster/controller/membership.ts";
 import { replayed } from "../../../support/images.ts";
 import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 

@@ -1,10 +1,10 @@
 /** What a change of one partition brings about, and the record that tells it. */
 import { describe, expect, test } from "bun:test";
-import { nextPartition, partitionChange } from "../../../../engine/controller/partition_change.ts";
-import type { PartitionRules } from "../../../../engine/controller/partition_change.ts";
-import type { PartitionImage } from "../../../../engine/metadata/image.ts";
-import { changedPartition } from "../../../../engine/metadata/image_delta.ts";
-import type { LeaderEpoch } from "../../../../engine/model/offsets.ts";
+import { nextPartition, partitionChange } from "../../../../engine/cluster/controller/partition_change.ts";
+import type { PartitionRules } from "../../../../engine/cluster/controller/partition_change.ts";
+import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
+import { changedPartition } from "../../../../engine/cluster/metadata/image_delta.ts";
+import type { LeaderEpoch } from "../../../../engine/core/model/offsets.ts";
 import { Chance } from "../../../support/chance.ts";
 import { numberedId } from "../../../support/images.ts";
 import { directoryOf, randomCase, rulesOf } from "../../../support/controller/random_partitions.ts";

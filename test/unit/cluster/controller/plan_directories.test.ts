@@ -1,7 +1,7 @@
 /** Where brokers with several log directories keep their replicas, and what a failed one means. */
 import { describe, expect, test } from "bun:test";
-import { loseDirectories, planDirectories } from "../../../../engine/controller/plan_directories.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { loseDirectories, planDirectories } from "../../../../engine/cluster/controller/plan_directories.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterView, directoryOf, partition, partitionsAfter } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";
 

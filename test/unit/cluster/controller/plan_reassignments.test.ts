@@ -1,9 +1,9 @@
 /** Replicas that are to go elsewhere, and leaders that are asked for. */
 import { describe, expect, test } from "bun:test";
-import { unfenceBroker } from "../../../../engine/controller/membership.ts";
-import { planElections, planReassignments } from "../../../../engine/controller/plan_reassignments.ts";
-import type { MetadataImage, PartitionImage } from "../../../../engine/metadata/image.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { unfenceBroker } from "../../../../engine/cluster/controller/membership.ts";
+import { planElections, planReassignments } from "../../../../engine/cluster/controller/plan_reassignments.ts";
+import type { MetadataImage, PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterImage, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 import type { ClusterParts } from "../../../support/clusters.ts";
 import { planContext, replayed } from "../../../support/images.ts";

@@ -1,7 +1,7 @@
 /** Brokers that are taken out of the cluster for good. */
 import { expect, test } from "bun:test";
-import { planUnregisterBroker } from "../../../../engine/controller/plan_unregistration.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { planUnregisterBroker } from "../../../../engine/cluster/controller/plan_unregistration.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterImage, partition } from "../../../support/clusters.ts";
 import { planContext, replayed } from "../../../support/images.ts";
 

@@ -1,9 +1,9 @@
 /** Who is let into the cluster. */
 import { describe, expect, test } from "bun:test";
-import { registerBroker } from "../../../../engine/controller/registration.ts";
-import type { BrokerRegistration, RegistrationContext } from "../../../../engine/controller/registration.ts";
-import { Refusal } from "../../../../engine/metadata/plan.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { registerBroker } from "../../../../engine/cluster/controller/registration.ts";
+import type { BrokerRegistration, RegistrationContext } from "../../../../engine/cluster/controller/registration.ts";
+import { Refusal } from "../../../../engine/cluster/metadata/plan.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { broker, clusterView, directoryOf, partition, partitionsAfter } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";
 

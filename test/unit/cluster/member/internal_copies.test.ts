@@ -1,7 +1,7 @@
 /** Which internal topics get more replicas when brokers join. */
 import { expect, test } from "bun:test";
-import { missingCopies } from "../../../../engine/node/internal_copies.ts";
-import { partitionRecord } from "../../../../engine/metadata/image_records.ts";
+import { missingCopies } from "../../../../engine/cluster/member/internal_copies.ts";
+import { partitionRecord } from "../../../../engine/cluster/metadata/image_records.ts";
 import { broker, clusterImage, partition } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";
 

@@ -1,13 +1,13 @@
 /** ACLs of the metadata: what they allow, and how they are created, found and deleted. */
 import { describe, expect, test } from "bun:test";
-import { AclIndex } from "../../../../engine/metadata/acl_index.ts";
-import { findAcls, planAclCreation, planAclDeletion } from "../../../../engine/metadata/acls.ts";
-import type { AclFilter } from "../../../../engine/metadata/acls.ts";
-import type { MetadataImage } from "../../../../engine/metadata/image.ts";
-import { EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import type { Acl, Operation, ResourceType } from "../../../../engine/model/acl.ts";
-import { includesOperation } from "../../../../engine/model/acl.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { AclIndex } from "../../../../engine/server/security/acl_index.ts";
+import { findAcls, planAclCreation, planAclDeletion } from "../../../../engine/server/security/acls.ts";
+import type { AclFilter } from "../../../../engine/server/security/acls.ts";
+import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import type { Acl, Operation, ResourceType } from "../../../../engine/core/model/acl.ts";
+import { includesOperation } from "../../../../engine/core/model/acl.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { Chance } from "../../../support/chance.ts";
 import { planContext, replayed } from "../../../support/images.ts";
 import type { Question } from "../../../support/metadata/random_acls.ts";

@@ -1,13 +1,13 @@
 /** Replay: every kind of record does to the image what it does in Kafka, and shares what it leaves. */
 import { describe, expect, test } from "bun:test";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { ConfigResourceType, EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import { ImageDelta } from "../../../../engine/metadata/image_delta.ts";
-import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
-import { SharedMap } from "../../../../engine/metadata/shared_map.ts";
-import { configRecord } from "../../../../engine/metadata/topic_configs.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { ConfigResourceType, EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import { ImageDelta } from "../../../../engine/cluster/metadata/image_delta.ts";
+import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
+import { SharedMap } from "../../../../engine/cluster/metadata/shared_map.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
 import { NODE_ID, bootstrapped, contentOf, numberedId, planContext, replayed } from "../../../support/images.ts";
-import { planCreateTopics } from "../../../../engine/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../../../engine/cluster/metadata/plan_topics.ts";
 
 const topicRequest = (name: string, numPartitions = 1) =>
   ({ name, numPartitions, replicationFactor: -1, assignments: [], configs: [] });

@@ -3,13 +3,13 @@
  * shorten the replay and lose nothing; power cuts at any point leave a state that was acknowledged.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { DataDirectoryError } from "../../../../engine/model/errors.ts";
-import { loadMetadata } from "../../../../engine/metadata/metadata_reader.ts";
-import type { MetadataLog } from "../../../../engine/metadata/metadata_log.ts";
-import { featureLevelRecord } from "../../../../engine/metadata/image_records.ts";
-import { configRecord } from "../../../../engine/metadata/topic_configs.ts";
-import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
+import { loadMetadata } from "../../../../engine/cluster/metadata/metadata_reader.ts";
+import type { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts";
+import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { crashVariants, enumerateCrashes, enumerateFaults } from "../../../support/crash_states.ts";
 import { contentOf, numberedId } from "../../../support/images.ts";
 import { DATA_DIR, microtasks, simulatedDisk } from "../../../support/log_harness.ts";

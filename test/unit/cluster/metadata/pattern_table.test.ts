@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { PatternTable, START, WHOLE } from "../../../../engine/metadata/pattern_table.ts";
+import { PatternTable, START, WHOLE } from "../../../../engine/server/security/pattern_table.ts";
 import { Chance } from "../../../support/chance.ts";
 
 test("a table holds what a map holds, while it grows and names go", () => {

@@ -1,8 +1,8 @@
 /** A feature is raised when every node of the cluster knows it. */
 import { expect, test } from "bun:test";
-import type { PlanContext } from "../../../../engine/metadata/plan.ts";
-import { planUpdateFeatures } from "../../../../engine/metadata/plan_features.ts";
-import { BrokerConfig } from "../../../../engine/model/broker_config.ts";
+import type { PlanContext } from "../../../../engine/cluster/metadata/plan.ts";
+import { planUpdateFeatures } from "../../../../engine/cluster/metadata/plan_features.ts";
+import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { broker, clusterImage } from "../../../support/clusters.ts";
 
 const range = (name: string, maxSupportedVersion: number) => ({ name, minSupportedVersion: 0, maxSupportedVersion });

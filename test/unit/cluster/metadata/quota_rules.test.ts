@@ -1,9 +1,9 @@
 /** Which client quota holds for whom, and who shares it. */
 import { expect, test } from "bun:test";
-import { planClientQuotas } from "../../../../engine/metadata/client_quotas.ts";
-import type { MetadataImage } from "../../../../engine/metadata/image.ts";
-import { EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import { QuotaRules } from "../../../../engine/metadata/quota_rules.ts";
+import { planClientQuotas } from "../../../../engine/server/security/client_quotas.ts";
+import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import { QuotaRules } from "../../../../engine/server/security/quota_rules.ts";
 import { planContext, replayed } from "../../../support/images.ts";
 
 const KIND = "producer_byte_rate";

@@ -4,20 +4,20 @@
  * records since. Prints the seed when it fails.
  */
 import { describe, expect, test } from "bun:test";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import type { MetadataImage } from "../../../../engine/metadata/image.ts";
-import { EMPTY_IMAGE } from "../../../../engine/metadata/image.ts";
-import { planStart, planStop } from "../../../../engine/metadata/plan_broker.ts";
-import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/metadata/plan_configs.ts";
-import { planCreatePartitions } from "../../../../engine/metadata/plan_partitions.ts";
-import { planProducerIds } from "../../../../engine/metadata/plan_producer_ids.ts";
-import { planDeleteTopics } from "../../../../engine/metadata/plan_topic_deletion.ts";
-import { planCreateTopics } from "../../../../engine/metadata/plan_topics.ts";
-import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/metadata/records.ts";
-import type { MetadataRecord } from "../../../../engine/metadata/records.ts";
-import { decodeSnapshot } from "../../../../engine/metadata/snapshot.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
+import { planStart, planStop } from "../../../../engine/cluster/metadata/plan_broker.ts";
+import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plan_configs.ts";
+import { planCreatePartitions } from "../../../../engine/cluster/metadata/plan_partitions.ts";
+import { planProducerIds } from "../../../../engine/cluster/metadata/plan_producer_ids.ts";
+import { planDeleteTopics } from "../../../../engine/cluster/metadata/plan_topic_deletion.ts";
+import { planCreateTopics } from "../../../../engine/cluster/metadata/plan_topics.ts";
+import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
+import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
+import { decodeSnapshot } from "../../../../engine/cluster/metadata/snapshot.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";
 import { DIRECTORY_ID, NODE_ID, bootstrapped, contentOf, imageSnapshot, numberedId, planContext, replayed } from "../../../support/images.ts";
 

@@ -1,11 +1,11 @@
 /** Walking a declaration gives the very bytes and values that its compiled codec gives. */
 import { expect, test } from "bun:test";
-import { interpretDecode, interpretEncode } from "../../../../engine/metadata/record_interpreter.ts";
-import { decodeExactly, encode } from "../../../../engine/wire/codec.ts";
-import * as controlRecords from "../../../../engine/wire/records/control_records.ts";
-import * as metadataRecords from "../../../../engine/wire/records/metadata_records.ts";
-import type { Message } from "../../../../engine/wire/schema.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
+import { interpretDecode, interpretEncode } from "../../../../engine/cluster/metadata/record_interpreter.ts";
+import { decodeExactly, encode } from "../../../../engine/core/wire/codec.ts";
+import * as controlRecords from "../../../../engine/core/wire/records/control_records.ts";
+import * as metadataRecords from "../../../../engine/core/wire/records/metadata_records.ts";
+import type { Message } from "../../../../engine/core/wire/schema.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
 import { Dice, randomMessage } from "../../../support/wire/random_values.ts";
 
 const MESSAGES: readonly Message[] = [

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { type Client, ConnectionLost } from "../../../../engine/client/client.ts";
-import { ControllerChannel } from "../../../../engine/quorum/controller_channel.ts";
-import { QuorumLeader } from "../../../../engine/quorum/quorum_leader.ts";
-import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../../engine/wire/api/67_allocate_producer_ids.ts";
+import { type Client, ConnectionLost } from "../../../../engine/cluster/client/client.ts";
+import { ControllerChannel } from "../../../../engine/cluster/quorum/controller_channel.ts";
+import { QuorumLeader } from "../../../../engine/cluster/quorum/quorum_leader.ts";
+import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../../engine/core/wire/api/67_allocate_producer_ids.ts";
 import { NOW, outcomeOf } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 

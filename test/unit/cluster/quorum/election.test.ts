@@ -1,11 +1,11 @@
 /** Who leads the quorum, and what is committed: decisions alone, and all that three voters can make of them. */
 import { describe, expect, test } from "bun:test";
-import { oddCombinations } from "../../../../engine/base/decision_table.ts";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import { HEARINGS, VERDICTS, answerVote, isSameReplica, restored, step } from "../../../../engine/quorum/election.ts";
-import type { Election, ElectionEvent, Role } from "../../../../engine/quorum/election.ts";
-import { commitPoint } from "../../../../engine/quorum/log_agreement.ts";
+import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { HEARINGS, VERDICTS, answerVote, isSameReplica, restored, step } from "../../../../engine/cluster/quorum/election.ts";
+import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/quorum/election.ts";
+import { commitPoint } from "../../../../engine/cluster/quorum/log_agreement.ts";
 import { numberedId } from "../../../support/images.ts";
 import { RULES, search } from "./search.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { QuorumLeader } from "../../../../engine/quorum/quorum_leader.ts";
+import { QuorumLeader } from "../../../../engine/cluster/quorum/quorum_leader.ts";
 
 const [A, B, C] = ["a", "b", "c"].map((host) => ({ host, port: 1 })) as [{ host: string; port: number }, { host: string; port: number }, { host: string; port: number }];
 

@@ -4,13 +4,13 @@
  * may be late. Answers before a vote count as given, which allows more elections than there can be. Worlds that differ
  * in the numbers of the nodes alone count as one. bun test/unit/cluster/quorum/search.ts EPOCHS RECORDS CRASHES
  */
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { EpochHistory } from "../../../../engine/log/epoch_history.ts";
-import type { EpochEntry } from "../../../../engine/log/epoch_history.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
-import { answerVote, restored, step } from "../../../../engine/quorum/election.ts";
-import type { Ballot, Election, ElectionEvent } from "../../../../engine/quorum/election.ts";
-import { commitPoint, cutOffset, isUpToDate, placeOfFollower } from "../../../../engine/quorum/log_agreement.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { EpochHistory } from "../../../../engine/storage/log/epoch_history.ts";
+import type { EpochEntry } from "../../../../engine/storage/log/epoch_history.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import { answerVote, restored, step } from "../../../../engine/cluster/quorum/election.ts";
+import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/quorum/election.ts";
+import { commitPoint, cutOffset, isUpToDate, placeOfFollower } from "../../../../engine/cluster/quorum/log_agreement.ts";
 
 export interface Limits {
   readonly epochs: number;

@@ -1,15 +1,15 @@
 /** A replica whose directory the metadata does not know may not lead: the controller is told where it is, until it knows. */
 import { expect, test } from "bun:test";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../engine/model/errors.ts";
-import { DirectoryAssignments } from "../../../../engine/store/directory_assignments.ts";
-import type { ReplicaPlace } from "../../../../engine/store/directory_assignments.ts";
-import { featureLevelRecord, partitionRecord } from "../../../../engine/metadata/image_records.ts";
-import type { PartitionImage } from "../../../../engine/metadata/image.ts";
-import { LOST_DIRECTORY } from "../../../../engine/controller/directories.ts";
-import { ConfigResourceType } from "../../../../engine/metadata/image.ts";
-import { configRecord } from "../../../../engine/metadata/topic_configs.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../engine/core/model/errors.ts";
+import { DirectoryAssignments } from "../../../../engine/cluster/store/directory_assignments.ts";
+import type { ReplicaPlace } from "../../../../engine/cluster/store/directory_assignments.ts";
+import { featureLevelRecord, partitionRecord } from "../../../../engine/cluster/metadata/image_records.ts";
+import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
+import { LOST_DIRECTORY } from "../../../../engine/cluster/controller/directories.ts";
+import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
 import { NODE_ID, bootstrapped, numberedId, replayed } from "../../../support/images.ts";
 import { NOW, microtasks } from "../../../support/log_harness.ts";
 import { TickingClock } from "../../../support/store_harness.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { strangeFeature } from "../../../../engine/store/remote_controller.ts";
+import { strangeFeature } from "../../../../engine/cluster/store/remote_controller.ts";
 
 test("the feature is named for which a cluster does not take a broker", () => {
   const known = [

@@ -1,11 +1,11 @@
 /** Replicas that change directories while they are in use: whatever happens meanwhile, nothing is lost. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { Partition } from "../../../../engine/partition/partition.ts";
-import { directoryOf } from "../../../../engine/store/replica_moves.ts";
-import type { Store } from "../../../../engine/store/store.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { Partition } from "../../../../engine/storage/partition/partition.ts";
+import { directoryOf } from "../../../../engine/cluster/store/replica_moves.ts";
+import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { NOW, codecs, makeBatch, microtasks, native } from "../../../support/log_harness.ts";
 import { TickingClock, afterKill, append, createTopics, openStore, topic, valuesOf } from "../../../support/store_harness.ts";
 

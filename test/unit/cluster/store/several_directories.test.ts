@@ -1,12 +1,12 @@
 /** One node on several data directories, each on a disk of its own. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import type { Logger } from "../../../../engine/io/logger.ts";
-import { formatFurther } from "../../../../engine/metadata/format.ts";
-import { DataDirectoryError, DiskFault } from "../../../../engine/model/errors.ts";
-import type { Store } from "../../../../engine/store/store.ts";
+import { formatFurther } from "../../../../engine/cluster/metadata/format.ts";
+import { DataDirectoryError, DiskFault } from "../../../../engine/core/model/errors.ts";
+import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { NOW, native } from "../../../support/log_harness.ts";
 import {
   CountingRandom,

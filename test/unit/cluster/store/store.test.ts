@@ -1,13 +1,13 @@
 /** A data directory in use: topics come and go, partitions and configs follow, stops and crashes lose nothing. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { DataDirectoryError } from "../../../../engine/model/errors.ts";
-import { featureLevelRecord } from "../../../../engine/metadata/image_records.ts";
-import { MetadataLog } from "../../../../engine/metadata/metadata_log.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import type { Store } from "../../../../engine/store/store.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
+import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
+import { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { DATA_DIR, microtasks, native, simulatedDisk } from "../../../support/log_harness.ts";
 import {
   TickingClock,

@@ -1,9 +1,9 @@
 /** A data directory that carries configs which an earlier release, or a Kafka, took: it starts, and tells them by name. */
 import { expect, test } from "bun:test";
-import { groupConfig } from "../../../../engine/metadata/group_configs.ts";
-import { ConfigResourceType } from "../../../../engine/metadata/image.ts";
-import { configRecord } from "../../../../engine/metadata/topic_configs.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { groupConfig } from "../../../../engine/cluster/metadata/group_configs.ts";
+import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
 import { RecordingLogger, createTopics, openMetadataLog, openStore, topic } from "../../../support/store_harness.ts";
 

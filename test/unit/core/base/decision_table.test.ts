@@ -1,7 +1,7 @@
 /** Decisions as tables: the row that holds, and the combinations that a table forgot. */
 import { describe, expect, test } from "bun:test";
-import { decide, oddCombinations } from "../../../../engine/base/decision_table.ts";
-import type { Row } from "../../../../engine/base/decision_table.ts";
+import { decide, oddCombinations } from "../../../../engine/core/base/decision_table.ts";
+import type { Row } from "../../../../engine/core/base/decision_table.ts";
 
 interface Weather extends Readonly<Record<string, boolean>> {
   readonly isWet: boolean;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { didYouMean, nearestName } from "../../../../engine/base/spelling.ts";
+import { didYouMean, nearestName } from "../../../../engine/core/base/spelling.ts";
 
 const KNOWN = ["topics", "groups", "acls", "security.protocol", "sasl.mechanism", "log.dirs", "log.dir"];
 

@@ -1,7 +1,7 @@
 /** An address given beside properties with listeners of their own: it wins, and the rest goes on to fit. */
 import { describe, expect, test } from "bun:test";
-import { parseBrokerConfig } from "../../../../engine/model/broker_config.ts";
-import { chosenListener, partAdvertised } from "../../../../engine/model/chosen_listener.ts";
+import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { chosenListener, partAdvertised } from "../../../../engine/core/config/chosen_listener.ts";
 
 describe("the listener of a given address", () => {
   const INSIDE = { "listener.security.protocol.map": "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,SECRET:SSL" };

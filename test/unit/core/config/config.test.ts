@@ -3,14 +3,14 @@
  * cannot be served is refused in a line that says why.
  */
 import { describe, expect, test } from "bun:test";
-import { INT64_MAX } from "../../../../engine/base/int64.ts";
-import { BrokerConfig, parseBrokerConfig } from "../../../../engine/model/broker_config.ts";
-import { BROKER_CONFIGS, REFUSED_BROKER_CONFIGS, knownBrokerConfigs } from "../../../../engine/model/broker_config_table.ts";
-import { clusterRole, quorumPlace } from "../../../../engine/model/member_config.ts";
-import { isInertBrokerConfig } from "../../../../engine/model/broker_config_inert.ts";
-import { ConfigSource, formatConfigValue, parseConfigValue } from "../../../../engine/model/config_definition.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
-import { TOPIC_CONFIGS, topicConfigsInvalidReason } from "../../../../engine/model/topic_config.ts";
+import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
+import { BrokerConfig, parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { BROKER_CONFIGS, REFUSED_BROKER_CONFIGS, knownBrokerConfigs } from "../../../../engine/core/config/broker_config_table.ts";
+import { clusterRole, quorumPlace } from "../../../../engine/core/config/member_config.ts";
+import { isInertBrokerConfig } from "../../../../engine/core/config/broker_config_inert.ts";
+import { ConfigSource, formatConfigValue, parseConfigValue } from "../../../../engine/core/config/config_definition.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import { TOPIC_CONFIGS, topicConfigsInvalidReason } from "../../../../engine/core/config/topic_config.ts";
 
 const parse = (properties: Record<string, string>, overrides: Record<string, string> = {}) =>
   parseBrokerConfig(new Map(Object.entries(properties)), new Map(Object.entries(overrides)));

@@ -1,6 +1,6 @@
 /** Java's Properties format, by the cases of its own description, and back. */
 import { describe, expect, test } from "bun:test";
-import { formatProperties, parseProperties } from "../../../../engine/model/properties.ts";
+import { formatProperties, parseProperties } from "../../../../engine/core/config/properties.ts";
 
 describe("parseProperties", () => {
   const cases: readonly [string, Record<string, string>][] = [

@@ -1,6 +1,6 @@
 /** Mapping rules give the names that Kafka's SslPrincipalMapper gives, or are refused. */
 import { expect, test } from "bun:test";
-import { parsePrincipalRules } from "../../../../engine/model/principal_rules.ts";
+import { parsePrincipalRules } from "../../../../engine/core/config/principal_rules.ts";
 
 const ALICE = "CN=alice,O=x";
 

@@ -1,6 +1,6 @@
 /** Bytes of properties files, as editors save them, read as Java reads them. */
 import { describe, expect, test } from "bun:test";
-import { misreadingText, parsePropertiesFile } from "../../../../engine/model/properties_file.ts";
+import { misreadingText, parsePropertiesFile } from "../../../../engine/core/config/properties_file.ts";
 
 const latin1 = (text: string) => new Uint8Array(Buffer.from(text, "latin1"));
 const utf8 = (text: string) => new TextEncoder().encode(text);

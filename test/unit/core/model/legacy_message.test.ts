@@ -1,10 +1,10 @@
 /** Single pieces of the formats before 2: wrappers that old clients wrote in their own ways. */
 import { describe, expect, test } from "bun:test";
-import { crc32 } from "../../../../engine/base/crc32.ts";
-import { writeInt64 } from "../../../../engine/base/int64.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import { withRightChecksum } from "../../../../engine/model/legacy_lz4.ts";
-import { legacyBytesOf, looksLegacy, packedLegacyOf, readWrapped } from "../../../../engine/model/legacy_message.ts";
+import { crc32 } from "../../../../engine/core/base/crc32.ts";
+import { writeInt64 } from "../../../../engine/core/base/int64.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import { withRightChecksum } from "../../../../engine/core/model/legacy_lz4.ts";
+import { legacyBytesOf, looksLegacy, packedLegacyOf, readWrapped } from "../../../../engine/core/model/legacy_message.ts";
 import { oldMessage, oldWrapper } from "../../../support/legacy_messages.ts";
 import { codecs, makeBatch } from "../../../support/log_harness.ts";
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { encodeRecords, plainBatch, readRecords, RecordsError } from "../../../../engine/model/records.ts";
-import type { RecordInput, StoredRecord } from "../../../../engine/model/records.ts";
-import type { TimestampMs } from "../../../../engine/model/offsets.ts";
-import { RECORDS_AT } from "../../../../engine/model/record_batch.ts";
+import { encodeRecords, plainBatch, readRecords, RecordsError } from "../../../../engine/core/model/records.ts";
+import type { RecordInput, StoredRecord } from "../../../../engine/core/model/records.ts";
+import type { TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import { RECORDS_AT } from "../../../../engine/core/model/record_batch.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";
 
 const NOW = 1_700_000_000_000 as TimestampMs;

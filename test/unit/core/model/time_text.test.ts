@@ -1,10 +1,10 @@
 /** Times and sizes as people write them: what they mean, or nothing, never something else. */
 import { describe, expect, test } from "bun:test";
-import { parseConfigValue } from "../../../../engine/model/config_definition.ts";
-import { durationText, parseDateTime, parseDuration, parseTimestamp } from "../../../../engine/model/time_text.ts";
-import { parseZone } from "../../../../engine/model/time_zone_text.ts";
-import { TOPIC_CONFIGS } from "../../../../engine/model/topic_config.ts";
-import { plainNumber, typedMs } from "../../../../engine/model/typed_quantity.ts";
+import { parseConfigValue } from "../../../../engine/core/config/config_definition.ts";
+import { durationText, parseDateTime, parseDuration, parseTimestamp } from "../../../../engine/core/model/time_text.ts";
+import { parseZone } from "../../../../engine/core/model/time_zone_text.ts";
+import { TOPIC_CONFIGS } from "../../../../engine/core/config/topic_config.ts";
+import { plainNumber, typedMs } from "../../../../engine/core/config/typed_quantity.ts";
 
 describe("a date and time", () => {
   test.each([

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
-import { AssertionError } from "../../../../engine/base/assert.ts";
-import { INT64_MAX } from "../../../../engine/base/int64.ts";
-import { fetchRequest, fetchResponse } from "../../../../engine/wire/api/01_fetch.ts";
-import { listOffsetsRequest } from "../../../../engine/wire/api/02_list_offsets.ts";
-import { metadataRequest } from "../../../../engine/wire/api/03_metadata.ts";
-import { heartbeatRequest } from "../../../../engine/wire/api/12_heartbeat.ts";
-import { apiVersionsResponse } from "../../../../engine/wire/api/18_api_versions.ts";
-import { decode, decodeExactly, encode, encodeInto } from "../../../../engine/wire/codec.ts";
-import { array, int32, int64, message, string } from "../../../../engine/wire/schema.ts";
-import type { WireErrorCode } from "../../../../engine/wire/wire_error.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
-import { RecordsHole, Writer } from "../../../../engine/wire/writer.ts";
+import { AssertionError } from "../../../../engine/core/base/assert.ts";
+import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest } from "../../../../engine/core/wire/api/02_list_offsets.ts";
+import { metadataRequest } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { heartbeatRequest } from "../../../../engine/core/wire/api/12_heartbeat.ts";
+import { apiVersionsResponse } from "../../../../engine/core/wire/api/18_api_versions.ts";
+import { decode, decodeExactly, encode, encodeInto } from "../../../../engine/core/wire/codec.ts";
+import { array, int32, int64, message, string } from "../../../../engine/core/wire/schema.ts";
+import type { WireErrorCode } from "../../../../engine/core/wire/wire_error.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
+import { RecordsHole, Writer } from "../../../../engine/core/wire/writer.ts";
 
 function codeOf(run: () => unknown): WireErrorCode | string {
   try {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { decodeExactly, encode } from "../../../../engine/wire/codec.ts";
-import { defaultStruct, shapeOf, structBytesMin } from "../../../../engine/wire/layout.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
+import { decodeExactly, encode } from "../../../../engine/core/wire/codec.ts";
+import { defaultStruct, shapeOf, structBytesMin } from "../../../../engine/core/wire/layout.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
 import { referenceEncode } from "./reference_encoder.ts";
 import { ALL_MESSAGES, forEachVersion } from "../../../support/wire/messages.ts";
 import { Dice, randomMessage } from "../../../support/wire/random_values.ts";

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { FrameSplitter, joinFrame } from "../../../../engine/wire/frame_splitter.ts";
-import type { Frame } from "../../../../engine/wire/frame_splitter.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
+import { FrameSplitter, joinFrame } from "../../../../engine/core/wire/frame_splitter.ts";
+import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
 import {
   FRAME_HEAD_BYTES,
   FRAME_PIECE_BYTES_MAX,
   FRAME_PIECE_BYTES_MIN,
-} from "../../../../engine/wire/wire_limits.ts";
+} from "../../../../engine/core/wire/wire_limits.ts";
 import { Dice } from "../../../support/wire/random_values.ts";
 
 function framed(...bodies: Uint8Array[]): Uint8Array {

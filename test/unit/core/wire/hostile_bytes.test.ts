@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { decode, encode } from "../../../../engine/wire/codec.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
+import { decode, encode } from "../../../../engine/core/wire/codec.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
 import { forEachVersion } from "../../../support/wire/messages.ts";
 import { Dice, randomMessage } from "../../../support/wire/random_values.ts";
 

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { AssertionError } from "../../../../engine/base/assert.ts";
-import { METADATA_TOPIC_ID, uuidFromBytes, uuidToBytes, ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { internString } from "../../../../engine/wire/string_cache.ts";
-import { internUuid, writeUuid } from "../../../../engine/wire/uuid_text.ts";
-import { Writer } from "../../../../engine/wire/writer.ts";
+import { AssertionError } from "../../../../engine/core/base/assert.ts";
+import { METADATA_TOPIC_ID, uuidFromBytes, uuidToBytes, ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { internString } from "../../../../engine/core/wire/string_cache.ts";
+import { internUuid, writeUuid } from "../../../../engine/core/wire/uuid_text.ts";
+import { Writer } from "../../../../engine/core/wire/writer.ts";
 import { Dice } from "../../../support/wire/random_values.ts";
 
 // Goal: what is remembered is what decoding afresh would give, whatever collides with it.

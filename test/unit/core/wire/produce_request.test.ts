@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { BATCH_HEADER_BYTES } from "../../../../engine/model/record_batch.ts";
-import { produceRequest } from "../../../../engine/wire/api/00_produce.ts";
-import { decode, encode } from "../../../../engine/wire/codec.ts";
-import type { Frame } from "../../../../engine/wire/frame_splitter.ts";
-import { decodeProduce } from "../../../../engine/wire/produce_request.ts";
-import type { PiecedProduceRequest } from "../../../../engine/wire/produce_request.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
-import type { ValueOf } from "../../../../engine/wire/schema.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { BATCH_HEADER_BYTES } from "../../../../engine/core/model/record_batch.ts";
+import { produceRequest } from "../../../../engine/core/wire/api/00_produce.ts";
+import { decode, encode } from "../../../../engine/core/wire/codec.ts";
+import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
+import { decodeProduce } from "../../../../engine/core/wire/produce_request.ts";
+import type { PiecedProduceRequest } from "../../../../engine/core/wire/produce_request.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
+import type { ValueOf } from "../../../../engine/core/wire/schema.ts";
 import { Dice, randomMessage } from "../../../support/wire/random_values.ts";
 
 const BODY_AT = 5;

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { uuidFromBytes } from "../../../../engine/base/uuid.ts";
-import { APIS } from "../../../../engine/wire/apis.ts";
-import { decodeExactly, encode } from "../../../../engine/wire/codec.ts";
-import { decodeProduce } from "../../../../engine/wire/produce_request.ts";
-import type { Message } from "../../../../engine/wire/schema.ts";
+import { uuidFromBytes } from "../../../../engine/core/base/uuid.ts";
+import { APIS } from "../../../../engine/core/wire/apis.ts";
+import { decodeExactly, encode } from "../../../../engine/core/wire/codec.ts";
+import { decodeProduce } from "../../../../engine/core/wire/produce_request.ts";
+import type { Message } from "../../../../engine/core/wire/schema.ts";
 import { kafkaJs, platformatic, platformaticReader } from "./real_clients.ts";
 
 // Goal: what real clients write is what the declarations read, byte for byte back again, and what the

@@ -1,6 +1,6 @@
-import type { Field, Fields, Message } from "../../../../engine/wire/schema.ts";
-import { defaultOf } from "../../../../engine/wire/layout.ts";
-import { includesVersion, parseVersions } from "../../../../engine/wire/version_range.ts";
+import type { Field, Fields, Message } from "../../../../engine/core/wire/schema.ts";
+import { defaultOf } from "../../../../engine/core/wire/layout.ts";
+import { includesVersion, parseVersions } from "../../../../engine/core/wire/version_range.ts";
 
 /**
  * The encoding of a message by the plainest reading of the protocol: a list of numbers, one field after

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { alterInParts } from "../../../../engine/broker/alter_in_parts.ts";
+import { alterInParts } from "../../../../engine/server/kafka/alter_in_parts.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 
 const call = { services: { clock: new SystemClock() } } as never;

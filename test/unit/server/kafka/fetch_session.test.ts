@@ -1,11 +1,11 @@
 /** Fetch sessions as KIP-227 tells them, case by case, and the bounds of their cache. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../engine/base/uuid.ts";
-import { FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX } from "../../../../engine/broker/broker_limits.ts";
-import { FetchSessionCache } from "../../../../engine/broker/fetch_session.ts";
-import type { FetchContext, FetchSessionRequest } from "../../../../engine/broker/fetch_session.ts";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
+import { FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX } from "../../../../engine/server/net/broker_limits.ts";
+import { FetchSessionCache } from "../../../../engine/server/kafka/fetch_session.ts";
+import type { FetchContext, FetchSessionRequest } from "../../../../engine/server/kafka/fetch_session.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 interface Named {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ReplicationThrottle } from "../../../../engine/broker/replication_throttle.ts";
+import { ReplicationThrottle } from "../../../../engine/server/kafka/replication_throttle.ts";
 
 function throttled(replicas: string, rate: string | null = "1000") {
   const world = { nowMs: 0, rate };

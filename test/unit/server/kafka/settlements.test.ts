@@ -1,8 +1,8 @@
 /** Who waits for what to become durable, and work that gives way to others. */
 import { describe, expect, test } from "bun:test";
-import { TURN_MS_MAX } from "../../../../engine/broker/broker_limits.ts";
-import { Settlements } from "../../../../engine/broker/settlements.ts";
-import { mapInTurns } from "../../../../engine/broker/turns.ts";
+import { TURN_MS_MAX } from "../../../../engine/server/net/broker_limits.ts";
+import { Settlements } from "../../../../engine/server/kafka/settlements.ts";
+import { mapInTurns } from "../../../../engine/server/kafka/turns.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 class Waiter {

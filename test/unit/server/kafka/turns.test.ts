@@ -1,6 +1,6 @@
 /** Requests that name thousands of groups let others have their turn. */
 import { expect, test } from "bun:test";
-import { forGroups } from "../../../../engine/broker/turns.ts";
+import { forGroups } from "../../../../engine/server/kafka/turns.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 test("groups are taken up a few at a time, and waited for together", async () => {

@@ -1,9 +1,9 @@
 /** Quantiles of request times, as `GET /metrics` tells them. */
 import { expect, test } from "bun:test";
-import type { Call } from "../../../../engine/broker/call.ts";
-import { Exposition } from "../../../../engine/broker/metrics/exposition.ts";
-import { addRequests } from "../../../../engine/broker/metrics/request_metrics.ts";
-import { RequestTimes } from "../../../../engine/broker/metrics/request_times.ts";
+import type { Call } from "../../../../engine/server/kafka/call.ts";
+import { Exposition } from "../../../../engine/server/metrics/exposition.ts";
+import { addRequests } from "../../../../engine/server/metrics/request_metrics.ts";
+import { RequestTimes } from "../../../../engine/server/kafka/request_times.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const api = { key: 0, name: "Produce" };

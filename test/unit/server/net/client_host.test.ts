@@ -1,7 +1,7 @@
 /** Addresses of clients, as Kafka tells and stores them. */
 import { expect, test } from "bun:test";
-import { addressBytes, addressOfBytes } from "../../../../engine/base/ip_address.ts";
-import { clientHostOf } from "../../../../engine/broker/client_host.ts";
+import { addressBytes, addressOfBytes } from "../../../../engine/core/base/ip_address.ts";
+import { clientHostOf } from "../../../../engine/server/net/client_host.ts";
 
 test.each([
   ["127.0.0.1", "/127.0.0.1"],

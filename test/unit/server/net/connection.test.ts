@@ -4,8 +4,8 @@
  * bounds. The handlers here are doubles whose answers the test gives when it wants.
  */
 import { describe, expect, test } from "bun:test";
-import { assert } from "../../../../engine/base/assert.ts";
-import { readInt16, readInt32, writeInt16, writeInt32 } from "../../../../engine/base/int64.ts";
+import { assert } from "../../../../engine/core/base/assert.ts";
+import { readInt16, readInt32, writeInt16, writeInt32 } from "../../../../engine/core/base/int64.ts";
 import {
   CONNECTION_REQUEST_BYTES_MAX,
   LINGER_MS_MAX,
@@ -13,22 +13,22 @@ import {
   RECEIVE_GRACE_MS,
   REQUESTS_IN_FLIGHT_MAX,
   STALL_MS_MIN,
-} from "../../../../engine/broker/broker_limits.ts";
-import { Call, NO_ANSWER } from "../../../../engine/broker/call.ts";
-import type { Caller, Reply, Services } from "../../../../engine/broker/call.ts";
-import { Connection } from "../../../../engine/broker/connection.ts";
-import type { ConnectionHost } from "../../../../engine/broker/connection.ts";
-import { Sender } from "../../../../engine/broker/sender.ts";
+} from "../../../../engine/server/net/broker_limits.ts";
+import { Call, NO_ANSWER } from "../../../../engine/server/kafka/call.ts";
+import type { Caller, Reply, Services } from "../../../../engine/server/kafka/call.ts";
+import { Connection } from "../../../../engine/server/net/connection.ts";
+import type { ConnectionHost } from "../../../../engine/server/net/connection.ts";
+import { Sender } from "../../../../engine/server/net/sender.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
-import { SimulatedNet } from "../../../../engine/io/net_simulated.ts";
-import type { SimulatedPeer } from "../../../../engine/io/net_simulated.ts";
+import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
+import type { SimulatedPeer } from "../../../../engine/io/simulated/net_simulated.ts";
 import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
 import type { Socket } from "../../../../engine/io/net.ts";
-import type { MonotonicMs } from "../../../../engine/model/offsets.ts";
-import { findApi } from "../../../../engine/wire/apis.ts";
-import type { Frame } from "../../../../engine/wire/frame_splitter.ts";
-import { Writer } from "../../../../engine/wire/writer.ts";
-import { WireError } from "../../../../engine/wire/wire_error.ts";
+import type { MonotonicMs } from "../../../../engine/core/model/offsets.ts";
+import { findApi } from "../../../../engine/core/wire/apis.ts";
+import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
+import { Writer } from "../../../../engine/core/wire/writer.ts";
+import { WireError } from "../../../../engine/core/wire/wire_error.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const PIPELINED = 0;

@@ -1,6 +1,6 @@
 /** A reader that meets a gap in the page cache is one of cold ranges for as long as the disk has to read on. */
 import { expect, test } from "bun:test";
-import { Sender } from "../../../../engine/broker/sender.ts";
+import { Sender } from "../../../../engine/server/net/sender.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
 import type { FileSend, Socket } from "../../../../engine/io/net.ts";
 

@@ -1,6 +1,6 @@
 /** The parts of an answer share their packets, and nothing is held back when the event loop turns. */
 import { expect, test } from "bun:test";
-import { Sender } from "../../../../engine/broker/sender.ts";
+import { Sender } from "../../../../engine/server/net/sender.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
 import { FILE_TOO_SHORT } from "../../../../engine/io/net.ts";
 import type { Socket } from "../../../../engine/io/net.ts";

@@ -1,10 +1,10 @@
 /** Texts of security settings and messages of logins, as Java reads them; and whatever else somebody may send. */
 import { describe, expect, test } from "bun:test";
-import { PlainUsers, ScramExchange } from "../../../../engine/broker/sasl_exchange.ts";
-import { subjectOf } from "../../../../engine/model/distinguished_name.ts";
-import { parseJaas } from "../../../../engine/model/jaas.ts";
-import { parsePrincipalRules } from "../../../../engine/model/principal_rules.ts";
-import { readClientFinal, readClientFirst, readServerFinal, readServerFirst } from "../../../../engine/model/scram_message.ts";
+import { PlainUsers, ScramExchange } from "../../../../engine/server/security/sasl_exchange.ts";
+import { subjectOf } from "../../../../engine/core/model/distinguished_name.ts";
+import { parseJaas } from "../../../../engine/core/config/jaas.ts";
+import { parsePrincipalRules } from "../../../../engine/core/config/principal_rules.ts";
+import { readClientFinal, readClientFirst, readServerFinal, readServerFirst } from "../../../../engine/core/model/scram_message.ts";
 import { Chance } from "../../../support/chance.ts";
 
 describe("a JAAS text", () => {

@@ -1,9 +1,9 @@
 /** What becomes of single batches: headers that stay, times, markers, emptied ones. */
 import { describe, expect, test } from "bun:test";
-import { INT64_MAX } from "../../../../engine/base/int64.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
+import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
 import { clean, readSeen } from "../../../support/clean_harness.ts";
 import { NOW, appended, makeBatch, marker, openLog, readBatches } from "../../../support/log_harness.ts";
 import type { BatchOptions, OpenedLog } from "../../../support/log_harness.ts";

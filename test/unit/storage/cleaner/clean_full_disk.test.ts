@@ -3,11 +3,11 @@
  * cleaning, retention or a stop: the newest value of each key is there.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { CLEANER_FILE, OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/log/checkpoint_file.ts";
-import { CleaningAborted } from "../../../../engine/log/clean/clean_pace.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import { DiskFault } from "../../../../engine/model/errors.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { CLEANER_FILE, OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
+import { CleaningAborted } from "../../../../engine/storage/log/clean_pace.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { clean, readSeen } from "../../../support/clean_harness.ts";
 import { enumerateFaults } from "../../../support/crash_states.ts";
 import {

@@ -1,7 +1,7 @@
 /** A batch with more keys than the memory for keys takes: Apache Kafka compacts it, in several passes. */
 import { expect, test } from "bun:test";
-import { INT64_MAX } from "../../../../engine/base/int64.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
+import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
 import { clean, rangeOf, readSeen } from "../../../support/clean_harness.ts";
 import { NOW, appended, makeBatch, openLog } from "../../../support/log_harness.ts";
 

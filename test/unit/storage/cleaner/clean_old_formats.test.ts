@@ -1,8 +1,8 @@
 /** What a cleaning makes of segments that hold message formats 0 and 1: batches of today's, as Kafka does. */
 import { expect, test } from "bun:test";
-import { INT64_MAX } from "../../../../engine/base/int64.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
+import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
 import { clean, readSeen } from "../../../support/clean_harness.ts";
 import {
   LOG_DIR, NOW, appended, makeBatch, openLog, readBatches, readBytes, simulatedDisk,

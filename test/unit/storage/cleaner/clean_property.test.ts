@@ -4,9 +4,9 @@
  * nothing that was aborted or never written, and no producer is told that it lost its place.
  */
 import { describe, expect, test } from "bun:test";
-import { CLEANER_FILE, OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/log/checkpoint_file.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
+import { CLEANER_FILE, OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
 import { clean, rangeOf, readSeen } from "../../../support/clean_harness.ts";
 import { randomBits } from "../../../support/crash_states.ts";
 import {

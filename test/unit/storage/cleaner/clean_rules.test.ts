@@ -1,17 +1,17 @@
 /** What compaction decides without touching a file: which log, which part, which segments, which records. */
 import { describe, expect, test } from "bun:test";
-import { SipHash128 } from "../../../../engine/base/sip_hash.ts";
-import { groupSegments } from "../../../../engine/log/clean/clean_groups.ts";
-import { MAP_SLOT_BYTES, OffsetMap } from "../../../../engine/log/clean/clean_offset_map.ts";
-import { judgeBatch, keepsRecord } from "../../../../engine/log/clean/clean_rules.ts";
-import type { JudgedBatch, LastOfProducer } from "../../../../engine/log/clean/clean_rules.ts";
-import { dirtiest, dirtyRange, isDirtyEnough } from "../../../../engine/log/clean/clean_selection.ts";
-import type { SelectedLog } from "../../../../engine/log/clean/clean_selection.ts";
-import { CleanedTransactions } from "../../../../engine/log/clean/clean_transactions.ts";
-import type { AbortedTransaction } from "../../../../engine/log/txn_index.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
+import { SipHash128 } from "../../../../engine/core/base/sip_hash.ts";
+import { groupSegments } from "../../../../engine/storage/cleaner/clean_groups.ts";
+import { MAP_SLOT_BYTES, OffsetMap } from "../../../../engine/storage/cleaner/clean_offset_map.ts";
+import { judgeBatch, keepsRecord } from "../../../../engine/storage/cleaner/clean_rules.ts";
+import type { JudgedBatch, LastOfProducer } from "../../../../engine/storage/cleaner/clean_rules.ts";
+import { dirtiest, dirtyRange, isDirtyEnough } from "../../../../engine/storage/cleaner/clean_selection.ts";
+import type { SelectedLog } from "../../../../engine/storage/cleaner/clean_selection.ts";
+import { CleanedTransactions } from "../../../../engine/storage/cleaner/clean_transactions.ts";
+import type { AbortedTransaction } from "../../../../engine/storage/segment/txn_index.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 
 const NOW = 1_000_000 as TimestampMs;
 const at = (offset: number) => offset as Offset;

@@ -3,15 +3,15 @@
  * finds what to do, lets go when its log does, and is in nobody's way.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import { CLEANER_FILE } from "../../../../engine/log/checkpoint_file.ts";
-import { isOutOfRange } from "../../../../engine/log/read_plan.ts";
-import type { CleanerSettings } from "../../../../engine/log/clean/log_cleaner.ts";
-import { CLEANER_SETTINGS_DEFAULTS } from "../../../../engine/log/clean/log_cleaner.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { batchesIn } from "../../../../engine/model/batch_run.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { CLEANER_FILE } from "../../../../engine/storage/log/checkpoint_file.ts";
+import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";
+import type { CleanerSettings } from "../../../../engine/storage/cleaner/log_cleaner.ts";
+import { CLEANER_SETTINGS_DEFAULTS } from "../../../../engine/storage/cleaner/log_cleaner.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { batchesIn } from "../../../../engine/core/model/batch_run.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import { readSeen } from "../../../support/clean_harness.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";

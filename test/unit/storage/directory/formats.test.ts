@@ -1,35 +1,35 @@
 /** The small files of a data directory: exact bytes, round trips, and a reason for whatever is damaged. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import type { Uuid } from "../../../../engine/base/uuid.ts";
-import { METADATA_TOPIC_ID, ZERO_UUID } from "../../../../engine/base/uuid.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { METADATA_TOPIC_ID, ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import {
   OffsetCheckpoint,
   formatOffsetCheckpoint,
   parseOffsetCheckpoint,
-} from "../../../../engine/log/checkpoint_file.ts";
-import { formatCleanShutdown, parseCleanShutdown } from "../../../../engine/log/clean_shutdown.ts";
+} from "../../../../engine/storage/log/checkpoint_file.ts";
+import { formatCleanShutdown, parseCleanShutdown } from "../../../../engine/storage/directory/clean_shutdown.ts";
 import {
   parsePartitionDirectory,
   partitionDirectoryName,
   suffixedDirectoryName,
-} from "../../../../engine/log/directory_names.ts";
-import { formatEpochCheckpoint, parseEpochCheckpoint } from "../../../../engine/log/epoch_checkpoint.ts";
+} from "../../../../engine/storage/log/directory_names.ts";
+import { formatEpochCheckpoint, parseEpochCheckpoint } from "../../../../engine/storage/log/epoch_checkpoint.ts";
 import {
   formatMetaProperties,
   isReservedDirectoryId,
   metaPropertiesVersion,
   parseMetaProperties,
-} from "../../../../engine/log/meta_properties.ts";
-import type { Parsed } from "../../../../engine/log/parsed.ts";
+} from "../../../../engine/storage/directory/meta_properties.ts";
+import type { Parsed } from "../../../../engine/storage/segment/parsed.ts";
 import {
   formatPartitionMetadata,
   parsePartitionMetadata,
-} from "../../../../engine/log/partition_metadata.ts";
+} from "../../../../engine/storage/log/partition_metadata.ts";
 import {
   encodeProducerSnapshot,
   parseProducerSnapshot,
-} from "../../../../engine/log/producer_snapshot.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
+} from "../../../../engine/storage/producers/producer_snapshot.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { goldenFiles } from "../../../support/golden_disk.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";
 

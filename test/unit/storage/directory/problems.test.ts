@@ -1,7 +1,7 @@
 /** What a data directory says is wrong with it, for as long as it is so. */
 import { expect, test } from "bun:test";
-import type { PartitionSource } from "../../../../engine/log/directory_upkeep.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
+import type { PartitionSource } from "../../../../engine/storage/directory/directory_upkeep.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
 import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { appended, makeBatch, microtasks } from "../../../support/log_harness.ts";

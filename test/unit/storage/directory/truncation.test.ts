@@ -2,12 +2,12 @@
 import { describe, expect, test } from "bun:test";
 import { FILE_CLOSED } from "../../../../engine/io/disk.ts";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { isOutOfRange } from "../../../../engine/log/read_plan.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import { TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import { crashVariants, enumerateCrashes } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";

@@ -1,15 +1,15 @@
 /** What only a verifier looks at: batches whose bytes are whole, and yet do not fit the log they are in. */
 import { describe, expect, test } from "bun:test";
-import { writeInt32, writeInt64 } from "../../../../engine/base/int64.ts";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import { formatEpochCheckpoint } from "../../../../engine/log/epoch_checkpoint.ts";
-import { formatPartitionMetadata } from "../../../../engine/log/partition_metadata.ts";
-import { encodeProducerSnapshot } from "../../../../engine/log/producer_snapshot.ts";
-import type { ProducerSnapshotEntry } from "../../../../engine/log/producer_snapshot.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
+import { writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { formatEpochCheckpoint } from "../../../../engine/storage/log/epoch_checkpoint.ts";
+import { formatPartitionMetadata } from "../../../../engine/storage/log/partition_metadata.ts";
+import { encodeProducerSnapshot } from "../../../../engine/storage/producers/producer_snapshot.ts";
+import type { ProducerSnapshotEntry } from "../../../../engine/storage/producers/producer_snapshot.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
 import { oldMessage, oldWrapper } from "../../../support/legacy_messages.ts";
 import { DATA, formattedDisk, topicIdOf } from "../../../support/directory_harness.ts";
 import { goldenFiles, keepDirectories, diskOf } from "../../../support/golden_disk.ts";

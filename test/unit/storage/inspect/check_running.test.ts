@@ -1,9 +1,9 @@
 /** A directory in use is checked without a lock: whatever happens between two reads, nothing is wrong. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 import { randomBits } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import { batchOfSize, codecs, makeBatch, microtasks } from "../../../support/log_harness.ts";

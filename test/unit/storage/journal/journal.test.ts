@@ -3,14 +3,14 @@
  * Power cuts: journal_crash.test.ts.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import type { DiskPoint } from "../../../../engine/io/disk_simulated_point.ts";
-import { JOURNAL_DIRECTORY } from "../../../../engine/log/directory_names.ts";
-import type { JournalSettings } from "../../../../engine/log/journal/journal.ts";
-import { replayJournal } from "../../../../engine/log/journal/journal_replay.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { DiskFault } from "../../../../engine/model/errors.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { DiskPoint } from "../../../../engine/io/simulated/disk_simulated_point.ts";
+import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
+import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
+import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { EAGER_JOURNAL, appended, batchOfSize, makeBatch, microtasks, outcomeOf, readValues } from "../../../support/log_harness.ts";

@@ -3,14 +3,14 @@
  * appended, or read back. And nobody's bytes are left out of a block, whenever they come.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { JOURNAL_DIRECTORY } from "../../../../engine/log/directory_names.ts";
-import { replayJournal } from "../../../../engine/log/journal/journal_replay.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
-import { totalBytes } from "../../../../engine/log/pieces.ts";
-import { STAGE_BYTES_MAX } from "../../../../engine/log/stage_pool.ts";
-import type { Syncer } from "../../../../engine/log/syncer.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
+import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
+import { totalBytes } from "../../../../engine/storage/segment/pieces.ts";
+import { STAGE_BYTES_MAX } from "../../../../engine/storage/segment/stage_pool.ts";
+import type { Syncer } from "../../../../engine/storage/segment/syncer.ts";
 import { randomBits } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";

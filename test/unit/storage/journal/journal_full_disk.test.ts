@@ -3,10 +3,10 @@
  * goes. What was acknowledged is there, before that moment and after it, and nothing twice or out of order.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { DiskFault } from "../../../../engine/model/errors.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { enumerateFaults, randomBits } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";

@@ -3,17 +3,17 @@
  * a cut that came before it.
  */
 import { describe, expect, test } from "bun:test";
-import { METADATA_TOPIC_ID } from "../../../../engine/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import { JOURNAL_DIRECTORY } from "../../../../engine/log/directory_names.ts";
-import { GroupCommit, WriteGroup } from "../../../../engine/log/group_commit.ts";
-import { Journal } from "../../../../engine/log/journal/journal.ts";
-import { replayJournal } from "../../../../engine/log/journal/journal_replay.ts";
-import { synced } from "../../../../engine/log/syncer.ts";
-import type { JournalNote, JournaledLog, Reached, Syncer } from "../../../../engine/log/syncer.ts";
-import { DiskFault } from "../../../../engine/model/errors.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
+import { METADATA_TOPIC_ID } from "../../../../engine/core/base/uuid.ts";
+import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
+import { GroupCommit, WriteGroup } from "../../../../engine/storage/log/group_commit.ts";
+import { Journal } from "../../../../engine/storage/journal/journal.ts";
+import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
+import { synced } from "../../../../engine/storage/segment/syncer.ts";
+import type { JournalNote, JournaledLog, Reached, Syncer } from "../../../../engine/storage/segment/syncer.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import {
   EAGER_JOURNAL,

@@ -1,13 +1,13 @@
 /** What a leader refuses, with which code, in which order; and what it rewrites. */
 import { describe, expect, test } from "bun:test";
-import { readInt64, writeInt16, writeInt32, writeInt64 } from "../../../../engine/base/int64.ts";
-import { UNPACKED_BYTES_MAX } from "../../../../engine/log/batch_preparation.ts";
-import type { AppendResult, AppendSource } from "../../../../engine/log/append_result.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
-import { Partition } from "../../../../engine/partition/partition.ts";
+import { readInt64, writeInt16, writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";
+import { UNPACKED_BYTES_MAX } from "../../../../engine/storage/log/batch_preparation.ts";
+import type { AppendResult, AppendSource } from "../../../../engine/storage/log/append_result.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
+import { Partition } from "../../../../engine/storage/partition/partition.ts";
 import {
   NOW,
   append,

@@ -1,10 +1,10 @@
 /** The fields of a batch that no checksum covers, damaged where a recovery reads. */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { recoverySummary } from "../../../../engine/log/recovery_summary.ts";
-import { batchesIn } from "../../../../engine/model/batch_run.ts";
-import { BATCH_LENGTH_AT, MAGIC_AT } from "../../../../engine/model/record_batch.ts";
-import { METADATA_TOPIC_NAME } from "../../../../engine/model/topic_name.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { recoverySummary } from "../../../../engine/storage/directory/recovery_summary.ts";
+import { batchesIn } from "../../../../engine/core/model/batch_run.ts";
+import { BATCH_LENGTH_AT, MAGIC_AT } from "../../../../engine/core/model/record_batch.ts";
+import { METADATA_TOPIC_NAME } from "../../../../engine/core/model/topic_name.ts";
 import { LOG_DIR, appended, logProblems, makeBatch, openLog, readBytes } from "../../../support/log_harness.ts";
 
 const BITS = Array.from({ length: 32 }, (_, bit) => bit);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { EpochHistory } from "../../../../engine/log/epoch_history.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
+import { EpochHistory } from "../../../../engine/storage/log/epoch_history.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 
 const entry = (epoch: number, startOffset: number) =>
   ({ epoch: epoch as LeaderEpoch, startOffset: startOffset as Offset });

@@ -3,9 +3,9 @@
  * by hand, so that "before" and "after" are facts.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import type { DiskPoint, PointOutcome } from "../../../../engine/io/disk_simulated_point.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { DiskPoint, PointOutcome } from "../../../../engine/io/simulated/disk_simulated_point.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import {
   append,
   appended,

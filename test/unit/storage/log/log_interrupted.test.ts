@@ -1,7 +1,7 @@
 /** What must still be there when something goes wrong just before the next write, or just after a roll. */
 import { expect, test } from "bun:test";
-import { TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
+import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { append, appended, batchOfSize, makeBatch, marker, microtasks, openLog, readBatches } from "../../../support/log_harness.ts";
 import type { OpenedLog } from "../../../support/log_harness.ts";
 

@@ -1,11 +1,11 @@
 /** Reading: by offset within bounds, by time to the record, aborted transactions. */
 import { describe, expect, spyOn, test } from "bun:test";
-import { writeInt64, writeInt32 } from "../../../../engine/base/int64.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
-import { isOutOfRange } from "../../../../engine/log/read_plan.ts";
+import { writeInt64, writeInt32 } from "../../../../engine/core/base/int64.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
+import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";
 import {
   LOG_DIR,
   NOW,

@@ -8,21 +8,21 @@
  */
 import { describe, expect, test } from "bun:test";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import type { DiskPoint, DiskPointKind, PointOutcome } from "../../../../engine/io/disk_simulated_point.ts";
-import { replayJournal } from "../../../../engine/log/journal/journal_replay.ts";
-import type { Log } from "../../../../engine/log/log.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { DiskPoint, DiskPointKind, PointOutcome } from "../../../../engine/io/simulated/disk_simulated_point.ts";
+import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
 import {
   PARTITION_METADATA_FILE,
   formatPartitionMetadata,
   parsePartitionMetadata,
-} from "../../../../engine/log/partition_metadata.ts";
-import { AbortedProducers } from "../../../../engine/model/aborted_producers.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import { DiskFault } from "../../../../engine/model/errors.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import { TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
+} from "../../../../engine/storage/log/partition_metadata.ts";
+import { AbortedProducers } from "../../../../engine/core/model/aborted_producers.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import { Chance } from "../../../support/chance.ts";
 import { crashVariants } from "../../../support/crash_states.ts";
 import {

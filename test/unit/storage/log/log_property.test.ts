@@ -4,10 +4,10 @@
  * readers can see is compared. A failure prints its seed.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { crashVariants, randomBits } from "../../../support/crash_states.ts";
 import {
   appended,

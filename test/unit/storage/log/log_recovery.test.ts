@@ -1,11 +1,11 @@
 /** Opening what a stop, clean or not, left behind: tails, indexes, interrupted deletions and compactions. */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
-import { writeInt32, writeInt64 } from "../../../../engine/base/int64.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
+import { writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
 import { crashVariants, enumerateCrashes } from "../../../support/crash_states.ts";
 import {
   LOG_DIR,

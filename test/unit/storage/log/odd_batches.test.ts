@@ -3,12 +3,12 @@
  * Apache Kafka by test/external/foreign/kafka/odd_batches.check.ts.
  */
 import { describe, expect, test } from "bun:test";
-import { Codec } from "../../../../engine/model/compression.ts";
-import type { CodecName } from "../../../../engine/model/compression.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { TimestampMs } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
-import { Partition } from "../../../../engine/partition/partition.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import type { CodecName } from "../../../../engine/core/model/compression.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
+import { Partition } from "../../../../engine/storage/partition/partition.ts";
 import { crc32c, openLog, readBatches, verifyAfterEach } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 import { BASE_TIME, ODD_BATCHES, oddBatch } from "../../../support/odd_batches.ts";

@@ -3,7 +3,7 @@
  * broker stopped, nor by the one that took over, and came back: all that may be in flight are known.
  */
 import { expect, test } from "bun:test";
-import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
+import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { append, codecs, makeBatch, noRandom, NOW, openLog, simulatedDisk } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 

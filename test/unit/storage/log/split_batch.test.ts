@@ -1,14 +1,14 @@
 /** Batches that unpack to more than is looked at in one piece: as several they say the same, and are compacted. */
 import { expect, test } from "bun:test";
-import { INT64_MAX } from "../../../../engine/base/int64.ts";
-import { NativeCodecs } from "../../../../engine/io/compression.ts";
-import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
-import { splitBatch } from "../../../../engine/log/split_batch.ts";
-import { batchesIn, recordsOfBatch } from "../../../../engine/model/batch_run.ts";
-import { Codec } from "../../../../engine/model/compression.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
-import type { RecordInput } from "../../../../engine/model/records.ts";
+import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
+import { NativeCodecs } from "../../../../engine/io/codecs/compression.ts";
+import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
+import { splitBatch } from "../../../../engine/storage/log/split_batch.ts";
+import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
+import { Codec } from "../../../../engine/core/model/compression.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
+import type { RecordInput } from "../../../../engine/core/model/records.ts";
 import { clean, readSeen } from "../../../support/clean_harness.ts";
 import {
   DATA_DIR, NOW, appended, codecs, crc32c, logProblems, makeBatch, noRandom, openLog, simulatedDisk,

@@ -1,8 +1,8 @@
 /** What a leader makes of its followers' fetches: the high watermark, and who is in sync. */
 import { describe, expect, test } from "bun:test";
-import type { MonotonicMs, Offset } from "../../../../engine/model/offsets.ts";
-import { Leadership } from "../../../../engine/partition/leadership.ts";
-import type { LeadershipOptions } from "../../../../engine/partition/leadership.ts";
+import type { MonotonicMs, Offset } from "../../../../engine/core/model/offsets.ts";
+import { Leadership } from "../../../../engine/storage/partition/leadership.ts";
+import type { LeadershipOptions } from "../../../../engine/storage/partition/leadership.ts";
 
 const LAG = 30_000;
 const ends = (written: number, nowMs = 0, durable = written) =>

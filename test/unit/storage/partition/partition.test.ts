@@ -1,12 +1,12 @@
 /** A log with leader epoch, high watermark and waiters; and parked fetches, case by case. */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
-import * as batch from "../../../../engine/model/record_batch.ts";
-import { ANSWER_NOW, parkFetch } from "../../../../engine/partition/fetch_wait.ts";
-import { Partition } from "../../../../engine/partition/partition.ts";
-import { PartitionTable } from "../../../../engine/partition/partition_table.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../engine/core/model/record_batch.ts";
+import { ANSWER_NOW, parkFetch } from "../../../../engine/storage/partition/fetch_wait.ts";
+import { Partition } from "../../../../engine/storage/partition/partition.ts";
+import { PartitionTable } from "../../../../engine/storage/partition/partition_table.ts";
 import { makeBatch, marker, microtasks, openLog, verifyAfterEach } from "../../../support/log_harness.ts";
 
 verifyAfterEach();

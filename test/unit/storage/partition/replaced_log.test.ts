@@ -1,8 +1,8 @@
 /** A follower's log is cut, which takes a while; meanwhile its node may become the leader. */
 import { expect, test } from "bun:test";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
-import { Partition } from "../../../../engine/partition/partition.ts";
-import type { LeadingOptions } from "../../../../engine/partition/partition.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import { Partition } from "../../../../engine/storage/partition/partition.ts";
+import type { LeadingOptions } from "../../../../engine/storage/partition/partition.ts";
 import { append, makeBatch, openLog, verifyAfterEach } from "../../../support/log_harness.ts";
 
 verifyAfterEach();

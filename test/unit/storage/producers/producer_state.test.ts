@@ -1,12 +1,12 @@
 /** Idempotent producers and transactions: Kafka's rules, as a table of stories. */
 import { describe, expect, test } from "bun:test";
-import { decrementSequence, incrementSequence } from "../../../../engine/log/producer_entry.ts";
-import { ProducerState } from "../../../../engine/log/producer_state.ts";
-import type { ProducerBatch } from "../../../../engine/log/producer_state.ts";
-import { ErrorCode } from "../../../../engine/model/error_code.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
-import { ONGOING_ONLY, VerificationGuard, WHATEVER_IS_HELD } from "../../../../engine/log/verification.ts";
-import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
+import { decrementSequence, incrementSequence } from "../../../../engine/storage/producers/producer_entry.ts";
+import { ProducerState } from "../../../../engine/storage/producers/producer_state.ts";
+import type { ProducerBatch } from "../../../../engine/storage/producers/producer_state.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import { ONGOING_ONLY, VerificationGuard, WHATEVER_IS_HELD } from "../../../../engine/storage/segment/verification.ts";
+import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 
 const MAX = 2 ** 31 - 1;
 const DAY = 86_400_000;

@@ -1,10 +1,10 @@
 /** Replicas repair each other: what is written, what is refused, and what a crash in between leaves. */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/log/check/check.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
-import { BATCH_LENGTH_AT, MAGIC_AT, RECORDS_AT, TRANSACTIONAL_BIT } from "../../../../engine/model/record_batch.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { BATCH_LENGTH_AT, MAGIC_AT, RECORDS_AT, TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import { readSeen } from "../../../support/clean_harness.ts";
 import { crashVariants } from "../../../support/crash_states.ts";
 import { DATA } from "../../../support/directory_harness.ts";

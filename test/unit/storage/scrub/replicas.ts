@@ -1,21 +1,21 @@
 /** Data directories with one partition each, on one simulated clock, that repair each other. */
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { SimulatedClock, SimulatedTime } from "../../../../engine/io/time_simulated.ts";
-import { CLEANER_SETTINGS_DEFAULTS } from "../../../../engine/log/clean/log_cleaner.ts";
-import { DIRECTORY_SETTINGS_DEFAULTS } from "../../../../engine/log/directory_upkeep.ts";
-import type { Log } from "../../../../engine/log/log.ts";
-import { LogDirectory } from "../../../../engine/log/log_directory.ts";
-import { createLogEnvironment } from "../../../../engine/log/log_environment.ts";
-import type { Copy, CopySource } from "../../../../engine/log/scrub/copy_stream.ts";
-import { KafkaError } from "../../../../engine/model/errors.ts";
-import { LOG_CONFIG_DEFAULTS } from "../../../../engine/model/log_config.ts";
-import type { LogConfig } from "../../../../engine/model/log_config.ts";
-import type { Offset } from "../../../../engine/model/offsets.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedClock, SimulatedTime } from "../../../../engine/io/simulated/time_simulated.ts";
+import { CLEANER_SETTINGS_DEFAULTS } from "../../../../engine/storage/cleaner/log_cleaner.ts";
+import { DIRECTORY_SETTINGS_DEFAULTS } from "../../../../engine/storage/directory/directory_upkeep.ts";
+import type { Log } from "../../../../engine/storage/log/log.ts";
+import { LogDirectory } from "../../../../engine/storage/directory/log_directory.ts";
+import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
+import type { Copy, CopySource } from "../../../../engine/storage/scrub/copy_stream.ts";
+import { KafkaError } from "../../../../engine/core/model/errors.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
+import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { DATA, RecordingLogger, formattedDisk } from "../../../support/directory_harness.ts";
 import { NOW, TOPIC_ID, appended, codecs, noRandom, readBytes } from "../../../support/log_harness.ts";
-import { HeaderScanner } from "../../../../engine/log/header_scanner.ts";
-import { positionOf } from "../../../../engine/log/segment_lookup.ts";
-import { floorIndex } from "../../../../engine/log/read_planner.ts";
+import { HeaderScanner } from "../../../../engine/storage/segment/header_scanner.ts";
+import { positionOf } from "../../../../engine/storage/segment/segment_lookup.ts";
+import { floorIndex } from "../../../../engine/storage/log/read_planner.ts";
 
 const NEVER_MS = 1e12;
 const WAIT_MS_MAX = 600_000;

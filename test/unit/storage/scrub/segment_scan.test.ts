@@ -1,13 +1,13 @@
 /** The scan of one segment: it finds every damage, and names no more than the batches that are lost. */
 import { expect, test } from "bun:test";
-import type { DamagedRange } from "../../../../engine/log/scrub/damage.ts";
-import { targetAt } from "../../../../engine/log/scrub/scrub_targets.ts";
-import { SCAN_CHUNK_BYTES, scanSegment } from "../../../../engine/log/scrub/segment_scan.ts";
-import type { ReadBytes } from "../../../../engine/log/scrub/segment_scan.ts";
-import { parsePartitionDirectory } from "../../../../engine/log/directory_names.ts";
-import { DiskFault } from "../../../../engine/model/errors.ts";
-import type { LeaderEpoch, Offset } from "../../../../engine/model/offsets.ts";
-import { stampBatch } from "../../../../engine/model/record_batch.ts";
+import type { DamagedRange } from "../../../../engine/storage/log/damage.ts";
+import { targetAt } from "../../../../engine/storage/scrub/scrub_targets.ts";
+import { SCAN_CHUNK_BYTES, scanSegment } from "../../../../engine/storage/scrub/segment_scan.ts";
+import type { ReadBytes } from "../../../../engine/storage/scrub/segment_scan.ts";
+import { parsePartitionDirectory } from "../../../../engine/storage/log/directory_names.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
+import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import { stampBatch } from "../../../../engine/core/model/record_batch.ts";
 import { diskOf, goldenFiles } from "../../../support/golden_disk.ts";
 import { batchOfSize, makeBatch, native } from "../../../support/log_harness.ts";
 

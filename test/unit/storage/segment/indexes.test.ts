@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { GrowingBytes } from "../../../../engine/log/growing_bytes.ts";
-import { IndexCache } from "../../../../engine/log/index_cache.ts";
-import { ActiveOffsetIndex, entryPosition, findOffsetEntry, offsetAtPosition } from "../../../../engine/log/offset_index.ts";
-import { ActiveTimeIndex, findTimeEntry } from "../../../../engine/log/time_index.ts";
-import { collectAborted, encodeTxnEntry, txnIndexInvalidReason } from "../../../../engine/log/txn_index.ts";
-import type { AbortedTransaction } from "../../../../engine/log/txn_index.ts";
-import type { Offset, TimestampMs } from "../../../../engine/model/offsets.ts";
+import { GrowingBytes } from "../../../../engine/storage/segment/growing_bytes.ts";
+import { IndexCache } from "../../../../engine/storage/segment/index_cache.ts";
+import { ActiveOffsetIndex, entryPosition, findOffsetEntry, offsetAtPosition } from "../../../../engine/storage/segment/offset_index.ts";
+import { ActiveTimeIndex, findTimeEntry } from "../../../../engine/storage/segment/time_index.ts";
+import { collectAborted, encodeTxnEntry, txnIndexInvalidReason } from "../../../../engine/storage/segment/txn_index.ts";
+import type { AbortedTransaction } from "../../../../engine/storage/segment/txn_index.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
 
 const NOTHING = new Uint8Array(0);

@@ -1,8 +1,8 @@
 /** Room behind the batches: the policy by itself, then what a log asks of its file. */
 import { describe, expect, test } from "bun:test";
 import type { DiskFile, Reservation } from "../../../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../../../engine/io/disk_simulated.ts";
-import { RoomAhead } from "../../../../engine/log/room_ahead.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { RoomAhead } from "../../../../engine/storage/segment/room_ahead.ts";
 import { appended, batchOfSize, openLog, simulatedDisk, verifyAfterEach } from "../../../support/log_harness.ts";
 
 verifyAfterEach();

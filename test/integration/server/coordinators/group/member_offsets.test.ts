@@ -1,9 +1,9 @@
 /** Offsets of a group that has members: who may commit, what may be forgotten, and that a commit is a sign of life. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
-import { GroupCoordinator } from "../../../../../engine/group/group_coordinator.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
+import { GroupCoordinator } from "../../../../../engine/server/coordinators/group/group_coordinator.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { NOW, codecs, simulatedDisk } from "../../../../support/log_harness.ts";
 import { CountingRandom, TickingClock, createTopics, openStore, topic } from "../../../../support/store_harness.ts";
 

@@ -1,11 +1,11 @@
 /** Committed offsets over the wire: what is accepted, told, forgotten, and found after a restart. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
-import type { Client } from "../../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../../../../../engine/wire/api/08_offset_commit.ts";
-import { offsetFetchRequest, offsetFetchResponse } from "../../../../../engine/wire/api/09_offset_fetch.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../../engine/wire/api/10_find_coordinator.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../../../../../engine/core/wire/api/08_offset_commit.ts";
+import { offsetFetchRequest, offsetFetchResponse } from "../../../../../engine/core/wire/api/09_offset_fetch.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../../engine/core/wire/api/10_find_coordinator.ts";
 import { startTestBroker, until } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import {

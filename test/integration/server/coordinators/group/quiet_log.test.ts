@@ -4,7 +4,7 @@ import { LineLogger } from "../../../../../engine/io/logger.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../../../../../engine/wire/api/68_consumer_group_heartbeat.ts";
+} from "../../../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import { startTestBroker, until } from "../../../../support/broker/harness.ts";
 import { LeapingClock } from "../../../../support/leaping_clock.ts";
 import { createTopic, findGroup } from "../../../../support/group/wire_groups.ts";

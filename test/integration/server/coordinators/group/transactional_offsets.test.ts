@@ -1,12 +1,12 @@
 /** Offsets that are committed with a transaction, over the wire: by older clients, and by transaction.version 2. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { Client } from "../../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../../engine/wire/api/10_find_coordinator.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../../../../engine/wire/api/22_init_producer_id.ts";
-import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../../../engine/wire/api/25_add_offsets_to_txn.ts";
-import { endTxnRequest, endTxnResponse } from "../../../../../engine/wire/api/26_end_txn.ts";
-import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../../../engine/wire/api/28_txn_offset_commit.ts";
+import type { Client } from "../../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../../engine/core/wire/api/10_find_coordinator.ts";
+import { initProducerIdRequest, initProducerIdResponse } from "../../../../../engine/core/wire/api/22_init_producer_id.ts";
+import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../../../engine/core/wire/api/25_add_offsets_to_txn.ts";
+import { endTxnRequest, endTxnResponse } from "../../../../../engine/core/wire/api/26_end_txn.ts";
+import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../../../engine/core/wire/api/28_txn_offset_commit.ts";
 import { startTestBroker, until } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import { commit, createTopic, deleteGroup, deleteOffsets, fetch, findGroup } from "../../../../support/group/wire_groups.ts";

@@ -1,7 +1,7 @@
 /** What a share group may be configured with changes what its members are told and given. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import type { Uuid } from "../../../../../engine/base/uuid.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
+import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { batchOf, startTestBroker } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import { createTopic } from "../../../../support/group/wire_groups.ts";

@@ -1,25 +1,25 @@
 /** Share groups as an administrator sees them: listed, described, moved, deleted; and topics that come and go. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import type { Uuid } from "../../../../../engine/base/uuid.ts";
-import type { Client } from "../../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import { joinGroupRequest, joinGroupResponse } from "../../../../../engine/wire/api/11_join_group.ts";
-import { listGroupsRequest, listGroupsResponse } from "../../../../../engine/wire/api/16_list_groups.ts";
-import { createPartitionsRequest, createPartitionsResponse } from "../../../../../engine/wire/api/37_create_partitions.ts";
-import { deleteGroupsRequest, deleteGroupsResponse } from "../../../../../engine/wire/api/42_delete_groups.ts";
-import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../../engine/wire/api/77_share_group_describe.ts";
+import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
+import type { Client } from "../../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import { joinGroupRequest, joinGroupResponse } from "../../../../../engine/core/wire/api/11_join_group.ts";
+import { listGroupsRequest, listGroupsResponse } from "../../../../../engine/core/wire/api/16_list_groups.ts";
+import { createPartitionsRequest, createPartitionsResponse } from "../../../../../engine/core/wire/api/37_create_partitions.ts";
+import { deleteGroupsRequest, deleteGroupsResponse } from "../../../../../engine/core/wire/api/42_delete_groups.ts";
+import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../../engine/core/wire/api/77_share_group_describe.ts";
 import {
   describeShareGroupOffsetsRequest,
   describeShareGroupOffsetsResponse,
-} from "../../../../../engine/wire/api/90_describe_share_group_offsets.ts";
+} from "../../../../../engine/core/wire/api/90_describe_share_group_offsets.ts";
 import {
   alterShareGroupOffsetsRequest,
   alterShareGroupOffsetsResponse,
-} from "../../../../../engine/wire/api/91_alter_share_group_offsets.ts";
+} from "../../../../../engine/core/wire/api/91_alter_share_group_offsets.ts";
 import {
   deleteShareGroupOffsetsRequest,
   deleteShareGroupOffsetsResponse,
-} from "../../../../../engine/wire/api/92_delete_share_group_offsets.ts";
+} from "../../../../../engine/core/wire/api/92_delete_share_group_offsets.ts";
 import { batchOf, startTestBroker, until } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import { commit, createTopic, deleteTopic } from "../../../../support/group/wire_groups.ts";

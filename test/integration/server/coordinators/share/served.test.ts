@@ -1,9 +1,9 @@
 /** Share groups over a real broker: members join, acquire, acknowledge; what is kept over a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import type { Uuid } from "../../../../../engine/base/uuid.ts";
-import { Codec } from "../../../../../engine/model/compression.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import type { Offset } from "../../../../../engine/model/offsets.ts";
+import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
+import { Codec } from "../../../../../engine/core/model/compression.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../../../engine/core/model/offsets.ts";
 import { batchOf, startTestBroker, until } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import { createTopic } from "../../../../support/group/wire_groups.ts";
@@ -29,7 +29,7 @@ async function start(dir?: string): Promise<void> {
 
 async function configure(group: string, configs: readonly { name: string; value: string }[]): Promise<void> {
   const { incrementalAlterConfigsRequest: request, incrementalAlterConfigsResponse: response } =
-    await import("../../../../../engine/wire/api/44_incremental_alter_configs.ts");
+    await import("../../../../../engine/core/wire/api/44_incremental_alter_configs.ts");
   const client = await running.connect();
   const changes = configs.map((config) => ({ ...config, configOperation: 0 }));
   const answer = await client.call({ request, response }, {

@@ -1,5 +1,5 @@
 /** Error codes of what administrators ask: replicas, quotas, credentials, tokens, the quorum, features. */
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
 import { onFailingDisk } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";
 

@@ -1,5 +1,5 @@
 /** Error codes of groups of the consumer protocol (KIP-848), and of offsets committed and fetched in them. */
-import { uuidFromBytes } from "../../../../../engine/base/uuid.ts";
+import { uuidFromBytes } from "../../../../../engine/core/base/uuid.ts";
 import { elsewhere } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";
 

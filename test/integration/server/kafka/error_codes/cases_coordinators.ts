@@ -2,10 +2,10 @@
  * What every request to a coordinator may be answered: its topic does not exist yet, its partition cannot be
  * read, or is being read.
  */
-import type { Uuid } from "../../../../../engine/base/uuid.ts";
+import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
 import type { Cancel } from "../../../../../engine/io/clock.ts";
 import { SystemClock } from "../../../../../engine/io/clock.ts";
-import { SimulatedDisk } from "../../../../../engine/io/disk_simulated.ts";
+import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
 import { native } from "../../../../support/broker/harness.ts";
 import { World, elsewhere } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value } from "../../../../support/broker/error_codes/world.ts";

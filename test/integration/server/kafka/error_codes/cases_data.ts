@@ -1,7 +1,7 @@
 /** Error codes of Produce, Fetch, ListOffsets, OffsetForLeaderEpoch, DeleteRecords, DescribeProducers. */
-import { uuidFromBytes } from "../../../../../engine/base/uuid.ts";
-import { SimulatedDisk } from "../../../../../engine/io/disk_simulated.ts";
-import { Codec } from "../../../../../engine/model/compression.ts";
+import { uuidFromBytes } from "../../../../../engine/core/base/uuid.ts";
+import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import { Codec } from "../../../../../engine/core/model/compression.ts";
 import { batchOf, native } from "../../../../support/broker/harness.ts";
 import { elsewhere, onFailingDisk } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";

@@ -1,6 +1,6 @@
 /** Error codes of the classic group protocol, of offsets and of what describes and deletes groups. */
-import type { Client } from "../../../../../engine/client/client.ts";
-import { uuidFromBytes } from "../../../../../engine/base/uuid.ts";
+import type { Client } from "../../../../../engine/cluster/client/client.ts";
+import { uuidFromBytes } from "../../../../../engine/core/base/uuid.ts";
 import { elsewhere } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";
 

@@ -1,5 +1,5 @@
 /** Error codes of Metadata, ApiVersions and of the APIs for topics, configs and access control. */
-import { uuidFromBytes } from "../../../../../engine/base/uuid.ts";
+import { uuidFromBytes } from "../../../../../engine/core/base/uuid.ts";
 import { elsewhere } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";
 

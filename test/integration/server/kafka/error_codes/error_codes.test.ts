@@ -3,7 +3,7 @@
  * that deserves it, or listed with the reason why one node never answers it.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { SERVED_APIS } from "../../../../../engine/broker/apis.ts";
+import { SERVED_APIS } from "../../../../../engine/server/kafka/apis.ts";
 import { ADMIN_CASES, ADMIN_UNREACHABLE } from "./cases_admin.ts";
 import { CONSUMER_CASES, CONSUMER_UNREACHABLE } from "./cases_consumers.ts";
 import { COORDINATOR_CASES, COORDINATOR_UNREACHABLE } from "./cases_coordinators.ts";

@@ -1,6 +1,6 @@
 /** Topic configs whose effect shows in what a broker takes, and how it stores it. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { World } from "../../../../support/broker/error_codes/world.ts";
 import type { Value } from "../../../../support/broker/error_codes/world.ts";
 import { batchOf } from "../../../../support/broker/harness.ts";

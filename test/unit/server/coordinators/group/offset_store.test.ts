@@ -1,23 +1,23 @@
 /** The offsets of groups as values: transactions, tombstones, expiry, and the rules of a commit. */
 import { describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
-import type { Uuid } from "../../../../../engine/base/uuid.ts";
-import type { StateRecord } from "../../../../../engine/coordinator/state_machine.ts";
-import type { CommittedOffset, NewOffset } from "../../../../../engine/group/committed_offset.ts";
-import { offsetOfLegacyRecord, offsetOfRecord, offsetRecord } from "../../../../../engine/group/committed_offset.ts";
-import type { Group, OffsetCommitClaim, PartitionJudge } from "../../../../../engine/group/group.ts";
-import { groupRecord, parseGroupRecord } from "../../../../../engine/group/group_records.ts";
-import { planOffsetCommit } from "../../../../../engine/group/offset_commit.ts";
-import type { OffsetCommit } from "../../../../../engine/group/offset_commit.ts";
-import { fetchOffsets } from "../../../../../engine/group/offset_fetch.ts";
-import { OffsetStore } from "../../../../../engine/group/offset_store.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
+import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
+import type { StateRecord } from "../../../../../engine/server/coordinators/runtime/state_machine.ts";
+import type { CommittedOffset, NewOffset } from "../../../../../engine/server/coordinators/group/committed_offset.ts";
+import { offsetOfLegacyRecord, offsetOfRecord, offsetRecord } from "../../../../../engine/server/coordinators/group/committed_offset.ts";
+import type { Group, OffsetCommitClaim, PartitionJudge } from "../../../../../engine/server/coordinators/group/group.ts";
+import { groupRecord, parseGroupRecord } from "../../../../../engine/server/coordinators/group/group_records.ts";
+import { planOffsetCommit } from "../../../../../engine/server/coordinators/group/offset_commit.ts";
+import type { OffsetCommit } from "../../../../../engine/server/coordinators/group/offset_commit.ts";
+import { fetchOffsets } from "../../../../../engine/server/coordinators/group/offset_fetch.ts";
+import { OffsetStore } from "../../../../../engine/server/coordinators/group/offset_store.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import {
   legacyOffsetCommitKey,
   legacyOffsetCommitValue,
   offsetCommitKey,
   offsetCommitValue,
-} from "../../../../../engine/wire/records/group_records.ts";
+} from "../../../../../engine/core/wire/records/group_records.ts";
 
 const ID = "AAAAAAAAAAAAAAAAAAAABw" as Uuid;
 const OTHER_ID = "AAAAAAAAAAAAAAAAAAAACA" as Uuid;

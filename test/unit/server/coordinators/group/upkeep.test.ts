@@ -1,10 +1,10 @@
 /** What a group coordinator does by itself: offsets expire, deleted topics take theirs along. */
 import { expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
-import { GroupCoordinator } from "../../../../../engine/group/group_coordinator.ts";
-import type { SimulatedDisk } from "../../../../../engine/io/disk_simulated.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import { plainBatch } from "../../../../../engine/model/records.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
+import { GroupCoordinator } from "../../../../../engine/server/coordinators/group/group_coordinator.ts";
+import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import { plainBatch } from "../../../../../engine/core/model/records.ts";
 import { NOW, codecs, crc32c, simulatedDisk } from "../../../../support/log_harness.ts";
 import {
   CountingRandom,

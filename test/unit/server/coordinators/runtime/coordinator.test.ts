@@ -1,14 +1,14 @@
 /** Shards of an internal topic: what is written is replayed, durable, found again, and gone when it failed. */
 import { describe, expect, test } from "bun:test";
-import type { Coordinator } from "../../../../../engine/coordinator/coordinator.ts";
-import type { SimulatedDisk } from "../../../../../engine/io/disk_simulated.ts";
-import { Codec } from "../../../../../engine/model/compression.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../engine/model/errors.ts";
-import type { TimestampMs } from "../../../../../engine/model/offsets.ts";
-import { encodeRecords, sealBatch } from "../../../../../engine/model/records.ts";
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
-import type { Store } from "../../../../../engine/store/store.ts";
+import type { Coordinator } from "../../../../../engine/server/coordinators/runtime/coordinator.ts";
+import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import { Codec } from "../../../../../engine/core/model/compression.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../engine/core/model/errors.ts";
+import type { TimestampMs } from "../../../../../engine/core/model/offsets.ts";
+import { encodeRecords, sealBatch } from "../../../../../engine/core/model/records.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
+import type { Store } from "../../../../../engine/cluster/store/store.ts";
 import { oldMessage, oldWrapper } from "../../../../support/legacy_messages.ts";
 import { NOW, codecs, crc32c, simulatedDisk } from "../../../../support/log_harness.ts";
 import { RecordingLogger, TickingClock, afterKill, openStore } from "../../../../support/store_harness.ts";

@@ -1,13 +1,13 @@
 /** A coordinator over a toy state, on a simulated disk: keys and values, those of transactions held back. */
-import { Coordinator } from "../../../../../engine/coordinator/coordinator.ts";
-import type { InternalTopic } from "../../../../../engine/coordinator/internal_topic.ts";
-import type { Shard } from "../../../../../engine/coordinator/shard.ts";
-import type { RecordContext, StateMachine, StateRecord } from "../../../../../engine/coordinator/state_machine.ts";
+import { Coordinator } from "../../../../../engine/server/coordinators/runtime/coordinator.ts";
+import type { InternalTopic } from "../../../../../engine/server/coordinators/runtime/internal_topic.ts";
+import type { Shard } from "../../../../../engine/server/coordinators/runtime/shard.ts";
+import type { RecordContext, StateMachine, StateRecord } from "../../../../../engine/server/coordinators/runtime/state_machine.ts";
 import type { Clock } from "../../../../../engine/io/clock.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
 import type { Logger } from "../../../../../engine/io/logger.ts";
-import type { Codec } from "../../../../../engine/model/compression.ts";
-import type { Store } from "../../../../../engine/store/store.ts";
+import type { Codec } from "../../../../../engine/core/model/compression.ts";
+import type { Store } from "../../../../../engine/cluster/store/store.ts";
 import { codecs } from "../../../../support/log_harness.ts";
 
 const toUtf8 = new TextEncoder();

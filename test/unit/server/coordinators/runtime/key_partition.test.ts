@@ -1,6 +1,6 @@
 /** The partition of a key is where Kafka looks for it. */
 import { expect, test } from "bun:test";
-import { partitionOfKey } from "../../../../../engine/coordinator/key_partition.ts";
+import { partitionOfKey } from "../../../../../engine/server/coordinators/runtime/key_partition.ts";
 
 test("the hash is Java's, its absolute value taken", () => {
   expect(partitionOfKey("", 50)).toBe(0);

@@ -1,7 +1,7 @@
 /** How many partitions an internal topic had, told from where its keys lie. */
 import { expect, test } from "bun:test";
-import { partitionOfKey } from "../../../../../engine/coordinator/key_partition.ts";
-import { partitionCountOf } from "../../../../../engine/coordinator/partition_count.ts";
+import { partitionOfKey } from "../../../../../engine/server/coordinators/runtime/key_partition.ts";
+import { partitionCountOf } from "../../../../../engine/server/coordinators/runtime/partition_count.ts";
 
 const placed = (count: number, names: readonly string[]) =>
   names.map((key) => ({ key, partition: partitionOfKey(key, count) }));

@@ -1,9 +1,9 @@
 /** The assignor of share groups, over random groups that change: everybody has a fair part, and keeps what he can. */
 import { expect, test } from "bun:test";
-import type { Uuid } from "../../../../../engine/base/uuid.ts";
-import { countPartitions } from "../../../../../engine/group/consumer/partitions.ts";
-import type { Partitions } from "../../../../../engine/group/consumer/partitions.ts";
-import { assignSimple } from "../../../../../engine/group/share/assign_simple.ts";
+import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
+import { countPartitions } from "../../../../../engine/server/coordinators/group/consumer/partitions.ts";
+import type { Partitions } from "../../../../../engine/server/coordinators/group/consumer/partitions.ts";
+import { assignSimple } from "../../../../../engine/server/coordinators/group/share/assign_simple.ts";
 import { numberedId } from "../../../../support/images.ts";
 import { Dice } from "../../../../support/wire/random_values.ts";
 

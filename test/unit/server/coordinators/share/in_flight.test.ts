@@ -1,8 +1,8 @@
 /** The window of a share group over one partition: single steps, and any steps against a model by offset. */
 import { describe, expect, test } from "bun:test";
-import type { MonotonicMs, Offset } from "../../../../../engine/model/offsets.ts";
-import { Acknowledgement, InFlight, RecordState } from "../../../../../engine/share/in_flight.ts";
-import type { AcknowledgedRange, OffsetRange } from "../../../../../engine/share/in_flight.ts";
+import type { MonotonicMs, Offset } from "../../../../../engine/core/model/offsets.ts";
+import { Acknowledgement, InFlight, RecordState } from "../../../../../engine/server/coordinators/share/in_flight.ts";
+import type { AcknowledgedRange, OffsetRange } from "../../../../../engine/server/coordinators/share/in_flight.ts";
 import { Dice } from "../../../../support/wire/random_values.ts";
 
 const LIMITS = { recordsMax: 20, deliveriesMax: 3 };

@@ -1,11 +1,11 @@
 /** A write that stood in a broken network reaches the share coordinator after later ones of the same leader. */
 import { expect, test } from "bun:test";
-import type { RecordContext, StateRecord } from "../../../../../engine/coordinator/state_machine.ts";
+import type { RecordContext, StateRecord } from "../../../../../engine/server/coordinators/runtime/state_machine.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
-import type { MetadataImage } from "../../../../../engine/metadata/image.ts";
-import type { Offset } from "../../../../../engine/model/offsets.ts";
-import { RecordState, type StoredSpan } from "../../../../../engine/share/in_flight.ts";
-import { ShareStateShard } from "../../../../../engine/share/share_state_shard.ts";
+import type { MetadataImage } from "../../../../../engine/cluster/metadata/image.ts";
+import type { Offset } from "../../../../../engine/core/model/offsets.ts";
+import { RecordState, type StoredSpan } from "../../../../../engine/server/coordinators/share/in_flight.ts";
+import { ShareStateShard } from "../../../../../engine/server/coordinators/share/share_state_shard.ts";
 import { NOW, TOPIC_ID } from "../../../../support/log_harness.ts";
 import { ManualClock } from "../../../../support/manual_clock.ts";
 

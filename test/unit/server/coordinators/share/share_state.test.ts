@@ -1,15 +1,15 @@
 /** What is stored of share partitions: how states meet, epochs that fence, snapshots, and the log cut below them. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { ZERO_UUID } from "../../../../../engine/base/uuid.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
+import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
-import type { Offset } from "../../../../../engine/model/offsets.ts";
-import type { RecordState, StoredSpan } from "../../../../../engine/share/in_flight.ts";
-import { ShareCoordinator, isRefusal } from "../../../../../engine/share/share_coordinator.ts";
-import { combineSpans } from "../../../../../engine/share/share_state.ts";
-import type { ShareKey } from "../../../../../engine/share/share_state.ts";
-import type { Refusal } from "../../../../../engine/share/share_state_shard.ts";
-import type { Store } from "../../../../../engine/store/store.ts";
+import type { Offset } from "../../../../../engine/core/model/offsets.ts";
+import type { RecordState, StoredSpan } from "../../../../../engine/server/coordinators/share/in_flight.ts";
+import { ShareCoordinator, isRefusal } from "../../../../../engine/server/coordinators/share/share_coordinator.ts";
+import { combineSpans } from "../../../../../engine/server/coordinators/share/share_state.ts";
+import type { ShareKey } from "../../../../../engine/server/coordinators/share/share_state.ts";
+import type { Refusal } from "../../../../../engine/server/coordinators/share/share_state_shard.ts";
+import type { Store } from "../../../../../engine/cluster/store/store.ts";
 import { NOW, codecs, simulatedDisk } from "../../../../support/log_harness.ts";
 import { TickingClock, createTopics, openStore, topic } from "../../../../support/store_harness.ts";
 import { Dice } from "../../../../support/wire/random_values.ts";

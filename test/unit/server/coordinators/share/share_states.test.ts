@@ -1,9 +1,9 @@
 /** Writes of a share partition whose coordinator is on its way to another broker. */
 import { expect, test } from "bun:test";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import type { Offset } from "../../../../../engine/model/offsets.ts";
-import type { ShareWrite } from "../../../../../engine/share/share_state_shard.ts";
-import { ShareStates } from "../../../../../engine/share/share_states.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../../../engine/core/model/offsets.ts";
+import type { ShareWrite } from "../../../../../engine/server/coordinators/share/share_state_shard.ts";
+import { ShareStates } from "../../../../../engine/server/coordinators/share/share_states.ts";
 import { numberedId } from "../../../../support/images.ts";
 import { NOW, microtasks } from "../../../../support/log_harness.ts";
 import { ManualClock } from "../../../../support/manual_clock.ts";

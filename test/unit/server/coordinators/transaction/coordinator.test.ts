@@ -1,7 +1,7 @@
 /** The coordinator with time and a disk that obey the test: timeouts, waiting, retries, expiry, old formats. */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode, errorName } from "../../../../../engine/model/error_code.ts";
-import { stateName } from "../../../../../engine/transaction/transaction_state.ts";
+import { ErrorCode, errorName } from "../../../../../engine/core/model/error_code.ts";
+import { stateName } from "../../../../../engine/server/coordinators/transaction/transaction_state.ts";
 import { committedValues } from "../../../../support/committed_view.ts";
 import { outcomeOf, simulatedDisk } from "../../../../support/log_harness.ts";
 import { afterKill, createTopics, topic } from "../../../../support/store_harness.ts";

@@ -1,9 +1,9 @@
 /** Ends of transactions over thousands of partitions. */
 import { expect, test } from "bun:test";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
-import { ErrorCode } from "../../../../../engine/model/error_code.ts";
-import type { Partition } from "../../../../../engine/partition/partition.ts";
-import { MARKER_RETRY_MS, writeMarkers } from "../../../../../engine/transaction/marker_writer.ts";
+import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import type { Partition } from "../../../../../engine/storage/partition/partition.ts";
+import { MARKER_RETRY_MS, writeMarkers } from "../../../../../engine/server/coordinators/transaction/marker_writer.ts";
 import { ManualClock } from "../../../../support/manual_clock.ts";
 
 const END = { producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, committed: true, transactionVersion: 0 };

@@ -1,13 +1,13 @@
 /** Records of `__transaction_state`: Kafka's own, byte for byte, and ours there and back. */
 import { describe, expect, test } from "bun:test";
-import { batchesIn } from "../../../../../engine/model/batch_run.ts";
-import type { TimestampMs } from "../../../../../engine/model/offsets.ts";
-import * as batch from "../../../../../engine/model/record_batch.ts";
-import { readRecords } from "../../../../../engine/model/records.ts";
-import { NO_PARTITIONS, newTransaction, withPartitions } from "../../../../../engine/transaction/transaction.ts";
-import type { Transaction } from "../../../../../engine/transaction/transaction.ts";
-import { parseTransactionRecord, tombstone, transactionRecord } from "../../../../../engine/transaction/transaction_records.ts";
-import { TransactionState, stateName } from "../../../../../engine/transaction/transaction_state.ts";
+import { batchesIn } from "../../../../../engine/core/model/batch_run.ts";
+import type { TimestampMs } from "../../../../../engine/core/model/offsets.ts";
+import * as batch from "../../../../../engine/core/model/record_batch.ts";
+import { readRecords } from "../../../../../engine/core/model/records.ts";
+import { NO_PARTITIONS, newTransaction, withPartitions } from "../../../../../engine/server/coordinators/transaction/transaction.ts";
+import type { Transaction } from "../../../../../engine/server/coordinators/transaction/transaction.ts";
+import { parseTransactionRecord, tombstone, transactionRecord } from "../../../../../engine/server/coordinators/transaction/transaction_records.ts";
+import { TransactionState, stateName } from "../../../../../engine/server/coordinators/transaction/transaction_state.ts";
 import { goldenFiles } from "../../../../support/golden_disk.ts";
 
 const hex = (bytes: Uint8Array | null) => bytes === null ? null : Buffer.from(bytes).toString("hex");

@@ -1,15 +1,15 @@
 /** Requests and states, as tables: what each pair comes to. */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode, errorName } from "../../../../../engine/model/error_code.ts";
-import type { TimestampMs } from "../../../../../engine/model/offsets.ts";
-import { NO_PARTITIONS, eachPartition, newTransaction, withPartitions } from "../../../../../engine/transaction/transaction.ts";
-import type { Transaction } from "../../../../../engine/transaction/transaction.ts";
+import { ErrorCode, errorName } from "../../../../../engine/core/model/error_code.ts";
+import type { TimestampMs } from "../../../../../engine/core/model/offsets.ts";
+import { NO_PARTITIONS, eachPartition, newTransaction, withPartitions } from "../../../../../engine/server/coordinators/transaction/transaction.ts";
+import type { Transaction } from "../../../../../engine/server/coordinators/transaction/transaction.ts";
 import {
   PREVIOUS_STATES,
   TransactionState,
   stateName,
   stateOfName,
-} from "../../../../../engine/transaction/transaction_state.ts";
+} from "../../../../../engine/server/coordinators/transaction/transaction_state.ts";
 import {
   complete,
   isExpired,
@@ -18,8 +18,8 @@ import {
   planFence,
   planInit,
   producerAfter,
-} from "../../../../../engine/transaction/transitions.ts";
-import type { Plan, Situation } from "../../../../../engine/transaction/transitions.ts";
+} from "../../../../../engine/server/coordinators/transaction/transitions.ts";
+import type { Plan, Situation } from "../../../../../engine/server/coordinators/transaction/transitions.ts";
 
 const { EMPTY, ONGOING, PREPARE_COMMIT, PREPARE_ABORT, COMPLETE_COMMIT, COMPLETE_ABORT } = TransactionState;
 const at = (ms: number) => ms as TimestampMs;

@@ -6,24 +6,24 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
-import type { Client } from "../../../../../../engine/client/client.ts";
-import { Client as WireClient } from "../../../../../../engine/client/client.ts";
-import { ErrorCode, errorName } from "../../../../../../engine/model/error_code.ts";
-import { joinGroupRequest, joinGroupResponse } from "../../../../../../engine/wire/api/11_join_group.ts";
-import { updateFeaturesRequest, updateFeaturesResponse } from "../../../../../../engine/wire/api/57_update_features.ts";
+import type { Client } from "../../../../../../engine/cluster/client/client.ts";
+import { Client as WireClient } from "../../../../../../engine/cluster/client/client.ts";
+import { ErrorCode, errorName } from "../../../../../../engine/core/model/error_code.ts";
+import { joinGroupRequest, joinGroupResponse } from "../../../../../../engine/core/wire/api/11_join_group.ts";
+import { updateFeaturesRequest, updateFeaturesResponse } from "../../../../../../engine/core/wire/api/57_update_features.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../../../../../../engine/wire/api/44_incremental_alter_configs.ts";
+} from "../../../../../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../../../../../../engine/wire/api/68_consumer_group_heartbeat.ts";
+} from "../../../../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import {
   consumerGroupDescribeRequest,
   consumerGroupDescribeResponse,
-} from "../../../../../../engine/wire/api/69_consumer_group_describe.ts";
-import type { InputOf } from "../../../../../../engine/wire/schema.ts";
+} from "../../../../../../engine/core/wire/api/69_consumer_group_describe.ts";
+import type { InputOf } from "../../../../../../engine/core/wire/schema.ts";
 import { startTestBroker } from "../../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../../support/broker/harness.ts";
 import { Millrace } from "../../../../../support/programs/millrace.ts";

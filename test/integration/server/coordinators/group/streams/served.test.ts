@@ -1,17 +1,17 @@
 /** Streams groups over the wire: lives of members, internal topics, offsets, configs, and what a restart finds. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import type { Client } from "../../../../../../engine/client/client.ts";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
-import { joinGroupRequest, joinGroupResponse } from "../../../../../../engine/wire/api/11_join_group.ts";
+import type { Client } from "../../../../../../engine/cluster/client/client.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
+import { joinGroupRequest, joinGroupResponse } from "../../../../../../engine/core/wire/api/11_join_group.ts";
 import {
   streamsGroupHeartbeatRequest,
   streamsGroupHeartbeatResponse,
-} from "../../../../../../engine/wire/api/88_streams_group_heartbeat.ts";
+} from "../../../../../../engine/core/wire/api/88_streams_group_heartbeat.ts";
 import {
   streamsGroupDescribeRequest,
   streamsGroupDescribeResponse,
-} from "../../../../../../engine/wire/api/89_streams_group_describe.ts";
-import type { InputOf } from "../../../../../../engine/wire/schema.ts";
+} from "../../../../../../engine/core/wire/api/89_streams_group_describe.ts";
+import type { InputOf } from "../../../../../../engine/core/wire/schema.ts";
 import { startTestBroker, until } from "../../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../../support/broker/harness.ts";
 import { LeapingClock } from "../../../../../support/leaping_clock.ts";

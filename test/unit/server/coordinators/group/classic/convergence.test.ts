@@ -4,9 +4,9 @@
  * generation, with the assignment that its leader made for it. A failure names the seed: CLASSIC_SEED=n.
  */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../../engine/model/errors.ts";
-import type { JoinAnswer } from "../../../../../../engine/group/classic/event.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
+import type { JoinAnswer } from "../../../../../../engine/server/coordinators/group/classic/event.ts";
 import { SeededRandom } from "../../../../../support/programs/seeded_random.ts";
 import { bytesOf, GROUP, joinRequest, settle, Stage, textOf } from "../../../../../support/group/classic/stage.ts";
 

@@ -3,11 +3,11 @@
  * whatever happens is checked after each. A failure names the seed; run one with CLASSIC_SEED=n.
  */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
-import type { ClassicAction, ClassicEvent, JoinAnswer, Purpose } from "../../../../../../engine/group/classic/event.ts";
-import { emptyState } from "../../../../../../engine/group/classic/state.ts";
-import type { ClassicMember, ClassicRules, ClassicState, Ticket } from "../../../../../../engine/group/classic/state.ts";
-import { step } from "../../../../../../engine/group/classic/step.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
+import type { ClassicAction, ClassicEvent, JoinAnswer, Purpose } from "../../../../../../engine/server/coordinators/group/classic/event.ts";
+import { emptyState } from "../../../../../../engine/server/coordinators/group/classic/state.ts";
+import type { ClassicMember, ClassicRules, ClassicState, Ticket } from "../../../../../../engine/server/coordinators/group/classic/state.ts";
+import { step } from "../../../../../../engine/server/coordinators/group/classic/step.ts";
 import { SeededRandom } from "../../../../../support/programs/seeded_random.ts";
 import { GROUP, joinRequest, protocol } from "../../../../../support/group/classic/stage.ts";
 

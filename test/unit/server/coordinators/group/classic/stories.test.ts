@@ -1,8 +1,8 @@
 /** Classic groups as stories: who joins, who falls silent, what is stored, and what everybody is told. */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../../engine/model/errors.ts";
-import { parseGroupRecord } from "../../../../../../engine/group/group_records.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
+import { parseGroupRecord } from "../../../../../../engine/server/coordinators/group/group_records.ts";
 import { DELAY_MS, GROUP, REBALANCE_MS, SESSION_MS, Stage, bytesOf, joinRequest, protocol, settle, textOf } from "../../../../../support/group/classic/stage.ts";
 import { ManualClock } from "../../../../../support/manual_clock.ts";
 

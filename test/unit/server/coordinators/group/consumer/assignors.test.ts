@@ -1,10 +1,10 @@
 /** The assignors, by what they promise: everything is assigned, evenly, and little moves. */
 import { describe, expect, test } from "bun:test";
-import type { Uuid } from "../../../../../../engine/base/uuid.ts";
-import type { Assignor, AssignorMember, GroupAssignment } from "../../../../../../engine/group/consumer/assignor.ts";
-import { ASSIGNORS } from "../../../../../../engine/group/consumer/assignors.ts";
-import { NO_PARTITIONS, countPartitions, partitionsFrom } from "../../../../../../engine/group/consumer/partitions.ts";
-import type { Partitions } from "../../../../../../engine/group/consumer/partitions.ts";
+import type { Uuid } from "../../../../../../engine/core/base/uuid.ts";
+import type { Assignor, AssignorMember, GroupAssignment } from "../../../../../../engine/server/coordinators/group/consumer/assignor.ts";
+import { ASSIGNORS } from "../../../../../../engine/server/coordinators/group/consumer/assignors.ts";
+import { NO_PARTITIONS, countPartitions, partitionsFrom } from "../../../../../../engine/server/coordinators/group/consumer/partitions.ts";
+import type { Partitions } from "../../../../../../engine/server/coordinators/group/consumer/partitions.ts";
 import { Chance } from "../../../../../support/chance.ts";
 import { numberedId } from "../../../../../support/images.ts";
 

@@ -1,8 +1,8 @@
 /** The hash is Kafka's: what hash4j 0.22 gives for the same fields, as Kafka's coordinator puts them in. */
 import { expect, test } from "bun:test";
-import type { Uuid } from "../../../../../../engine/base/uuid.ts";
-import { NO_HASH, hashNumber, metadataHash } from "../../../../../../engine/group/consumer/metadata_hash.ts";
-import type { Topics } from "../../../../../../engine/group/consumer/topics.ts";
+import type { Uuid } from "../../../../../../engine/core/base/uuid.ts";
+import { NO_HASH, hashNumber, metadataHash } from "../../../../../../engine/server/coordinators/group/consumer/metadata_hash.ts";
+import type { Topics } from "../../../../../../engine/server/coordinators/group/consumer/topics.ts";
 
 const ID = Buffer.from("0123456789abcdeffedcba9876543210", "hex").toString("base64url") as Uuid;
 

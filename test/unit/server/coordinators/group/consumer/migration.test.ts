@@ -1,11 +1,11 @@
 /** Groups that change their protocol while they work, and members of both protocols in one group. */
 import { describe, expect, test } from "bun:test";
-import { errorName } from "../../../../../../engine/model/error_code.ts";
-import type { ErrorCode } from "../../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../../engine/model/errors.ts";
-import type { JoinAnswer, SyncAnswer } from "../../../../../../engine/group/classic/event.ts";
-import { decode, encode } from "../../../../../../engine/wire/codec.ts";
-import { consumerProtocolAssignment } from "../../../../../../engine/wire/records/consumer_protocol.ts";
+import { errorName } from "../../../../../../engine/core/model/error_code.ts";
+import type { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
+import type { JoinAnswer, SyncAnswer } from "../../../../../../engine/server/coordinators/group/classic/event.ts";
+import { decode, encode } from "../../../../../../engine/core/wire/codec.ts";
+import { consumerProtocolAssignment } from "../../../../../../engine/core/wire/records/consumer_protocol.ts";
 import { GROUP, REBALANCE_MS, Stage, classicJoin, settle } from "../../../../../support/group/consumer/stage.ts";
 
 const NOBODY = { groupInstanceId: null, protocolType: null, protocolName: null, assignments: [] };

@@ -4,10 +4,10 @@
  * A failure names the seed; run one with CONSUMER_SEED=n.
  */
 import { describe, expect, test } from "bun:test";
-import { errorName } from "../../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../../engine/model/errors.ts";
-import type { ConsumerGroup } from "../../../../../../engine/group/consumer/consumer_group.ts";
-import type { HeartbeatAnswer } from "../../../../../../engine/group/consumer/heartbeat.ts";
+import { errorName } from "../../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
+import type { ConsumerGroup } from "../../../../../../engine/server/coordinators/group/consumer/consumer_group.ts";
+import type { HeartbeatAnswer } from "../../../../../../engine/server/coordinators/group/consumer/heartbeat.ts";
 import { Chance } from "../../../../../support/chance.ts";
 import { REBALANCE_MS, Stage, contentOf, settle } from "../../../../../support/group/consumer/stage.ts";
 

@@ -1,13 +1,13 @@
 /** Each case of a member's step towards its target, and what a group keeps of its members. */
 import { describe, expect, test } from "bun:test";
-import type { Uuid } from "../../../../../../engine/base/uuid.ts";
-import { ConsumerGroup } from "../../../../../../engine/group/consumer/consumer_group.ts";
-import { MemberState, newMember } from "../../../../../../engine/group/consumer/member.ts";
-import type { ConsumerMember } from "../../../../../../engine/group/consumer/member.ts";
-import { Outlook } from "../../../../../../engine/group/consumer/outlook.ts";
-import { partitionsFrom } from "../../../../../../engine/group/consumer/partitions.ts";
-import type { OwnedPartitions } from "../../../../../../engine/group/consumer/partitions.ts";
-import { reconcile } from "../../../../../../engine/group/consumer/reconcile.ts";
+import type { Uuid } from "../../../../../../engine/core/base/uuid.ts";
+import { ConsumerGroup } from "../../../../../../engine/server/coordinators/group/consumer/consumer_group.ts";
+import { MemberState, newMember } from "../../../../../../engine/server/coordinators/group/consumer/member.ts";
+import type { ConsumerMember } from "../../../../../../engine/server/coordinators/group/consumer/member.ts";
+import { Outlook } from "../../../../../../engine/server/coordinators/group/consumer/outlook.ts";
+import { partitionsFrom } from "../../../../../../engine/server/coordinators/group/consumer/partitions.ts";
+import type { OwnedPartitions } from "../../../../../../engine/server/coordinators/group/consumer/partitions.ts";
+import { reconcile } from "../../../../../../engine/server/coordinators/group/consumer/reconcile.ts";
 import { numberedId } from "../../../../../support/images.ts";
 
 const A = numberedId(1);

@@ -1,7 +1,7 @@
 /** Patterns matched a slice at a time. */
 import { expect, test } from "bun:test";
-import { RegexLookup } from "../../../../../../engine/group/consumer/regex.ts";
-import type { Topics } from "../../../../../../engine/group/consumer/topics.ts";
+import { RegexLookup } from "../../../../../../engine/server/coordinators/group/consumer/regex.ts";
+import type { Topics } from "../../../../../../engine/server/coordinators/group/consumer/topics.ts";
 
 function topicsNamed(names: readonly string[]): Topics {
   return { topics: () => names.map((name) => ({ name })), position: { offset: 7 } } as unknown as Topics;

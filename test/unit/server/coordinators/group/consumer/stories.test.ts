@@ -1,6 +1,6 @@
 /** Stories of groups of the consumer protocol, told with a clock that the test moves. */
 import { describe, expect, test } from "bun:test";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
 import { REBALANCE_MS, SESSION_MS, Stage, contentOf } from "../../../../../support/group/consumer/stage.ts";
 
 const HEARTBEAT_MS = 5_000;

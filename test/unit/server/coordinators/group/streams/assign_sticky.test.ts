@@ -1,9 +1,9 @@
 /** Tasks are divided evenly, stay where they are as far as that allows, and have their standbys elsewhere. */
 import { describe, expect, test } from "bun:test";
-import { assignSticky } from "../../../../../../engine/group/streams/assign_sticky.ts";
-import type { SubtopologyTasks, TaskMember } from "../../../../../../engine/group/streams/assign_sticky.ts";
-import { NO_TASKS, listTasks } from "../../../../../../engine/group/streams/tasks.ts";
-import type { Tasks, TasksByKind } from "../../../../../../engine/group/streams/tasks.ts";
+import { assignSticky } from "../../../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
+import type { SubtopologyTasks, TaskMember } from "../../../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
+import { NO_TASKS, listTasks } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
+import type { Tasks, TasksByKind } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
 import { Chance } from "../../../../../support/chance.ts";
 
 const shown = (tasks: Tasks): string =>

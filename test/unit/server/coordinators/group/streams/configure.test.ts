@@ -1,9 +1,9 @@
 /** How many partitions internal topics have, and what is wrong with the topics that there are. */
 import { describe, expect, test } from "bun:test";
-import { Status, configureTopology } from "../../../../../../engine/group/streams/configure.ts";
-import { inJavaOrder } from "../../../../../../engine/group/streams/java_order.ts";
-import { SUBTOPOLOGIES_MAX, checkTopology } from "../../../../../../engine/group/streams/topology.ts";
-import type { Topology } from "../../../../../../engine/group/streams/topology.ts";
+import { Status, configureTopology } from "../../../../../../engine/server/coordinators/group/streams/configure.ts";
+import { inJavaOrder } from "../../../../../../engine/server/coordinators/group/streams/java_order.ts";
+import { SUBTOPOLOGIES_MAX, checkTopology } from "../../../../../../engine/server/coordinators/group/streams/topology.ts";
+import type { Topology } from "../../../../../../engine/server/coordinators/group/streams/topology.ts";
 import { WORD_COUNT, topologyOf } from "../../../../../support/group/streams/topologies.ts";
 
 const configure = (topology: Topology, existing: Readonly<Record<string, number>>) =>

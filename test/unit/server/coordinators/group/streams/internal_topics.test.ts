@@ -1,10 +1,10 @@
 /** Topics that applications need: created once, told about when they cannot be, and tried again later. */
 import { expect, test } from "bun:test";
-import { InternalTopics } from "../../../../../../engine/group/streams/internal_topics.ts";
+import { InternalTopics } from "../../../../../../engine/server/coordinators/group/streams/internal_topics.ts";
 import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
-import type { CreatedTopic } from "../../../../../../engine/metadata/plan_topics.ts";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../../engine/model/errors.ts";
+import type { CreatedTopic } from "../../../../../../engine/cluster/metadata/plan_topics.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
 import { ManualClock } from "../../../../../support/manual_clock.ts";
 import { settle } from "../../../../../support/group/consumer/stage.ts";
 

@@ -4,10 +4,10 @@
  * STREAMS_SEED=n.
  */
 import { expect, test } from "bun:test";
-import { TASK_KINDS, byKind } from "../../../../../../engine/group/streams/tasks.ts";
-import type { ReportedTasks, TaskKind } from "../../../../../../engine/group/streams/tasks.ts";
-import { errorName } from "../../../../../../engine/model/error_code.ts";
-import { KafkaError } from "../../../../../../engine/model/errors.ts";
+import { TASK_KINDS, byKind } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
+import type { ReportedTasks, TaskKind } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
+import { errorName } from "../../../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
 import { Chance } from "../../../../../support/chance.ts";
 import { settle } from "../../../../../support/group/consumer/stage.ts";
 import { StreamsStage, contentOf } from "./stage.ts";

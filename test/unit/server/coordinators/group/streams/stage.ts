@@ -1,15 +1,15 @@
 /** Streams groups on a stage: time and topics that a test moves, and a log of records. */
-import type { StateRecord } from "../../../../../../engine/coordinator/state_machine.ts";
-import type { Group, GroupContext } from "../../../../../../engine/group/group.ts";
-import { isStreamsRecord, parseGroupRecord } from "../../../../../../engine/group/group_records.ts";
-import type { StreamsGroup } from "../../../../../../engine/group/streams/streams_group.ts";
-import { StreamsGroups } from "../../../../../../engine/group/streams/streams_groups.ts";
-import type { StreamsHeartbeatAnswer } from "../../../../../../engine/group/streams/streams_groups.ts";
-import type { StreamsHeartbeatRequest } from "../../../../../../engine/group/streams/streams_heartbeat.ts";
+import type { StateRecord } from "../../../../../../engine/server/coordinators/runtime/state_machine.ts";
+import type { Group, GroupContext } from "../../../../../../engine/server/coordinators/group/group.ts";
+import { isStreamsRecord, parseGroupRecord } from "../../../../../../engine/server/coordinators/group/group_records.ts";
+import type { StreamsGroup } from "../../../../../../engine/server/coordinators/group/streams/streams_group.ts";
+import { StreamsGroups } from "../../../../../../engine/server/coordinators/group/streams/streams_groups.ts";
+import type { StreamsHeartbeatAnswer } from "../../../../../../engine/server/coordinators/group/streams/streams_groups.ts";
+import type { StreamsHeartbeatRequest } from "../../../../../../engine/server/coordinators/group/streams/streams_heartbeat.ts";
 import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
-import type { CreatedTopic, TopicRequest } from "../../../../../../engine/metadata/plan_topics.ts";
-import { parseBrokerConfig } from "../../../../../../engine/model/broker_config.ts";
-import { ErrorCode } from "../../../../../../engine/model/error_code.ts";
+import type { CreatedTopic, TopicRequest } from "../../../../../../engine/cluster/metadata/plan_topics.ts";
+import { parseBrokerConfig } from "../../../../../../engine/core/config/broker_config.ts";
+import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
 import { ManualClock } from "../../../../../support/manual_clock.ts";
 import { CountingRandom } from "../../../../../support/store_harness.ts";
 import { StageTopics, lastOfEach, settle } from "../../../../../support/group/consumer/stage.ts";

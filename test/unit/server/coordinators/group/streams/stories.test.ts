@@ -1,6 +1,6 @@
 /** Members that do not do what they should, and what a group makes of them. */
 import { expect, test } from "bun:test";
-import { MemberState } from "../../../../../../engine/group/streams/streams_member.ts";
+import { MemberState } from "../../../../../../engine/server/coordinators/group/streams/streams_member.ts";
 import { GROUP, StreamsStage } from "./stage.ts";
 import { topologyOf } from "../../../../../support/group/streams/topologies.ts";
 

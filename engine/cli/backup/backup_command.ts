@@ -1,0 +1,91 @@
+import { LiveNode } from "./live_node.ts";
+import { bytesOf, chunksOf } from "./manifest.ts";
+import type { Manifest } from "./manifest.ts";
+import { isoTime } from "./restore_plan.ts";
+import { takeBackup } from "./take_backup.ts";
+import { damagedChunks } from "./verify.ts";
+import { bytesText, counted } from "../shell/units.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { nodeDirectories, withBackups } from "./backup_tools.ts";
+import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
+import { cellText, tableText } from "../shell/table.ts";
+
+/** `millrace backup`: a copy of a node that runs or is stopped. */
+export const backupCommand: Command = {
+  name: "backup",
+  summary: "Back up the data directories of a node, also while it runs.",
+  positionals: "DIR... TARGET",
+  flags: {
+    ...DIRECTORIES_FLAG,
+    keep: { kind: "number", value: "N", help: "afterwards remove all but the newest N backups" },
+    full: { kind: "switch", help: "read everything again, and build on no earlier backup" },
+    list: { kind: "switch", help: "make none: show the backups in TARGET" },
+    verify: { kind: "switch", help: "make none: read all backups in TARGET and test their checksums" },
+    json: { kind: "switch", help: "one JSON object a backup" },
+  },
+  notes: `
+TARGET is a local folder for all backups of one node. Each run copies what is new since the last one.
+
+  millrace backup data /mnt/backups --keep 14
+  millrace backup --verify /mnt/backups
+  millrace restore /mnt/backups restored`,
+  run(flags, positionals, terminal) {
+    const isLook = flags.switch("list") || flags.switch("verify");
+    return (isLook ? show : backUp)(flags, positionals, terminal);
+  },
+};
+
+async function backUp(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  const target = positionals.at(-1) ?? "";
+  if (target === "" || (positionals.length === 1 && !flags.has("config"))) {
+    throw new UsageError("backup: name the data directory, then the folder for its backups");
+  }
+  const options = { isFull: flags.switch("full"), keep: flags.number("keep", 1) ?? Infinity };
+  const dirs = nodeDirectories("backup", flags, positionals.slice(0, -1), target);
+  const node = new LiveNode(systemDisk({ readOnly: true }), dirs);
+  const made = await withBackups(target, "write", terminal, async (tools) => {
+    const { id, manifest, removed } = await takeBackup(tools, node, options);
+    return { backup: id, ...summaryOf(manifest), addedBytes: tools.repository.addedBytes, removed };
+  });
+  const sizes = `${bytesText(made.bytes)}, ${bytesText(made.addedBytes)} new`;
+  const gone = made.removed.length === 0 ? "" : `; removed backup ${made.removed.join(", ")}`;
+  const line = `backup ${made.backup} of ${made.time}: ${counted(made.partitions, "partition")}, ${sizes}`;
+  terminal.out(`${flags.switch("json") ? JSON.stringify(made) : line + gone}\n`);
+  return 0;
+}
+
+async function show(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  if (positionals.length !== 1 || ["keep", "full", "config"].some((name) => flags.has(name))) {
+    throw new UsageError("--list and --verify make no backup: name only the folder with the backups");
+  }
+  const rows = await withBackups(positionals[0]!, "read", terminal, (tools) => {
+    const damaged = flags.switch("verify") ? damagedChunks(tools) : null;
+    return tools.repository.ids().map((backup) => {
+      const manifest = tools.repository.soundManifest(backup);
+      const problems = manifest === null
+        ? [`the manifest of backup ${backup} is damaged`]
+        : chunksOf(manifest).flatMap(({ hash }) => damaged?.get(hash) ?? []);
+      const state = problems.length > 0 ? "damaged" : damaged === null ? "not verified" : "sound";
+      return { backup, ...(manifest !== null && summaryOf(manifest)), state, problems };
+    });
+  });
+  const problems = new Set(rows.flatMap((row) => row.problems));
+  if (flags.switch("json")) {
+    for (const row of rows) terminal.out(`${JSON.stringify(row)}\n`);
+  } else {
+    const cells = rows.map(({ backup, bytes, partitions, state, time }) =>
+      [backup, time, partitions, bytes === undefined ? null : bytesText(bytes), state].map(cellText));
+    terminal.out(tableText(["backup", "time", "partitions", "size", "state"], cells));
+    for (const problem of problems) terminal.out(`error: ${problem}\n`);
+    if (problems.size > 0) terminal.out("Make the next backup with --full: else it may share the damage.\n");
+  }
+  return problems.size === 0 ? 0 : 1;
+}
+
+function summaryOf(manifest: Manifest) {
+  const { clusterId, logs, nodeId, timeMs } = manifest;
+  const bytes = bytesOf(chunksOf(manifest));
+  return { time: isoTime(timeMs), clusterId, nodeId, partitions: logs.length, bytes };
+}

@@ -1,0 +1,83 @@
+import { existsSync, realpathSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { Repository } from "./repository.ts";
+import type { Tools } from "./tools.ts";
+import { SystemClock } from "../../io/clock.ts";
+import { NativeCodecs } from "../../io/codecs/compression.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { SystemRandom } from "../../io/random.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { Flags, Terminal } from "../shell/command.ts";
+import { namedDirectories } from "../data/data_directories.ts";
+import { Progress } from "../shell/progress.ts";
+
+/** Records and metadata hold secrets: what these commands make is for its owner alone. */
+const PRIVATE_UMASK = 0o077;
+
+/** Does `work` on the backups in `folder`, with a progress bar for each of its steps. */
+export async function withBackups<Result>(
+  folder: string,
+  access: "read" | "write",
+  terminal: Terminal,
+  work: (tools: Tools) => Result | Promise<Result>,
+): Promise<Result> {
+  const disk = systemDisk({ readOnly: access === "read" });
+  const repository = new Repository(disk, resolve(folder));
+  if (access === "read" && repository.ids().length === 0) {
+    throw new UsageError(`${folder} has no backups: name the TARGET of \`millrace backup\``);
+  }
+  if (access === "write") requireWritable(repository.dir);
+  const clock = new SystemClock();
+  const bars = new Map<string, Progress>();
+  const mayEnd = keepProcessAlive();
+  const umask = process.umask(PRIVATE_UMASK);
+  try {
+    return await work({
+      repository,
+      clock,
+      random: new SystemRandom(),
+      codecs: new NativeCodecs(),
+      crc32c: (bytes, start, end) => disk.native.crc32c(bytes, start, end),
+      onProgress(step, done, total) {
+        if (!bars.has(step)) bars.set(step, new Progress(step, terminal, clock));
+        bars.get(step)!.update(done, total, "bytes");
+      },
+    });
+  } finally {
+    for (const bar of bars.values()) bar.end();
+    process.umask(umask);
+    mayEnd();
+  }
+}
+
+/** The real paths of a node's data directories. Throws UsageError unless they and `folder` lie apart. */
+export function nodeDirectories(
+  command: string,
+  flags: Flags,
+  positionals: readonly string[],
+  folder: string,
+): string[] {
+  const named = namedDirectories(command, flags, positionals);
+  const dirs = [...new Set(named.map(realPath))];
+  const all = [...dirs, realPath(folder)];
+  for (const [at, outer] of all.entries()) {
+    const inner = all.find((path, other) => other !== at && `${path}/`.startsWith(`${outer}/`));
+    if (inner !== undefined) throw new UsageError(`${inner} lies in ${outer}: name folders that lie apart`);
+  }
+  return dirs;
+}
+
+/** Throws UsageError unless this process can make the folder, or write there. */
+export function requireWritable(path: string): void {
+  const disk = systemDisk({ readOnly: false });
+  if (!existsSync(path)) return requireWritable(dirname(path));
+  if (disk.isDirectory(path) && disk.isWritable(path)) return;
+  throw new UsageError(`${path} is no folder that this user may write to: name another place`);
+}
+
+/** Also of what is not there yet. */
+function realPath(given: string): string {
+  const path = resolve(given);
+  return existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
+}

@@ -1,0 +1,102 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Disk } from "../../io/disk.ts";
+import * as checkpoint from "../../storage/log/checkpoint_file.ts";
+import { METADATA_LOG_DIRECTORY, parsePartitionDirectory } from "../../storage/log/directory_names.ts";
+import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../../storage/log/partition_metadata.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
+import { nameOf } from "./manifest.ts";
+import type { SavedDirectory, SavedLog } from "./manifest.ts";
+import { Unsteady } from "./unsteady.ts";
+
+export type Place = Pick<SavedLog, "topic" | "partition">;
+
+export interface Checkpoints {
+  readonly synced: checkpoint.OffsetCheckpoint;
+  readonly starts: checkpoint.OffsetCheckpoint;
+  readonly cleaned: checkpoint.OffsetCheckpoint;
+}
+
+/** The data directories of a node that may be running. Takes no lock, and changes nothing. */
+export class LiveNode {
+  readonly disk: Disk;
+  readonly clusterId: string;
+  readonly nodeId: number;
+  /** The first has the metadata log. */
+  readonly directories: readonly Omit<SavedDirectory, "files">[];
+
+  /** Throws UsageError, DataDirectoryError. */
+  constructor(disk: Disk, paths: readonly string[]) {
+    this.disk = disk;
+    const unformatted = paths.find((path) => !disk.exists(`${path}/${META_PROPERTIES_FILE}`));
+    if (unformatted !== undefined) {
+      throw new UsageError(`${unformatted} is no data directory: it has no ${META_PROPERTIES_FILE}`);
+    }
+    const first = paths.find((path) => hasMetadataFiles(disk, `${path}/${METADATA_LOG_DIRECTORY}`));
+    if (first === undefined) {
+      throw new UsageError(`${paths.join(", ")}: no metadata log: name all data directories of the node`);
+    }
+    const meta = inspectDirectory(disk, first, { clusterId: null, nodeId: null }).meta!;
+    this.clusterId = meta.clusterId!;
+    this.nodeId = meta.nodeId!;
+    this.directories = [...new Set([first, ...paths])].map((path) =>
+      ({ path, id: inspectDirectory(disk, path, meta).meta!.directoryId }));
+  }
+
+  /** Throws UsageError when the node has partitions in a directory that was not named. */
+  requireAll(image: MetadataImage): void {
+    const missing = (image.brokers.get(this.nodeId)?.logDirs ?? [])
+      .filter((id) => !this.directories.some((directory) => directory.id === id));
+    for (const { name, partitions } of image.topics()) {
+      if (!partitions.some(({ directories }) => directories.some((id) => missing.includes(id)))) continue;
+      throw new UsageError(`topic ${name} has partitions in another directory: name all of log.dirs`);
+    }
+  }
+
+  /** Also those that are on their way between two directories. */
+  places(): Place[] {
+    // Twice: a partition may move into a directory that is listed already.
+    const folders = [...this.#folders(), ...this.#folders()];
+    return [...new Map(folders.map((place) => [nameOf(place), place])).values()];
+  }
+
+  /** Null: it was deleted. Throws Unsteady. */
+  find(place: Place): { readonly directory: number; readonly path: string } | null {
+    const paths = this.directories.map(({ path }) => `${path}/${nameOf(place)}`);
+    const directory = paths.findIndex((path) => this.disk.isDirectory(path));
+    if (directory >= 0) return { directory, path: paths[directory]! };
+    if (paths.length === 1 || !this.places().some((other) => nameOf(other) === nameOf(place))) return null;
+    throw new Unsteady(`${nameOf(place)} is half-way between two directories`);
+  }
+
+  topicIdIn(folder: string): Uuid | null {
+    const bytes = this.disk.readAll(`${folder}/${PARTITION_METADATA_FILE}`);
+    const parsed = bytes === null ? null : parsePartitionMetadata(bytes);
+    return parsed?.ok === true ? parsed.value.topicId : null;
+  }
+
+  /** By directory. A file that cannot be understood says nothing, as at a start. */
+  checkpoints(): Checkpoints[] {
+    const read = (path: string) => {
+      const parsed = checkpoint.parseOffsetCheckpoint(this.disk.readAll(path) ?? new Uint8Array());
+      return parsed.ok ? parsed.value : new checkpoint.OffsetCheckpoint();
+    };
+    return this.directories.map(({ path }) => ({
+      synced: read(`${path}/${checkpoint.RECOVERY_POINT_FILE}`),
+      starts: read(`${path}/${checkpoint.LOG_START_FILE}`),
+      cleaned: read(`${path}/${checkpoint.CLEANER_FILE}`),
+    }));
+  }
+
+  #folders(): Place[] {
+    return this.directories.flatMap(({ path }) => this.disk.listEntries(path)).flatMap((entry) => {
+      const isLog = entry.isDirectory && entry.name !== METADATA_LOG_DIRECTORY;
+      const name = isLog ? parsePartitionDirectory(entry.name) : null;
+      if (name?.kind !== "live" && name?.kind !== "future") return [];
+      return { topic: name.topic, partition: name.partition };
+    });
+  }
+}

@@ -1,0 +1,230 @@
+import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
+import { recordRuns } from "../../server/coordinators/runtime/state_batch.ts";
+import type { AppendResult } from "../../storage/log/append_result.ts";
+import { Log } from "../../storage/log/log.ts";
+import { META_PROPERTIES_FILE, formatMetaProperties } from "../../storage/directory/meta_properties.ts";
+import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/log/partition_metadata.ts";
+import { LOG_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
+import { SHARED_SYNC_MIN } from "../../storage/segment/syncer.ts";
+import { BOOTSTRAP_FILE, newDirectoryId } from "../../cluster/metadata/format.ts";
+import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/metadata/quorum_state.ts";
+import { encodeSnapshot, snapshotFileName } from "../../cluster/metadata/snapshot.ts";
+import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
+import { NO_OFFSET } from "../../core/model/offsets.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { plainBatch } from "../../core/model/records.ts";
+import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
+import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
+import { Destination, requireVacant } from "./destination.ts";
+import { batchChunksOf, bytesOf, endOfLog, nameOf } from "./manifest.ts";
+import type { SavedFile, SavedSegment } from "./manifest.ts";
+import { writeFile } from "./repository.ts";
+import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
+import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
+import { batchesOfChunk, shortened } from "./saved_batches.ts";
+import { repairsOf } from "./state_repairs.ts";
+import type { Tools } from "./tools.ts";
+
+/** Throws UsageError unless the plan can be carried out in these directories. */
+export function requirePlaces(plan: RestorePlan, places: readonly DirectoryPlace[]): void {
+  places.forEach(requireVacant);
+  const paths = plan.manifest.directories.map(({ path }) => path);
+  if (places.length === paths.length || (places.length === 1 && plan.transactions !== null)) return;
+  throw new UsageError(`backup ${plan.id} is of ${paths.join(", ")}: name one directory for each`);
+}
+
+/** Everything is on the device when it resolves. Rejects with DiskFault, DataDirectoryError, UsageError. */
+export async function restore(tools: Tools, plan: RestorePlan, places: readonly DirectoryPlace[]) {
+  requirePlaces(plan, places);
+  const destinations: Destination[] = [];
+  try {
+    for (const place of places) destinations.push(new Destination(tools, place));
+    await new Restore(tools, plan, destinations).run();
+  } catch (error) {
+    for (const destination of destinations) destination.abandon();
+    throw error;
+  }
+  for (const destination of destinations.toReversed()) destination.finish();
+}
+
+/** What was met while the segments of a log were written. */
+interface Written {
+  endOffset: number;
+  /** Of each producer's last marker. */
+  readonly markerTimes: Map<number, number>;
+}
+
+class Restore {
+  readonly #tools: Tools;
+  readonly #plan: RestorePlan;
+  readonly #destinations: readonly Destination[];
+  readonly #ends = new Map<string, number>();
+  /** They are closed together, and so share their syncs. */
+  readonly #open: Log[] = [];
+  readonly #appends: Promise<void>[] = [];
+  readonly #bytesTotal: number;
+  #bytesDone = 0;
+
+  constructor(tools: Tools, plan: RestorePlan, destinations: readonly Destination[]) {
+    this.#tools = tools;
+    this.#plan = plan;
+    this.#destinations = destinations;
+    this.#bytesTotal = bytesOf(plan.logs.flatMap(batchChunksOf));
+  }
+
+  async run(): Promise<void> {
+    const { logs, manifest, transactions } = this.#plan;
+    // Internal topics come last: their repairs need the ends of the others.
+    const rank = ({ topic }: PlannedLog) => Number(isInternalTopic(topic));
+    try {
+      for (const log of logs.toSorted((one, other) => rank(one) - rank(other))) {
+        this.#restoreLog(log);
+        if (this.#open.length === SHARED_SYNC_MIN) await this.#closeLogs();
+      }
+      if (transactions === null) this.#copyMetadata();
+      else this.#writeMetadata();
+      for (const [at, destination] of this.#destinations.entries()) {
+        const { files } = manifest.directories[at]!;
+        const kept = files.filter(({ name }) => transactions === null || name === BOOTSTRAP_FILE);
+        this.#writeFiles(destination, destination.dir, kept);
+        destination.writeCheckpoints();
+      }
+      await this.#closeLogs();
+    } finally {
+      for (const log of this.#open) log.discard();
+    }
+  }
+
+  async #closeLogs(): Promise<void> {
+    const closing = this.#open.splice(0).map((log) => log.close());
+    await Promise.allSettled(closing);
+    await Promise.all([...closing, ...this.#appends.splice(0)]);
+  }
+
+  #restoreLog(planned: PlannedLog): void {
+    const { cleanedOffset, partition, topic } = planned;
+    const destination = this.#destinations[planned.directory] ?? this.#destinations[0]!;
+    const { log, written } = this.#writeLog(destination, planned);
+    this.#ends.set(nameOf(planned), written.endOffset);
+    if (this.#plan.transactions !== null) this.#repair(log, planned, written);
+    destination.ends.set(topic, partition, log.logEndOffset);
+    if (log.logStartOffset > 0) destination.starts.set(topic, partition, log.logStartOffset);
+    // Named, so that its gaps are legal. All counts as dirty: it may have been copied in mid-compaction.
+    if (cleanedOffset !== null) destination.cleaned.set(topic, partition, log.logStartOffset);
+  }
+
+  /** Recovery then checks every batch as it lies there, and makes indexes, epochs and producer state. */
+  #writeLog({ dir: root, disk, environment }: Destination, planned: PlannedLog) {
+    const dir = `${root}/${nameOf(planned)}`;
+    const topicId = planned.topicId!;
+    const written: Written = { endOffset: 0, markerTimes: new Map() };
+    disk.makeDirectory(dir);
+    writeFile(disk, `${dir}/${PARTITION_METADATA_FILE}`, [formatPartitionMetadata({ topicId })]);
+    for (const segment of planned.segments.filter(({ baseOffset }) => baseOffset <= planned.endOffset)) {
+      const path = segmentPath(dir, segment.baseOffset as Offset, LOG_SUFFIX);
+      writeFile(disk, path, this.#piecesOf(segment, planned.endOffset, written));
+      disk.setModifiedMs(path, segment.modifiedMs); // retention goes by it where records have no time
+    }
+    const log = Log.open({
+      environment, dir, topicId,
+      topic: planned.topic,
+      partition: planned.partition,
+      config: LOG_CONFIG_DEFAULTS,
+      cleanStop: false,
+      recoveryPoint: 0 as Offset,
+      logStartOffset: Math.min(planned.startOffset, written.endOffset) as Offset,
+      wasCompacted: planned.cleanedOffset !== null,
+    });
+    this.#open.push(log);
+    if (log.logEndOffset === written.endOffset) return { log, written };
+    throw new DataDirectoryError("DAMAGED", `${dir} ends at ${log.logEndOffset}, not ${written.endOffset}`);
+  }
+
+  *#piecesOf(segment: SavedSegment, endOffset: number, written: Written): Generator<Uint8Array> {
+    written.endOffset = segment.baseOffset;
+    for (const chunk of segment.chunks) {
+      const bytes = this.#tools.repository.read(chunk);
+      for (const batch of batchesOfChunk(bytes)) {
+        if (batch.endOffset > endOffset) {
+          const rest = shortened(this.#tools, batch, endOffset);
+          if (rest.length > 0) written.endOffset = endOffset;
+          yield* [bytes.subarray(0, batch.start), rest];
+          return;
+        }
+        written.endOffset = batch.endOffset;
+        if (batch.kind === "marker") written.markerTimes.set(batch.producerId, batch.timeMs);
+      }
+      yield bytes;
+      this.#tools.onProgress("restoring", this.#bytesDone += bytes.length, this.#bytesTotal);
+    }
+  }
+
+  /** Ends every open transaction, and takes the state of coordinators back into the logs. */
+  #repair(log: Log, planned: PlannedLog, { markerTimes }: Written): void {
+    const [tools, plan] = [this.#tools, this.#plan];
+    const epoch = restoredEpoch(plan, log.topicId, log.partition);
+    const committing: number[] = [];
+    for (const producer of log.producers.activeProducers()) {
+      if (producer.currentTxnStartOffset === NO_OFFSET) continue;
+      const { producerId } = producer;
+      const lastMarkerMs = markerTimes.get(producerId) ?? -1;
+      const committed = plan.transactions!.isCommitted(planned, producerId, lastMarkerMs);
+      if (committed) committing.push(producerId);
+      const coordinatorEpoch = Math.max(producer.coordinatorEpoch, 0);
+      const end = { ...producer, coordinatorEpoch, committed, transactionVersion: 0 };
+      this.#note(log.appendMarker(end, epoch));
+    }
+    const endOf = (topic: string, partition: number) => this.#ends.get(nameOf({ topic, partition })) ?? 0;
+    for (const run of recordRuns(repairsOf({ tools, plan, endOf }, planned, committing))) {
+      const batch = plainBatch(run, tools.clock.wallMs(), tools.crc32c);
+      this.#note(log.appendAsLeader([batch], epoch, "coordinator"));
+    }
+  }
+
+  #note(result: AppendResult): void {
+    if (!result.ok) throw new KafkaError(result.errorCode, result.message);
+    result.settled.catch(() => {}); // told when the logs are closed
+    this.#appends.push(result.settled);
+  }
+
+  #copyMetadata(): void {
+    const { files, segments } = this.#plan.manifest.metadata;
+    this.#writeFiles(this.#destinations[0]!, this.#writeMetadataLog(segments), files);
+  }
+
+  /** One snapshot, and an empty log behind it. The directories get new ids: their history parts here. */
+  #writeMetadata(): void {
+    const { clock, crc32c, random } = this.#tools;
+    const nowMs = clock.wallMs();
+    const ids = this.#destinations.map(() => newDirectoryId(random));
+    const { epoch, offset } = this.#plan.newest.position;
+    const endOffset = offset + 1 as Offset;
+    const empty = { baseOffset: endOffset, chunks: [], modifiedMs: nowMs, identity: "", lastBatch: null };
+    const folder = this.#writeMetadataLog([empty]);
+    this.#destinations[0]!.disk.replaceFile(`${folder}/${QUORUM_STATE_FILE}`, formatQuorumState({
+      leaderId: -1, leaderEpoch: epoch, votedId: -1, votedDirectoryId: ZERO_UUID,
+      currentVoters: [this.#plan.manifest.nodeId], version: 0,
+    }));
+    const path = `${folder}/${snapshotFileName({ endOffset, epoch })}`;
+    const records = restoredRecords(this.#plan, ids);
+    const content = { records, controls: [], epoch, lastContainedLogTimestamp: nowMs };
+    this.#destinations[0]!.disk.replaceFile(path, encodeSnapshot(content, nowMs, crc32c));
+    for (const [at, { dir, disk }] of this.#destinations.entries()) {
+      const meta = formatMetaProperties({ ...this.#plan.manifest, directoryId: ids[at]! }, nowMs);
+      disk.replaceFile(`${dir}/${META_PROPERTIES_FILE}`, meta);
+    }
+  }
+
+  /** Returns its folder. */
+  #writeMetadataLog(segments: readonly SavedSegment[]): string {
+    return this.#writeLog(this.#destinations[0]!, {
+      topic: METADATA_TOPIC_NAME, partition: 0, topicId: METADATA_TOPIC_ID, directory: 0, segments,
+      startOffset: 0, settledOffset: 0, cleanedOffset: null, endOffset: endOfLog({ segments }),
+    }).log.dir;
+  }
+
+  #writeFiles({ disk }: Destination, dir: string, files: readonly SavedFile[]): void {
+    for (const file of files) disk.replaceFile(`${dir}/${file.name}`, this.#tools.repository.read(file));
+  }
+}

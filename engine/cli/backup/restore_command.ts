@@ -1,0 +1,101 @@
+import { endOfLog, nameOf } from "./manifest.ts";
+import { requirePlaces, restore } from "./restore.ts";
+import { isoTime, planRestore } from "./restore_plan.ts";
+import type { RestorePlan, RestorePoint } from "./restore_plan.ts";
+import { counted } from "../shell/units.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
+import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { nodeDirectories, requireWritable, withBackups } from "./backup_tools.ts";
+import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { DIRECTORIES_FLAG, namedDirectories } from "../data/data_directories.ts";
+import { warningLine } from "../shell/error_line.ts";
+import { checkLocalPath } from "../shell/local_path.ts";
+import { tableText } from "../shell/table.ts";
+import { TIME_HELP, timestampOf, typedTime } from "../shell/time_flag.ts";
+
+/** `millrace restore`: new data directories from a backup. */
+export const restoreCommand: Command = {
+  name: "restore",
+  summary: "Make a data directory from a backup, up to a time or an offset.",
+  positionals: "BACKUPS DIR...",
+  flags: {
+    ...DIRECTORIES_FLAG,
+    backup: { kind: "number", value: "N", help: "which one (default: the newest, or the first after TIME)" },
+    "to-time": { kind: "text", value: "TIME", help: "leave out what came later" },
+    "to-offset": {
+      kind: "list",
+      value: "TOPIC:PARTITION:OFFSET",
+      help: "leave out this record and all behind it; may be repeated",
+    },
+    standalone: { kind: "switch", help: "make a node that is alone from a node of a cluster" },
+    "dry-run": { kind: "switch", help: "write nothing: show where each partition would end" },
+    force: { kind: "switch", help: "go on where the backups lack something of that point" },
+    json: { kind: "switch", help: "the outcome as one JSON object" },
+  },
+  notes: `
+BACKUPS is the TARGET of \`millrace backup\`. DIR must be new or empty.
+${TIME_HELP}`,
+  run,
+};
+
+async function run(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  const [folder = "", ...named] = positionals;
+  if (folder === "" || (named.length === 0 && !flags.has("config"))) {
+    throw new UsageError("restore: name the folder with the backups, then a new data directory");
+  }
+  const point = pointOf(flags, terminal);
+  for (const dir of flags.has("config") ? namedDirectories("restore", flags, named) : []) {
+    checkLocalPath(`--config ${flags.text("config")}: `, dir, (text) => terminal.error(warningLine(text)));
+  }
+  const dirs = nodeDirectories("restore", flags, named, folder);
+  dirs.forEach(requireWritable);
+  const places = dirs.map((dir) => ({ dir, disk: systemDisk({ readOnly: false }) }));
+  const isDry = flags.switch("dry-run");
+  const outcome = await withBackups(folder, "read", terminal, async (tools) => {
+    const plan = planRestore(tools, point);
+    requirePlaces(plan, places);
+    const restored = !isDry && (plan.losses.length === 0 || flags.switch("force"));
+    if (restored) await restore(tools, plan, places);
+    return { restored, directories: dirs, ...summaryOf(plan) };
+  }).catch(withAdvice);
+  const { backup, losses, partitions, restored, time } = outcome;
+  if (flags.switch("json")) {
+    terminal.out(`${JSON.stringify(outcome)}\n`);
+  } else {
+    const head = ["topic", "partition", "start", "end", "left out"];
+    if (isDry) terminal.out(tableText(head, partitions.map((row) => Object.values(row).map(String))));
+    for (const loss of losses) terminal.out(`warning: ${loss}\n`);
+    const what = `${counted(partitions.length, "partition")} as of ${time} from backup ${backup}`;
+    terminal.out(`${restored ? "restored" : "would restore"} ${what} to ${dirs.join(", ")}\n`);
+  }
+  if (restored || isDry) return 0;
+  throw new UsageError("nothing was restored: take an earlier --backup, or accept the warnings with --force");
+}
+
+function withAdvice(error: unknown): never {
+  if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
+  const advice = "find a sound backup with `millrace backup --verify`, and name it with --backup";
+  throw new DataDirectoryError("DAMAGED", `${error.message}: ${advice}`, error);
+}
+
+function pointOf(flags: Flags, terminal: Terminal): RestorePoint {
+  const time = flags.text("to-time");
+  const timeMs = time === undefined ? null : timestampOf(typedTime(`--to-time ${time}`, time), terminal);
+  const offsets = new Map(flags.list("to-offset").map((text) => {
+    const [, topic, partition, offset] = /^([^:]+):(\d+):(\d+)$/.exec(text) ?? [];
+    if (topic === undefined) throw new UsageError(`--to-offset ${text}: write TOPIC:PARTITION:OFFSET`);
+    if (isInternalTopic(topic)) throw new UsageError(`--to-offset ${text}: an internal topic; use --to-time`);
+    return [nameOf({ topic, partition: Number(partition) }), Number(offset)];
+  }));
+  const backup = flags.number("backup", 1) ?? null;
+  return { backup, timeMs, offsets, isStandalone: flags.switch("standalone") };
+}
+
+function summaryOf({ id, logs, losses, timeMs }: RestorePlan) {
+  const partitions = logs.map((log) => {
+    const { endOffset, partition, startOffset, topic } = log;
+    return { topic, partition, startOffset, endOffset, leftOut: endOfLog(log) - endOffset };
+  }).sort((one, other) => one.topic.localeCompare(other.topic) || one.partition - other.partition);
+  return { backup: id, time: isoTime(timeMs), partitions, losses };
+}

@@ -1,0 +1,159 @@
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { endAtBackup, endAtTime } from "./cuts.ts";
+import { batchChunksOf, bytesOf, endOfLog, endOfSegment, nameOf } from "./manifest.ts";
+import type { Manifest, SavedLog } from "./manifest.ts";
+import { batchesOf, isCommit } from "./saved_batches.ts";
+import { imageAt, isKnown } from "./saved_metadata.ts";
+import type { Tools } from "./tools.ts";
+import { transactionsAt, unsettled } from "./transactions_at.ts";
+import type { TransactionsAt } from "./transactions_at.ts";
+
+export interface RestorePoint {
+  /** Null: the newest, or the first that reaches `timeMs`. */
+  readonly backup: number | null;
+  readonly timeMs: number | null;
+  /** The first offset that is left out, by the name of the partition. */
+  readonly offsets: ReadonlyMap<string, number>;
+  /** A node of a cluster becomes one that is alone. */
+  readonly isStandalone: boolean;
+}
+
+export interface PlannedLog extends SavedLog {
+  readonly endOffset: number;
+}
+
+export interface RestorePlan {
+  readonly id: number;
+  readonly manifest: Manifest;
+  readonly timeMs: number;
+  /** At that time. */
+  readonly image: MetadataImage;
+  /** At the end of the backup. */
+  readonly newest: MetadataImage;
+  readonly logs: readonly PlannedLog[];
+  /** Null: the node goes back to its cluster, so its logs must stay as their leaders wrote them. */
+  readonly transactions: TransactionsAt | null;
+  /** Where the result differs from what was there at that point, for people. */
+  readonly losses: readonly string[];
+}
+
+/** Only reads. Throws UsageError for a point that the backups do not have, DataDirectoryError for damage. */
+export function planRestore(tools: Tools, point: RestorePoint): RestorePlan {
+  const id = point.backup ?? chooseBackup(tools, point.timeMs);
+  const manifest = tools.repository.manifest(id);
+  const newest = imageAt(tools, manifest.metadata, Infinity);
+  if (manifest.isMember && !point.isStandalone) {
+    if (point.timeMs !== null || point.offsets.size > 0) {
+      throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
+    }
+    const logs = manifest.logs.map((log) => ({ ...log, endOffset: endOfLog(log) }));
+    const { timeMs } = manifest;
+    return { id, manifest, timeMs, image: newest, newest, logs, transactions: null, losses: [] };
+  }
+  const { image, logs: saved, losses } = point.timeMs === null
+    ? { image: newest, logs: manifest.logs, losses: [] as string[] }
+    : pastOf(tools, { id, manifest, newest }, point.timeMs);
+  const transactions = transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
+  const { isCommitted, timeMs } = transactions;
+  const unknown = [...point.offsets.keys()].find((name) => !saved.some((log) => nameOf(log) === name));
+  if (unknown !== undefined) throw new UsageError(`--to-offset: backup ${id} has no records of ${unknown}`);
+  const total = bytesOf(saved.flatMap(batchChunksOf));
+  let done = 0;
+  const logs = saved.map((log) => {
+    const atTime = point.timeMs === null || isInternalTopic(log.topic)
+      ? endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
+      : endAtTime(tools, log, timeMs, isCommitted);
+    const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
+    if (endOffset !== atTime) losses.push(...lossesOfCut(tools, log, endOffset, atTime));
+    const goesBack = point.timeMs !== null || endOffset !== atTime;
+    if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
+      losses.push(`${nameOf(log)} was compacted later: keys that were written again may be missing`);
+    }
+    tools.onProgress("searching", done += bytesOf(batchChunksOf(log)), total);
+    return { ...log, endOffset, startOffset: Math.min(log.startOffset, endOffset) };
+  });
+  const ofCluster = manifest.isMember ? lossesOfMember(newest, manifest.nodeId) : [];
+  return { id, manifest, timeMs, image, newest, logs, transactions, losses: [...losses, ...ofCluster] };
+}
+
+function chooseBackup({ repository }: Tools, timeMs: number | null): number {
+  const ids = repository.ids();
+  if (timeMs === null) return ids.at(-1)!;
+  return ids.find((id) => (repository.soundManifest(id)?.timeMs ?? -1) >= timeMs) ?? ids.at(-1)!;
+}
+
+type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
+
+/** The topics of an earlier time. What was deleted since comes from the backup before. */
+function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
+  if (timeMs > manifest.timeMs) {
+    throw new UsageError(`--to-time: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
+  }
+  const image = imageAt(tools, manifest.metadata, timeMs);
+  if (!image.brokers.has(manifest.nodeId)) {
+    throw new UsageError(`--to-time: the broker did not exist at ${isoTime(timeMs)}: give a later time`);
+  }
+  const losses: string[] = [];
+  const { timestamp } = image.position;
+  if (timestamp > timeMs) losses.push(`topics, configs and rights are those of ${isoTime(timestamp)}`);
+  const ofImage = (all: readonly SavedLog[]) => all.filter((log) => isKnown(image, log)).map(unsettled);
+  const logs = new Map(ofImage(manifest.logs).map((log) => [nameOf(log), log]));
+  const earlier = backupBefore(tools, id, manifest);
+  for (const old of ofImage(earlier?.logs ?? [])) {
+    const log = logs.get(nameOf(old));
+    const whole = log === undefined ? old : joined(old, log);
+    if (whole !== null) {
+      logs.set(nameOf(old), whole);
+      continue;
+    }
+    const [first] = batchesOf(tools, log!);
+    if (first === undefined || first.timeMs > timeMs) logs.set(nameOf(old), old);
+    losses.push(`${nameOf(old)}: offsets ${endOfLog(old)} to ${log!.startOffset - 1} are in no backup`);
+  }
+  for (const topic of image.topics()) {
+    if (newest.topicById(topic.id) !== undefined) continue;
+    const left = earlier === null ? "is empty" : `has only what it had at ${isoTime(earlier.timeMs)}`;
+    losses.push(`topic ${topic.name} was deleted before backup ${id}, and ${left}`);
+  }
+  return { image, logs: [...logs.values()], losses };
+}
+
+/** Null also where a restore lies between the two: the same offsets may mean other records. */
+function backupBefore({ repository }: Tools, id: number, manifest: Manifest): Manifest | null {
+  const before = repository.ids().findLast((other) => other < id);
+  const earlier = before === undefined ? null : repository.soundManifest(before);
+  return earlier?.directories[0]!.id === manifest.directories[0]!.id ? earlier : null;
+}
+
+/** `log` with the front that it lost since `old`. Null: there would be a hole between them. */
+function joined(old: SavedLog, log: SavedLog): SavedLog | null {
+  const { baseOffset } = log.segments[0]!;
+  if (endOfLog(old) < baseOffset) return null;
+  const front = old.segments.filter((one) => one.chunks.length > 0 && endOfSegment(one) <= baseOffset);
+  const segments = [...front, ...log.segments];
+  return { ...log, segments, startOffset: Math.max(old.startOffset, segments[0]!.baseOffset) };
+}
+
+function lossesOfCut(tools: Tools, log: SavedLog, offset: number, endOffset: number): string[] {
+  if (offset < log.startOffset || offset > endOffset) {
+    throw new UsageError(`--to-offset: for ${nameOf(log)} give one from ${log.startOffset} to ${endOffset}`);
+  }
+  for (const batch of batchesOf(tools, log, offset)) {
+    if (isCommit(batch)) return [`${nameOf(log)} loses committed transactions that other partitions keep`];
+  }
+  return [];
+}
+
+function lossesOfMember(image: MetadataImage, nodeId: number): string[] {
+  if (!image.brokers.has(nodeId)) throw new UsageError(`--standalone: node ${nodeId} is no broker`);
+  return [...image.topics()].flatMap(({ name, partitions }) => {
+    const count = partitions.filter(({ isr }) => !isr.includes(nodeId)).length;
+    return count === 0 ? [] : `topic ${name}: ${count} of its partitions had no replica in sync on this node`;
+  });
+}
+
+export function isoTime(ms: number): string {
+  return new Date(ms).toISOString();
+}

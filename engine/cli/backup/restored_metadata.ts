@@ -1,0 +1,50 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import { imageRecords } from "../../cluster/metadata/image_records.ts";
+import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { nameOf } from "./manifest.ts";
+import type { RestorePlan } from "./restore_plan.ts";
+
+/**
+ * The node gave out producer ids and leader epochs after the backup, and clients may still have them. A new
+ * producer with such an id would see its records dropped as duplicates. A client ignores a leader whose epoch
+ * is below the one that it knows.
+ */
+const PRODUCER_IDS_SKIPPED = 1_000_000_000;
+const EPOCHS_SKIPPED = 1000;
+
+export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, partition: number): LeaderEpoch {
+  const topic = newest.topicById(topicId) ?? image.topicById(topicId)!;
+  return topic.partitions[partition]!.leaderEpoch + EPOCHS_SKIPPED as LeaderEpoch;
+}
+
+/** The metadata of the plan, for a stopped node that is alone and has the directories of these ids. */
+export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[]): Generator<MetadataRecord> {
+  const { image, manifest: { nodeId }, newest } = plan;
+  const places = new Map(plan.logs.map((log) => [nameOf(log), ids[log.directory]]));
+  for (const record of imageRecords(image)) {
+    if (record.kind === "registerBroker") {
+      if (record.value.brokerId !== nodeId) continue;
+      const logDirs = record.value.logDirs.length === 0 ? [] : [...ids];
+      const cordonedLogDirs = record.value.cordonedLogDirs === null ? null : [];
+      const value = { ...record.value, fenced: true, inControlledShutdown: false, logDirs, cordonedLogDirs };
+      yield { ...record, value };
+    } else if (record.kind === "partition") {
+      const { directories, partitionId: partition, topicId } = record.value;
+      const place = places.get(nameOf({ topic: image.topicById(topicId)!.name, partition })) ?? ids[0]!;
+      const value = {
+        ...record.value,
+        replicas: [nodeId], isr: [nodeId], leader: nodeId, removingReplicas: [], addingReplicas: [],
+        eligibleLeaderReplicas: null, lastKnownElr: null, leaderRecoveryState: 0,
+        leaderEpoch: restoredEpoch(plan, topicId, partition),
+        directories: directories.length === 0 ? [] : [place],
+      };
+      yield { ...record, value };
+    } else if (record.kind !== "registerController" && record.kind !== "producerIds") {
+      yield record;
+    }
+  }
+  const nextProducerId = newest.nextProducerId + PRODUCER_IDS_SKIPPED;
+  const value = { brokerId: nodeId, brokerEpoch: image.brokers.get(nodeId)!.epoch, nextProducerId };
+  yield { kind: "producerIds", version: 0, value };
+}

@@ -1,0 +1,86 @@
+import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import { VarintCursor } from "../../core/base/varint.ts";
+import { finish } from "../../storage/log/clean_batch.ts";
+import { endTransactionMarker } from "../../storage/segment/control_record.ts";
+import { UNPACKED_BYTES_MAX, packedRecordsOf, recordsOfBatch } from "../../core/model/batch_run.ts";
+import { describeLegacy } from "../../core/model/legacy_message.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import * as format from "../../core/model/record_batch.ts";
+import { readRecords } from "../../core/model/records.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
+import { batchChunksOf } from "./manifest.ts";
+import type { SavedLog } from "./manifest.ts";
+import type { Tools } from "./tools.ts";
+
+/** A batch at [start, end) of `bytes`, or a message of format 0 or 1. */
+export interface SavedBatch {
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+  readonly kind: "legacy" | "plain" | "transactional" | "marker";
+  readonly baseOffset: number;
+  readonly endOffset: number;
+  readonly timeMs: number;
+  readonly producerId: number;
+}
+
+export function* batchesOfChunk(bytes: Uint8Array): Generator<SavedBatch> {
+  const described = new Uint8Array(format.BATCH_HEADER_BYTES);
+  for (let start = 0, end: number; start < bytes.length; start = end) {
+    end = start + Math.max(format.batchBytesOf(bytes, start), format.LOG_OVERHEAD_BYTES);
+    const isLegacy = format.magicOf(bytes, start) < format.MAGIC_V2;
+    if (isLegacy) describeLegacy(bytes, start, described, 0);
+    const header = isLegacy ? described : bytes;
+    const at = isLegacy ? 0 : start;
+    yield {
+      bytes, start, end,
+      kind: isLegacy ? "legacy" : kindOf(format.attributesOf(bytes, start)),
+      baseOffset: format.baseOffsetOf(header, at),
+      endOffset: format.nextOffsetOf(header, at),
+      timeMs: format.maxTimestampOf(header, at),
+      producerId: format.producerIdOf(header, at),
+    };
+  }
+}
+
+function kindOf(attributes: number): SavedBatch["kind"] {
+  if ((attributes & format.CONTROL_BIT) !== 0) return "marker";
+  return (attributes & format.TRANSACTIONAL_BIT) !== 0 ? "transactional" : "plain";
+}
+
+/** Those that hold offsets from `from` on. */
+export function* batchesOf({ repository }: Tools, log: SavedLog, from = 0): Generator<SavedBatch> {
+  for (const chunk of batchChunksOf(log)) {
+    if (chunk.endOffset <= from) continue;
+    for (const batch of batchesOfChunk(repository.read(chunk))) if (batch.endOffset > from) yield batch;
+  }
+}
+
+/** None of a marker or of an old message. */
+export function recordsOf({ codecs }: Tools, batch: SavedBatch): StoredRecord[] {
+  return batch.kind === "legacy" ? [] : [...recordsOfBatch(batch.bytes, batch, 0 as Offset, codecs)];
+}
+
+export function isCommit({ bytes, end, kind, start }: SavedBatch): boolean {
+  return kind === "marker" && endTransactionMarker(bytes, start, end)?.isAbort === false;
+}
+
+/** The batch without its records from `endOffset` on. Empty where none is left. */
+export function shortened({ codecs, crc32c }: Tools, batch: SavedBatch, endOffset: number): Uint8Array {
+  const packed = batch.baseOffset < endOffset ? packedRecordsOf(batch.bytes, batch) : null;
+  if (packed === null) return new Uint8Array();
+  const unpacked = codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
+  const kept = [...readRecords(batch.bytes, batch.start, unpacked)].filter((one) => one.offset < endOffset);
+  if (kept.length === 0) return new Uint8Array();
+  const cursor = new VarintCursor(unpacked, 0, unpacked.length);
+  for (let left = kept.length; left > 0; left--) {
+    const length = cursor.readVarint();
+    cursor.at += length;
+  }
+  const header = batch.bytes.subarray(batch.start, batch.start + format.BATCH_HEADER_BYTES);
+  const bytes = Buffer.concat([header, codecs.compressNow(packed.codec, unpacked.subarray(0, cursor.at))]);
+  writeInt32(bytes, format.LAST_OFFSET_DELTA_AT, endOffset - 1 - batch.baseOffset);
+  writeInt32(bytes, format.RECORDS_COUNT_AT, kept.length);
+  writeInt64(bytes, format.MAX_TIMESTAMP_AT, kept.reduce((max, one) => Math.max(max, one.timestamp), -1));
+  return finish(bytes, crc32c);
+}

@@ -1,0 +1,47 @@
+import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { MetadataReplay } from "../../cluster/metadata/metadata_replay.ts";
+import { readRaftBatches } from "../../cluster/metadata/raft_batch.ts";
+import { decodeSnapshot, parseSnapshotName } from "../../cluster/metadata/snapshot.ts";
+import type { Snapshot } from "../../cluster/metadata/snapshot.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import { batchChunksOf } from "./manifest.ts";
+import type { SavedLog, SavedMetadata } from "./manifest.ts";
+import type { Tools } from "./tools.ts";
+
+/**
+ * The metadata as it was at a time. Where the saved log does not reach back so far, the earliest that it has.
+ * Throws DataDirectoryError.
+ */
+export function imageAt(tools: Tools, saved: SavedMetadata, timeMs: number): MetadataImage {
+  const replay = new MetadataReplay(snapshotAt(tools, saved, timeMs));
+  for (const chunk of batchChunksOf(saved)) {
+    if (chunk.endOffset <= replay.endOffset) continue;
+    const bytes = tools.repository.read(chunk);
+    for (const batch of readRaftBatches(bytes, tools.crc32c, { from: replay.endOffset })) {
+      if (batch.timestamp > timeMs) return replay.next().image;
+      replay.take(batch);
+    }
+  }
+  return replay.next().image;
+}
+
+function snapshotAt({ crc32c, repository }: Tools, saved: SavedMetadata, timeMs: number): Snapshot {
+  const logStart = saved.segments[0]?.baseOffset ?? null;
+  let earliest: Snapshot | null = null;
+  for (const file of saved.files.toReversed()) {
+    const id = parseSnapshotName(file.name);
+    if (id === null || id.endOffset < (logStart ?? 0)) continue;
+    earliest = decodeSnapshot(repository.read(file), id, crc32c);
+    if (earliest.image.position.timestamp <= timeMs) return earliest;
+  }
+  if (logStart === 0) return { image: EMPTY_IMAGE, controls: [] };
+  if (earliest !== null) return earliest;
+  throw new DataDirectoryError("DAMAGED", "no snapshot says what was before the metadata log");
+}
+
+/** Whether the log is of a partition that the image has, and not of another topic of the same name. */
+export function isKnown(image: MetadataImage, log: SavedLog): boolean {
+  const topic = image.topic(log.topic);
+  return topic?.partitions[log.partition] !== undefined && (log.topicId ?? topic.id) === topic.id;
+}

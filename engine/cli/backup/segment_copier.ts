@@ -1,0 +1,168 @@
+import { RunScan, SCAN_FULL, SCAN_PARTIAL } from "../../../native/scan.ts";
+import type { Disk } from "../../io/disk.ts";
+import { PinnedFile, factsOf } from "../../io/pinned_file.ts";
+import { scanStored } from "../../storage/log/run_scan.ts";
+import { CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName } from "../../storage/segment/segment_names.ts";
+import { BATCH_HEADER_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
+import { bytesOf, endOfLog } from "./manifest.ts";
+import type { SavedSegment } from "./manifest.ts";
+import type { Repository } from "./repository.ts";
+import { Unsteady } from "./unsteady.ts";
+
+/** A larger batch is a chunk of its own. */
+const CHUNK_BYTES = 4 * 1024 * 1024;
+
+interface ListedSegment {
+  readonly path: string;
+  readonly baseOffset: number;
+}
+
+/** Whole batches whose checksums are right. */
+interface Run {
+  readonly bytes: Buffer;
+  readonly lastBatchAt: number;
+  readonly endOffset: number;
+  readonly isBeforeZeros: boolean;
+}
+
+/**
+ * SegmentCopier: copies the segments of logs that another process writes, rolls, compacts and cuts.
+ *
+ * All files of a log are opened before the first is read, so retention and compaction take nothing away. Of a
+ * file that was copied before, only what was appended since is read. Errors: Unsteady, DiskFault.
+ */
+export class SegmentCopier {
+  readonly #disk: Disk;
+  readonly #repository: Repository;
+  readonly #onBytes: (count: number) => void;
+  readonly #scan = new RunScan();
+  /** By log and identity of the file. */
+  readonly #known = new Map<string, SavedSegment>();
+
+  constructor(disk: Disk, repository: Repository, onBytes: (count: number) => void) {
+    this.#disk = disk;
+    this.#repository = repository;
+    this.#onBytes = onBytes;
+  }
+
+  /** Segments of an earlier backup. `log` names the log and no other that ever was. */
+  remember(log: string, segments: readonly SavedSegment[]): void {
+    for (const segment of segments) {
+      const isThere = segment.chunks.every((chunk) => this.#repository.has(chunk));
+      if (isThere) this.#known.set(`${log} ${segment.identity}`, segment);
+    }
+  }
+
+  copy(log: string, dir: string): SavedSegment[] {
+    const listed = listSegments(this.#disk, dir);
+    if (listed.length === 0) return [];
+    const changing = () => new Unsteady(`the segments of ${dir} change faster than they can be read`);
+    const files: PinnedFile[] = [];
+    try {
+      for (const { path } of listed) {
+        const file = PinnedFile.open(path);
+        if (file === null) throw changing();
+        files.push(file);
+      }
+      const again = listSegments(this.#disk, dir);
+      if (!files.every((file, at) => file.path === again[at]?.path && isInPlace(file))) throw changing();
+      const segments: SavedSegment[] = [];
+      for (const [at, { baseOffset }] of listed.entries()) {
+        if (baseOffset < endOfLog({ segments })) continue; // the swap before it replaces it
+        segments.push(this.#copySegment(log, files[at]!, baseOffset, at === files.length - 1));
+      }
+      // A cut removes the last segment first. The earlier ones may have other batches by now.
+      if (!isInPlace(files.at(-1)!)) throw changing();
+      return segments;
+    } finally {
+      for (const file of files) file.close();
+    }
+  }
+
+  #copySegment(log: string, file: PinnedFile, baseOffset: number, isLast: boolean): SavedSegment {
+    const { identity, modifiedMs } = file.facts;
+    const known = this.#known.get(`${log} ${identity}`);
+    const goesOn = known?.baseOffset === baseOffset && stillHas(file, known.lastBatch);
+    const chunks = goesOn ? [...known.chunks] : [];
+    let lastBatch = goesOn ? known.lastBatch : null;
+    let position = bytesOf(chunks);
+    this.#onBytes(position);
+    for (let run = this.#readRun(file, position); run !== null; run = this.#readRun(file, position)) {
+      const { bytes, endOffset, lastBatchAt } = run;
+      if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} is cut again and again`);
+      chunks.push({ ...this.#repository.put(bytes), endOffset });
+      const header = bytes.toString("base64", lastBatchAt, lastBatchAt + BATCH_HEADER_BYTES);
+      lastBatch = { position: position + lastBatchAt, header };
+      position += bytes.length;
+      this.#onBytes(bytes.length);
+      // Room ahead of the end fills while it is read: to follow the writer would make many tiny chunks.
+      if (isLast && run.isBeforeZeros) break;
+    }
+    const segment = { baseOffset, chunks, modifiedMs, identity, lastBatch };
+    this.#known.set(`${log} ${identity}`, segment);
+    if (mayEndAt(file, position, isLast)) return segment;
+    if (isLast && this.#readRun(file, position) !== null) return segment; // it has grown
+    throw new Unsteady(`${file.path} is damaged at byte ${position}`);
+  }
+
+  /** Null: no sound batch begins there. */
+  #readRun(file: PinnedFile, position: number, length = CHUNK_BYTES): Run | null {
+    if (isZero(file.read(position, BATCH_HEADER_BYTES))) return null;
+    const scan = this.#scan;
+    const bytes = file.read(position, length);
+    let [end, lastBatchAt, endOffset] = [0, 0, 0];
+    let result: number = SCAN_FULL;
+    while (result === SCAN_FULL && end < bytes.length) {
+      result = scanStored(this.#disk.native, bytes.subarray(end), bytes.length - end, scan);
+      if (scan.count === 0) break;
+      lastBatchAt = end + scan.position[scan.count - 1]!;
+      endOffset = scan.lastOffset[scan.count - 1]! + 1;
+      end += scan.stoppedAt;
+    }
+    const next = bytes.subarray(end, end + BATCH_HEADER_BYTES);
+    const isBeforeZeros = next.length === BATCH_HEADER_BYTES && isZero(next);
+    if (end > 0) return { bytes: bytes.subarray(0, end), lastBatchAt, endOffset, isBeforeZeros };
+    const isLarger = result === SCAN_PARTIAL && scan.neededBytes > length;
+    return isLarger ? this.#readRun(file, position, scan.neededBytes) : null;
+  }
+}
+
+/** In order. A finished swap stands for the segment whose name it will take, as in recovery_files.ts. */
+export function listSegments(disk: Disk, dir: string): ListedSegment[] {
+  const files = disk.list(dir).flatMap((name) => {
+    const parsed = parseSegmentFileName(name);
+    return parsed === null ? [] : { ...parsed, path: `${dir}/${name}` };
+  });
+  const unfinishedFrom = files.find(({ state }) => state === CLEANED_SUFFIX)?.baseOffset ?? Infinity;
+  const segments = new Map<number, ListedSegment>();
+  for (const { baseOffset, kind, path, state } of files) {
+    const counts = state === "" || (state === SWAP_SUFFIX && baseOffset < unfinishedFrom);
+    if (kind === LOG_SUFFIX && counts) segments.set(baseOffset, { baseOffset, path });
+  }
+  return [...segments.values()];
+}
+
+function isInPlace({ facts, path }: PinnedFile): boolean {
+  return factsOf(path)?.identity === facts.identity;
+}
+
+/** The header has offset, leader epoch and checksum: what is written after a cut differs in it. */
+function stillHas(file: PinnedFile, batch: SavedSegment["lastBatch"]): boolean {
+  if (batch === null) return true;
+  const header = Buffer.from(batch.header, "base64");
+  return file.read(batch.position, header.length).equals(header);
+}
+
+/** Behind the batches there may be room for more and, in the last segment, one that is written in part. */
+function mayEndAt(file: PinnedFile, position: number, isLast: boolean): boolean {
+  const header = file.read(position, BATCH_HEADER_BYTES);
+  if (isZero(header)) return true;
+  if (!isLast) return false;
+  if (header.length < BATCH_HEADER_BYTES) return true;
+  const next = position + Math.max(batchBytesOf(header, 0), BATCH_HEADER_BYTES);
+  return isZero(file.read(next, BATCH_HEADER_BYTES));
+}
+
+function isZero(bytes: Uint8Array): boolean {
+  return bytes.every((byte) => byte === 0);
+}

@@ -1,0 +1,220 @@
+import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
+import { pause } from "../../io/clock.ts";
+import { METADATA_LOG_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
+import { isJournalAhead } from "../../storage/journal/journal_replay.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { CLEANED_SUFFIX, SWAP_SUFFIX } from "../../storage/segment/segment_names.ts";
+import { BOOTSTRAP_FILE } from "../../cluster/metadata/format.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { QUORUM_STATE_FILE } from "../../cluster/metadata/quorum_state.ts";
+import { parseSnapshotName } from "../../cluster/metadata/snapshot.ts";
+import { DataDirectoryError, DiskFault, UsageError } from "../../core/model/errors.ts";
+import { endAtBackup } from "./cuts.ts";
+import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
+import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
+import type { Manifest, SavedFile, SavedLog, SavedMetadata } from "./manifest.ts";
+import { imageAt, isKnown } from "./saved_metadata.ts";
+import { SegmentCopier, listSegments } from "./segment_copier.ts";
+import type { Tools } from "./tools.ts";
+import { Unsteady, steadily } from "./unsteady.ts";
+
+export interface BackupOptions {
+  /** Trust no earlier backup: read everything, and compare it with what is stored. */
+  readonly isFull: boolean;
+  /** How many backups are left afterwards. */
+  readonly keep: number;
+}
+
+export interface TakenBackup {
+  readonly id: number;
+  readonly manifest: Manifest;
+  readonly removed: readonly number[];
+}
+
+/** Timestamps count whole milliseconds: the one of the backup has to be over. */
+const SETTLE_MS = 2;
+/** A follower has what its leader wrote a little later, and their clocks differ. */
+const MEMBER_SETTLE_MS = 1000;
+const PASSES_MAX = 50;
+/** Who the node is, and its place in a cluster. A restore makes the other files beside the logs anew. */
+const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, SEAT_FILE];
+
+/** Rejects with DataDirectoryError, DiskFault, UsageError; earlier backups are as they were then. */
+export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOptions): Promise<TakenBackup> {
+  const { repository } = tools;
+  const lock = repository.lock();
+  try {
+    const manifest = await new Backup(tools, node).copy(options.isFull);
+    const id = await repository.commit(manifest);
+    const removed = repository.keep(options.keep);
+    repository.sweep();
+    return { id, manifest, removed };
+  } catch (error) {
+    // After other failures the next run goes on with the chunks that are there.
+    if (error instanceof DiskFault && ["ENOSPC", "EDQUOT"].includes(error.systemCode)) repository.sweep();
+    throw error;
+  } finally {
+    lock.release();
+  }
+}
+
+type Logs = ReadonlyMap<string, SavedLog>;
+
+/**
+ *   first pass: the bulk | the time of the backup | second pass: what came meanwhile | metadata
+ *
+ * So every log has all that was written by that time. A restore takes off what must not be later (cuts.ts).
+ */
+class Backup {
+  readonly #tools: Tools;
+  readonly #node: LiveNode;
+  readonly #copier: SegmentCopier;
+  #bytesDone = 0;
+  #bytesTotal = 0;
+
+  constructor(tools: Tools, node: LiveNode) {
+    this.#tools = tools;
+    this.#node = node;
+    this.#copier = new SegmentCopier(node.disk, tools.repository, (count) =>
+      tools.onProgress("copying", this.#bytesDone += count, this.#bytesTotal));
+  }
+
+  async copy(isFull: boolean): Promise<Manifest> {
+    const { clusterId, nodeId } = this.#node;
+    this.#buildOnNewest(isFull);
+    await steadily(() => this.#survey());
+    const { isMember } = await steadily(() => this.#copyMetadata());
+    let before = await this.#pass(new Map());
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      const timeMs = this.#tools.clock.wallMs();
+      await pause(isMember ? MEMBER_SETTLE_MS : SETTLE_MS);
+      const copied = await this.#pass(before);
+      const { image, metadata } = await steadily(() => this.#copyMetadata());
+      const logs = [...copied.values()].filter((log) => isKnown(image, log))
+        .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }));
+      if (!logs.some((log) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs))) {
+        const directories = this.#node.directories.map((one) =>
+          ({ ...one, files: this.#copyFiles(one.path, NODE_FILES) }));
+        return { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
+      }
+      before = copied;
+    }
+    throw new UsageError("logs are compacted faster than they can be copied: raise min.compaction.lag.ms");
+  }
+
+  #buildOnNewest(isFull: boolean): void {
+    const { repository } = this.#tools;
+    for (const id of repository.ids().toReversed()) {
+      const newest = repository.soundManifest(id);
+      if (newest === null) continue;
+      if (newest.clusterId !== this.#node.clusterId || newest.nodeId !== this.#node.nodeId) {
+        const whose = `node ${newest.nodeId} of cluster ${newest.clusterId}`;
+        throw new UsageError(`${repository.dir} has the backups of ${whose}: give each node its own folder`);
+      }
+      if (isFull) return;
+      this.#copier.remember(METADATA_LOG_DIRECTORY, newest.metadata.segments);
+      for (const log of newest.logs) this.#copier.remember(`${log.topicId} ${nameOf(log)}`, log.segments);
+      return;
+    }
+  }
+
+  #survey(): void {
+    const { directories, disk } = this.#node;
+    for (const { path } of directories) {
+      if (isJournalAhead(disk, path)) throw new Unsteady(`${path} has records that are only in its journal`);
+    }
+    this.#bytesTotal = this.#node.places().flatMap((place) => this.#node.find(place) ?? [])
+      .flatMap(({ path }) => listSegments(disk, path))
+      .reduce((sum, { path }) => sum + disk.fileSize(path), 0);
+  }
+
+  /** The state of transactions comes last, so that it knows of every batch in the other logs. */
+  async #pass(before: Logs): Promise<Logs> {
+    const isState = ({ topic }: Place) => Number(topic === TRANSACTION_STATE_TOPIC.name);
+    const places = this.#node.places().sort((one, other) => isState(one) - isState(other));
+    const logs = new Map<string, SavedLog>();
+    let checkpoints = this.#node.checkpoints();
+    for (const place of places) {
+      const log = await steadily((isAgain) => {
+        if (isAgain) checkpoints = this.#node.checkpoints();
+        return this.#copyLog(place, checkpoints, before.get(nameOf(place)));
+      });
+      if (log !== null) logs.set(nameOf(log), log);
+    }
+    const afterwards = this.#node.checkpoints();
+    for (const [name, log] of logs) {
+      const cleaned = afterwards[log.directory]!.cleaned.get(log.topic, log.partition) ?? -1;
+      if (cleaned > (log.cleanedOffset ?? -1)) logs.set(name, { ...log, cleanedOffset: cleaned });
+    }
+    return logs;
+  }
+
+  #copyLog(place: Place, checkpoints: readonly Checkpoints[], before: SavedLog | undefined): SavedLog | null {
+    const found = this.#node.find(place);
+    if (found === null) return null;
+    const { partition, topic } = place;
+    const { directory, path } = found;
+    const topicId = this.#node.topicIdIn(path);
+    const segments = this.#copier.copy(`${topicId} ${nameOf(place)}`, path);
+    if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} is made anew again and again`);
+    if (segments.length === 0) return null;
+    const { cleaned, starts, synced } = checkpoints[directory]!;
+    // The checkpoint tells how far a compaction went only when it is over.
+    const isBeingCleaned = this.#node.disk.list(path)
+      .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
+    const log = {
+      topic, partition, topicId, directory, segments,
+      startOffset: Math.max(starts.get(topic, partition) ?? 0, segments[0]!.baseOffset),
+      settledOffset: before?.topicId === topicId ? endOfLog(before) : 0,
+      cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : cleaned.get(topic, partition) ?? null,
+    };
+    const lost = firstLostOffset(log, synced.get(topic, partition) ?? 0);
+    if (lost !== null) throw new Unsteady(`${path} lacks records from offset ${lost} on`);
+    return log;
+  }
+
+  /** Whether compaction may have removed records for the sake of later ones that a restore takes off. */
+  #isOvertaken(log: SavedLog, before: SavedLog | undefined, timeMs: number): boolean {
+    if (log.cleanedOffset === null) return false;
+    const identities = new Set(log.segments.map(({ identity }) => identity));
+    if (before?.segments.every(({ identity }) => identities.has(identity)) === true) return false;
+    return endAtBackup(this.#tools, log, timeMs) < log.segments.at(-1)!.baseOffset;
+  }
+
+  #copyMetadata(): { metadata: SavedMetadata; image: MetadataImage; isMember: boolean } {
+    const { directories, disk, nodeId } = this.#node;
+    const dir = `${directories[0]!.path}/${METADATA_LOG_DIRECTORY}`;
+    const snapshots = this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
+    const segments = this.#copier.copy(METADATA_LOG_DIRECTORY, dir);
+    const metadata = { files: [...snapshots, ...this.#copyFiles(dir, [QUORUM_STATE_FILE])], segments };
+    try {
+      const image = imageAt(this.#tools, metadata, Infinity);
+      this.#node.requireAll(image);
+      const nodes = [...image.brokers.keys(), ...image.controllers.keys()];
+      return { metadata, image, isMember: !image.brokers.has(nodeId) || nodes.some((id) => id !== nodeId) };
+    } catch (error) {
+      if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
+      throw new Unsteady(`${dir}: ${error.message}`, { cause: error });
+    }
+  }
+
+  #copyFiles(dir: string, names: readonly string[]): SavedFile[] {
+    return names.flatMap((name) => {
+      const bytes = this.#node.disk.readAll(`${dir}/${name}`);
+      return bytes === null ? [] : { name, ...this.#tools.repository.put(bytes) };
+    });
+  }
+}
+
+function isSnapshot(name: string): boolean {
+  return parseSnapshotName(name)?.isRest === false;
+}
+
+/** Null: the log reaches its recovery point, and has no hole that compaction does not explain. */
+function firstLostOffset(log: SavedLog, recoveryPoint: number): number | null {
+  if (endOfLog(log) < recoveryPoint) return endOfLog(log);
+  if (log.cleanedOffset !== null) return null;
+  const { segments } = log;
+  const short = segments.find((segment, at) => endOfSegment(segment) < (segments[at + 1]?.baseOffset ?? 0));
+  return short === undefined ? null : endOfSegment(short);
+}

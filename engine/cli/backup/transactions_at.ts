@@ -1,0 +1,81 @@
+import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
+import type { Transaction } from "../../server/coordinators/transaction/transaction.ts";
+import { parseTransactionRecord } from "../../server/coordinators/transaction/transaction_records.ts";
+import { TransactionState, isIdle } from "../../server/coordinators/transaction/transaction_state.ts";
+import { endAtBackup } from "./cuts.ts";
+import type { IsCommitted } from "./cuts.ts";
+import type { SavedLog } from "./manifest.ts";
+import { batchesOf, recordsOf } from "./saved_batches.ts";
+import type { Tools } from "./tools.ts";
+
+/** What the coordinators of transactions knew at one moment. */
+export interface TransactionsAt {
+  /** The time that was asked for, or a little before it. */
+  readonly timeMs: number;
+  readonly isCommitted: IsCommitted;
+  /** Ids that were in a transaction then, or went on later, with their partition of the state topic. */
+  readonly inUse: readonly { readonly id: string; readonly partition: number }[];
+}
+
+/** The last record of one transactional id up to the moment. */
+interface Standing {
+  readonly partition: number;
+  readonly transaction: Transaction;
+  readonly writtenMs: number;
+  /** When the id was last between two transactions. */
+  readonly idleMs: number;
+  wentOn: boolean;
+}
+
+/**
+ * A commit that was decided may have its marker in some logs only. Where it has, what is open there is of
+ * the next transaction. The time of the producer's last marker tells the two apart, unless the transaction
+ * before ended in the millisecond of the decision: then the moment before that one is taken.
+ */
+export function transactionsAt(tools: Tools, logs: readonly SavedLog[], timeMs: number): TransactionsAt {
+  const states = logs.filter(({ topic }) => topic === TRANSACTION_STATE_TOPIC.name);
+  const all = states.flatMap((log) => standingsIn(tools, log, timeMs));
+  const decided = all.filter(({ transaction }) => transaction.state === TransactionState.PREPARE_COMMIT);
+  const unclear = decided.find(({ idleMs, wentOn, writtenMs }) => wentOn && idleMs >= writtenMs);
+  if (unclear !== undefined) {
+    return transactionsAt(tools, states.map(unsettled), Math.min(timeMs, unclear.writtenMs) - 1);
+  }
+  const byProducer = new Map(decided.map((standing) => [standing.transaction.producerId, standing]));
+  return {
+    timeMs,
+    isCommitted({ partition, topic }, producerId, lastMarkerMs) {
+      const standing = byProducer.get(producerId);
+      if (standing?.transaction.partitions.get(topic)?.has(partition) !== true) return false;
+      return !standing.wentOn || lastMarkerMs < standing.writtenMs;
+    },
+    inUse: all.filter(({ transaction, wentOn }) => wentOn || !isIdle(transaction.state))
+      .map(({ partition, transaction }) => ({ id: transaction.transactionalId, partition })),
+  };
+}
+
+/** For a time before that of its backup: any batch may be later. */
+export function unsettled(log: SavedLog): SavedLog {
+  return { ...log, settledOffset: 0 };
+}
+
+function standingsIn(tools: Tools, log: SavedLog, timeMs: number): Standing[] {
+  const endOffset = endAtBackup(tools, log, timeMs);
+  const standings = new Map<string, Standing>();
+  for (const batch of batchesOf(tools, log)) {
+    for (const { key, offset, timestamp: writtenMs, value } of recordsOf(tools, batch)) {
+      const record = key === null ? null : parseTransactionRecord({ key, value });
+      if (record === null) continue;
+      const { transaction, transactionalId: id } = record;
+      const before = standings.get(id);
+      if (offset >= endOffset) {
+        if (before !== undefined) before.wentOn = true;
+      } else if (transaction === null) {
+        standings.delete(id);
+      } else {
+        const idleMs = isIdle(transaction.state) ? writtenMs : before?.idleMs ?? -1;
+        standings.set(id, { partition: log.partition, transaction, writtenMs, idleMs, wentOn: false });
+      }
+    }
+  }
+  return [...standings.values()];
+}

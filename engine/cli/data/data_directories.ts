@@ -1,0 +1,35 @@
+import { UsageError } from "../../core/model/errors.ts";
+import { withMetadataDirectory } from "../../core/config/metadata_directory.ts";
+import type { Flag, Flags } from "../shell/command.ts";
+import { readPropertiesFile } from "../shell/properties_file.ts";
+
+export const DIRECTORIES = "DIR...";
+
+export const DIRECTORIES_FLAG: Readonly<Record<string, Flag>> = {
+  config: { kind: "text", value: "FILE", help: "a server.properties: its log.dirs and metadata.log.dir" },
+};
+
+/** The data directories that a command is about, as they were written. Throws UsageError without any. */
+export function namedDirectories(
+  command: string,
+  flags: Flags,
+  positionals: readonly string[],
+): readonly string[] {
+  const path = flags.text("config");
+  if (path === undefined) {
+    if (positionals.length > 0 && positionals.every((given) => given !== "")) return positionals;
+    throw new UsageError(`${command}: name one data directory, several, or --config FILE`);
+  }
+  if (positionals.length > 0) throw new UsageError(`${command}: name directories or --config, not both`);
+  // Only this much: the file may be of a Kafka with properties that would be refused here.
+  const { properties } = readPropertiesFile("config", path);
+  const directories = directoriesIn(properties.get("log.dirs")) ?? directoriesIn(properties.get("log.dir"));
+  const all = withMetadataDirectory(directories ?? [], properties.get("metadata.log.dir")?.trim() ?? null);
+  if (all.length > 0) return all;
+  throw new UsageError(`--config ${path}: it has no log.dirs: name the data directory itself`);
+}
+
+function directoriesIn(list: string | undefined): readonly string[] | null {
+  const directories = (list ?? "").split(",").map((one) => one.trim()).filter((one) => one !== "");
+  return directories.length === 0 ? null : directories;
+}

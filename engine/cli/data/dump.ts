@@ -1,0 +1,96 @@
+import { resolve } from "node:path";
+import { printable } from "../../core/base/printable.ts";
+import { NativeCodecs } from "../../io/codecs/compression.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { dumpFile } from "../../storage/inspect/dump.ts";
+import type { DumpOptions } from "../../storage/inspect/dump.ts";
+import { decodeMetadataRecord } from "../../cluster/metadata/records.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { offsetsDecoder, shareStateDecoder, transactionsDecoder } from "./coordinator_records.ts";
+
+/** Lines handed to standard output at once: enough for a system call to be worth it. */
+const LINES_AT_ONCE = 256;
+
+/** `millrace dump`: one file of a data directory as text, as kafka-dump-log prints it. */
+export const dumpCommand: Command = {
+  name: "dump",
+  summary: "Show a segment, an index or another file of a data directory.",
+  positionals: "FILE...",
+  flags: {
+    files: { kind: "text", value: "FILE,FILE", help: "the files, as kafka-dump-log takes them" },
+    "deep-iteration": { kind: "switch", help: "a line for each record, not only for each batch" },
+    "print-data-log": { kind: "switch", help: "keys and values too (implies --deep-iteration)" },
+    "cluster-metadata-decoder": {
+      kind: "switch",
+      help: "values as metadata records, in JSON (implies --deep-iteration)",
+    },
+    "offsets-decoder": { kind: "switch", help: "the same for records of __consumer_offsets, keys too" },
+    "transaction-log-decoder": { kind: "switch", help: "the same for those of __transaction_state" },
+    "share-group-state-decoder": { kind: "switch", help: "the same for those of __share_group_state" },
+    "skip-record-metadata": { kind: "switch", help: "only keys and values of records" },
+  },
+  notes: `
+Files: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint, the *-offset-checkpoint files and
+leader-epoch-checkpoint. Reads without a lock and changes nothing. To verify indexes: \`millrace check\`.
+Line breaks and other control characters are escaped (\\n, \\u001b); \`consume\` gives the exact bytes.
+In JSON, hashes and other integers beyond 2^53 lose their last digits.
+
+Examples:
+  millrace dump --deep-iteration data/events-0/00000000000000000000.log
+  millrace dump --cluster-metadata-decoder data/__cluster_metadata-0/00000000000000000000.log
+  millrace dump --offsets-decoder data/__consumer_offsets-7/00000000000000000000.log`,
+  run: dump,
+};
+
+async function dump(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  const named = flags.text("files")?.split(",").map((file) => file.trim()).filter((file) => file !== "");
+  const files = [...(named ?? []), ...positionals];
+  if (files.length === 0) throw new UsageError("dump: name a file, such as a .log");
+  const disk = systemDisk({ readOnly: true });
+  const options = {
+    codecs: new NativeCodecs(),
+    deepIteration: flags.switch("deep-iteration"),
+    printData: flags.switch("print-data-log"),
+    dataOnly: flags.switch("skip-record-metadata"),
+    ...decoderOf(flags),
+  };
+  for (const file of files) {
+    let lines: string[] = [];
+    for (const line of dumpFile(disk, resolve(file), options)) {
+      lines.push(line);
+      if (lines.length < LINES_AT_ONCE) continue;
+      await print(lines, terminal);
+      lines = [];
+    }
+    await print(lines, terminal);
+  }
+  return 0;
+}
+
+const DECODERS: Readonly<Record<string, () => Partial<DumpOptions>>> = {
+  "cluster-metadata-decoder": () => ({ decodeValue: metadataText }),
+  "offsets-decoder": () => ({ decodeRecord: offsetsDecoder() }),
+  "transaction-log-decoder": () => ({ decodeRecord: transactionsDecoder() }),
+  "share-group-state-decoder": () => ({ decodeRecord: shareStateDecoder() }),
+};
+
+function decoderOf(flags: Flags): Partial<DumpOptions> {
+  const given = Object.keys(DECODERS).filter((name) => flags.switch(name));
+  if (given.length > 1) throw new UsageError(`--${given.join(" or --")}: give one decoder`);
+  return given.length === 0 ? {} : DECODERS[given[0]!]!();
+}
+
+async function print(lines: readonly string[], terminal: Terminal): Promise<void> {
+  if (lines.length === 0) return;
+  terminal.out(`${lines.map(printable).join("\n")}\n`);
+  await terminal.drained();
+}
+
+/** `{"type":"TOPIC_RECORD","version":0,"data":{...}}` */
+function metadataText(value: Uint8Array): string {
+  const { kind, value: data, version } = decodeMetadataRecord(value);
+  const type = `${kind.replace(/[A-Z]/g, (capital) => `_${capital}`).toUpperCase()}_RECORD`;
+  return JSON.stringify({ type, version, data }, (_key, field: unknown) =>
+    field instanceof Uint8Array ? field.toBase64() : field);
+}

@@ -1,0 +1,131 @@
+import { mkdirSync } from "node:fs";
+import { hostname } from "node:os";
+import { resolve } from "node:path";
+import { SystemClock } from "../../io/clock.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { SystemRandom } from "../../io/random.ts";
+import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import type { ExpectedIdentity } from "../../storage/directory/directory_state.ts";
+import { formatDirectory, formatFurther, newDirectoryId } from "../../cluster/metadata/format.ts";
+import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+import { scramRecord } from "../../server/security/scram_credentials.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { clusterRole } from "../../core/config/member_config.ts";
+import { firstVoters } from "../../cluster/member/first_voters.ts";
+import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { warningLine } from "../shell/error_line.ts";
+import { isScram, scramCredential } from "../shell/scram_text.ts";
+import { checkDirectoryNames, readServerConfig } from "../shell/server_properties.ts";
+import { systemReason } from "../shell/system_reason.ts";
+
+/** `millrace format`: a data directory for one node of a cluster. */
+export const formatCommand: Command = {
+  name: "format",
+  summary: "Make the data directories of a node of a cluster.",
+  positionals: "",
+  flags: {
+    "cluster-id": { kind: "text", short: "t", value: "ID", help: "the cluster that the directory is for" },
+    config: { kind: "text", short: "c", value: "FILE", help: "the server.properties of the node" },
+    "ignore-formatted": {
+      kind: "switch",
+      short: "g",
+      help: "a directory that is formatted is no error; others are made",
+    },
+    standalone: {
+      kind: "switch",
+      short: "s",
+      help: "this controller is the first of a cluster whose controllers can change",
+    },
+    "initial-controllers": {
+      kind: "text",
+      short: "I",
+      value: "LIST",
+      help: "the first controllers of such a cluster, the same for each: ID@HOST:PORT:DIRECTORY-ID,...",
+    },
+    "no-initial-controllers": {
+      kind: "switch",
+      short: "N",
+      help: "this node joins controllers that are there already",
+    },
+    "add-scram": {
+      kind: "list",
+      short: "S",
+      value: "TEXT",
+      help: "a user from the first moment on: SCRAM-SHA-512=[name=NAME,password=SECRET]; may be repeated",
+    },
+  },
+  notes: `
+The flags are those of Kafka's kafka-storage format. A node that is alone needs none of this: serve makes its
+directory. Without --cluster-id a controller is the first node of a new cluster, whose id is printed for the
+others. The id of a running cluster: \`millrace cluster --bootstrap-server HOST:PORT\``,
+  run: format,
+};
+
+function format(flags: Flags, _positionals: readonly string[], terminal: Terminal): Promise<number> {
+  const path = flags.required("config", "the server.properties of the node");
+  const config = readServerConfig(path);
+  checkDirectoryNames(config.dataDirectories, (text) => terminal.error(warningLine(text)));
+  if (config.dataDirectory === null) {
+    throw new UsageError(`--config ${path}: set log.dirs to the data directory`);
+  }
+  const clusterId = flags.text("cluster-id")?.trim() ?? null;
+  const role = clusterRole(config);
+  if (clusterId === "" || (clusterId === null && role === "broker")) {
+    throw new UsageError("--cluster-id is missing: give the id of the cluster that the node is for");
+  }
+  const records = flags.list("add-scram").map(scramRecordOf);
+  const random = new SystemRandom();
+  const choice = {
+    standalone: flags.switch("standalone"),
+    initialControllers: flags.text("initial-controllers") ?? null,
+    noInitialControllers: flags.switch("no-initial-controllers"),
+    hostName: hostname(),
+  };
+  const ofVoters = firstVoters(choice, config, () => newDirectoryId(random)) ?? {};
+  const { nodeId } = config;
+  const found = config.dataDirectories.map((given) => inspect(resolve(given), { clusterId, nodeId }));
+  const formatted = found.find(({ meta }) => meta !== null);
+  if (formatted !== undefined && !flags.switch("ignore-formatted")) {
+    const advice = "serve it, or name another directory in log.dirs";
+    throw new UsageError(`${formatted.dir} is formatted already: ${advice}`);
+  }
+  const parts = { clock: new SystemClock(), random, nodeId };
+  let ofCluster = clusterId ?? formatted?.meta?.clusterId ?? null;
+  for (const [at, { dir, disk, meta }] of found.entries()) {
+    if (meta !== null) {
+      terminal.out(`${dir} is formatted already\n`);
+      continue;
+    }
+    // The first has the metadata log, and what that begins with.
+    const made = at === 0 || ofCluster === null
+      ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records })
+      : formatFurther({ ...parts, disk, dir, clusterId: ofCluster });
+    ofCluster = made.clusterId;
+    terminal.out(`formatted ${dir} for node ${made.nodeId} of cluster ${made.clusterId}\n`);
+  }
+  if (clusterId === null && role !== "alone") {
+    terminal.out(`format the other nodes of this cluster with --cluster-id ${ofCluster}\n`);
+  }
+  return Promise.resolve(0);
+}
+
+function scramRecordOf(text: string): MetadataRecord {
+  const match = /^\s*([A-Z0-9-]+)=\[(.*)\]\s*$/s.exec(text);
+  if (match !== null && isScram(match[1]!)) {
+    // kafka-storage takes quotes around a value off; kafka-configs keeps them.
+    const options = match[2]!.replace(/(^|,)(\s*\w+=)"([^,]*)"\s*(?=,|$)/g, "$1$2$3");
+    return scramRecord(scramCredential("add-scram", match[1]!, options));
+  }
+  throw new UsageError("--add-scram: write it as 'SCRAM-SHA-512=[name=NAME,password=SECRET]'");
+}
+
+/** What there is, in a directory that is made where there is none. */
+function inspect(dir: string, expected: ExpectedIdentity) {
+  try {
+    mkdirSync(dir, { recursive: true });
+  } catch (error) {
+    throw new UsageError(`${dir} could not be made: ${systemReason(error)}`, { cause: error });
+  }
+  const disk = systemDisk({ readOnly: false });
+  return { dir, disk, meta: inspectDirectory(disk, dir, expected).meta };
+}

@@ -1,0 +1,69 @@
+import { resolve } from "node:path";
+import { SystemClock } from "../../io/clock.ts";
+import { NativeCodecs } from "../../io/codecs/compression.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { LineLogger } from "../../io/logger.ts";
+import { SystemRandom } from "../../io/random.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { becomeSoleVoter } from "../../cluster/member/sole_voter.ts";
+import type { Flags, Terminal } from "../shell/command.ts";
+import { DEFAULT_DIRECTORY } from "../shell/listener_flags.ts";
+import { readPropertiesFile } from "../shell/properties_file.ts";
+import { parseServerProperties } from "../shell/server_properties.ts";
+
+const WARNING = `This makes one controller the only one, with the metadata that it has.
+
+Lost may be: topics, configs and rights that were made or changed shortly before the others died, and were not
+here yet. Records stay where they are. A partition that has no replica in sync left gets a leader by
+\`millrace elect-leaders --election-type unclean\`, which may lose its last records.
+
+Never start the other controllers again with their old directories: they would be a second cluster. Format
+them.
+
+If there is any hope for the others, wait. Else run this again with --force, on the controller that was in
+touch with them last.
+`;
+
+/** `millrace quorum rescue`. */
+export async function rescue(flags: Flags, terminal: Terminal): Promise<number> {
+  const config = configOf(flags);
+  if (!flags.switch("force")) {
+    terminal.out(WARNING);
+    return 1;
+  }
+  const clock = new SystemClock();
+  const write = (line: string) => terminal.error(line);
+  const [first = DEFAULT_DIRECTORY] = config.dataDirectories;
+  const { nodeId, others } = await becomeSoleVoter({
+    clock,
+    config,
+    dir: resolve(first),
+    disk: systemDisk({ readOnly: false }),
+    random: new SystemRandom(),
+    codecs: new NativeCodecs(),
+    logger: new LineLogger({ clock, level: "warn", json: false, write }),
+  });
+  const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} have no vote any more`;
+  terminal.out(`node ${nodeId} is the only controller: ${gone}. Start it as before.\n`);
+  return 0;
+}
+
+function configOf(flags: Flags): BrokerConfig {
+  const path = flags.text("config");
+  const dir = resolve(flags.text("dir") ?? DEFAULT_DIRECTORY);
+  const properties = path === undefined
+    ? new Map([["log.dirs", dir], ["node.id", String(nodeIdIn(dir))]])
+    : readPropertiesFile("config", path).properties;
+  const { config, problems } = parseServerProperties(properties);
+  if (config === null) throw new UsageError(`--config ${path}: ${problems.join("; ")}`);
+  return config;
+}
+
+function nodeIdIn(dir: string): number {
+  const bytes = systemDisk({ readOnly: true }).readAll(`${dir}/${META_PROPERTIES_FILE}`);
+  const meta = bytes === null ? null : parseMetaProperties(bytes);
+  if (meta?.ok === true && meta.value.nodeId !== null) return meta.value.nodeId;
+  throw new UsageError(`${dir} is no data directory: name the controller's with --dir, or its --config`);
+}

@@ -1,0 +1,31 @@
+/**
+ * The whole command as one file for this kind of machine, with Bun, the codecs and the native library in it.
+ *
+ *   npm run compile -- [FILE]      (default build/millrace)
+ */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { prebuiltPath } from "../../../native/shim_build.ts";
+
+const ROOT = join(import.meta.dir, "../../..");
+const ENTRY = join(import.meta.dir, "../millrace.ts");
+
+const outfile = resolve(process.argv[2] ?? join(ROOT, "build/millrace"));
+const prebuild = [process.execPath, join(ROOT, "native/prebuild.mjs"), "--own"];
+if (!Bun.spawnSync(prebuild, { stderr: "inherit" }).success) process.exit(1);
+
+// Without a library the program has the C sources, and builds from them when it starts.
+const library = prebuiltPath();
+const embedding = `import path from ${JSON.stringify(library)} with { type: "file" }; export { path };`;
+
+await Bun.build({
+  entrypoints: [ENTRY],
+  files: { [ENTRY]: `${existsSync(library) ? embedding : ""} import "./main.ts";` },
+  naming: { asset: "[name].[ext]" },
+  // The settings and .env files of whatever folder it is started in are not ours.
+  compile: { outfile, autoloadBunfig: false, autoloadDotenv: false },
+  minify: { whitespace: true, syntax: true },
+  format: "cjs",
+  bytecode: true,
+});
+process.stdout.write(`${outfile}\n`);

@@ -1,0 +1,88 @@
+/** Which place a node has in a cluster: by its flags, its properties, and what its directory remembers. */
+import { hostname } from "node:os";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
+import { isLoopback } from "../../core/config/listener.ts";
+import { isMember, parseAddress, quorumPlace } from "../../core/config/member_config.ts";
+import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
+import { joinByFlags, joinByProperties } from "./join_flag.ts";
+import { directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat } from "../../node/node_directory.ts";
+import {
+  checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
+} from "./node_start.ts";
+import type { NodeStart } from "./node_start.ts";
+import { returningAddress } from "./own_host.ts";
+import { OPENED, seatProperties } from "../../node/seat.ts";
+import type { Properties } from "../../node/seat.ts";
+
+const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+
+/** The properties that the node needs beside its own; null: none. Formats the directory of a new node. */
+export async function placeOf(start: NodeStart): Promise<Properties | null> {
+  const { config, flags } = start;
+  const target = flags.text("join");
+  const set = CLUSTER_CONFIGS.find((name) => config.isSet(name));
+  if (set !== undefined && flags.has("controller-port")) {
+    throw new UsageError(`${set} is set: leave out --controller-port`);
+  }
+  if (target === undefined) {
+    if (flags.has("replace")) throw new UsageError("--replace needs --join HOST:PORT: a node that runs");
+    if (isMember(config)) return null;
+    return await seatedPlace(start) ?? (isOneOfSeveral(config) ? OPENED : null);
+  }
+  if (flags.switch("adopt")) throw new UsageError("--adopt is for a node that is alone: leave it out");
+  const address = parseAddress(target);
+  if (address === null) throw new UsageError(`--join ${target}: write it as HOST:PORT`);
+  if (set === undefined) return joinByFlags(start, address);
+  if (isMember(config) || config.listeners.controllers.length > 0) return joinByProperties(start, address);
+  throw new UsageError(`${set} is set: leave out --join`);
+}
+
+/** Of a node that has joined or was joined before, or is told by `--controller-port` to be ready for it. */
+async function seatedPlace(start: NodeStart): Promise<Properties | null> {
+  const { config, flags, net } = start;
+  const dirs = directoriesOf(config);
+  const [before, wanted] = [readSeat(dirs[0]), controllerPortFlag(flags)];
+  if (before === null && wanted === undefined) return null;
+  const nodeId = metaOf(dirs[0])?.nodeId ?? config.nodeId;
+  const { controllers, hasOthers } = knownCluster(dirs[0], nodeId);
+  const servers = before?.servers ?? [];
+  const isFirst = servers.length === 0;
+  if (isFirst && wanted === null) throw new UsageError("--controller-port none goes with --join only");
+  if (isFirst && wanted === undefined && !hasOthers) return null; // nobody came, or all have left
+  const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
+  const address = before === null
+    ? ownAddress(start, {})
+    : await returningAddress(start, before.address, [...controllers, ...servers]);
+  const seat = { address, controllerPort, servers };
+  const properties = seatProperties(config, nodeId, isFirst
+    ? seat
+    : { ...seat, servers: [...controllers, ...servers] });
+  const member = configWith(config, properties);
+  checkPorts(net, member);
+  checkControllerLogin(member);
+  if (before === null) takePlace(dirs, { clusterId: null, nodeId });
+  if (!Bun.deepEquals(seat, before)) writeSeat(dirs[0], seat);
+  return properties;
+}
+
+/** Properties that name one controller at most fit a single node, too: then the directory decides. */
+function isOneOfSeveral(config: BrokerConfig): boolean {
+  const [own] = controllerEndpoints(config, hostname());
+  const [dir] = directoriesOf(config);
+  try {
+    if (own === undefined || metaOf(dir) === null) return false;
+    const { hasOthers, isBlank } = knownCluster(dir, config.nodeId);
+    const namesAnother = quorumPlace(config).servers
+      .some(({ host, port }) => port !== own.port || host !== own.host && !isThisHost(host, own.host));
+    return hasOthers || isBlank && namesAnother;
+  } catch (error) {
+    if (error instanceof DataDirectoryError) return false; // who opens it mends that, or says more
+    throw error;
+  }
+}
+
+/** Several nodes on one machine may have one port on several loopback addresses. */
+function isThisHost(host: string, ownHost: string): boolean {
+  return isLoopback(host) && (!isLoopback(ownHost) || [host, ownHost].includes("localhost"));
+}

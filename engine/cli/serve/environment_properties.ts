@@ -1,0 +1,59 @@
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { directoriesOf, takePlace } from "../../node/node_directory.ts";
+import { systemReason } from "../shell/system_reason.ts";
+
+/** Variables of Apache Kafka's image that are for Java, its log or its scripts. */
+const OTHERS = /^KAFKA_(VERSION|HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_.*|.*LOG4J.*)$/;
+
+/** Where the image looks for the files that these name. */
+const SECRETS = "/etc/kafka/secrets";
+const OF_SECRETS = /^(ssl\.(?:key|keystore|truststore))\.(filename|credentials)$/;
+
+/** Many compose files name none, and rely on that of the image. */
+const IMAGE_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw";
+
+/**
+ * Properties from variables, as Apache Kafka's container image reads them: KAFKA_LOG_DIRS is log.dirs, two
+ * underscores are one, three a hyphen. They win over `ofFile`. Throws UsageError.
+ */
+export function environmentProperties(
+  variables: Readonly<Record<string, string | undefined>>,
+  ofFile: ReadonlyMap<string, string> = new Map(),
+): Map<string, string> {
+  const properties = new Map(ofFile);
+  for (const [variable, value] of Object.entries(variables)) {
+    if (value === undefined || !variable.startsWith("KAFKA_") || OTHERS.test(variable)) continue;
+    const name = variable.slice("KAFKA_".length).toLowerCase()
+      .replaceAll(/_+/g, (run) => run.length === 1 ? "." : run.length === 2 ? "_" : "-");
+    const [, start, kind] = OF_SECRETS.exec(name) ?? [];
+    if (kind === undefined) properties.set(name, value);
+    else if (kind === "filename") properties.set(`${start}.location`, resolve(SECRETS, value));
+    else properties.set(`${start}.password`, passwordIn(resolve(SECRETS, value), variable));
+  }
+  const advertised = properties.get("advertised.listeners") || variables["MILLRACE_DEFAULT_LISTENERS"];
+  if (!properties.get("listeners") && advertised) {
+    properties.set("advertised.listeners", advertised);
+    properties.set("listeners", advertised.replaceAll(/:\/\/[^,]*:/g, "://0.0.0.0:"));
+  }
+  return properties;
+}
+
+function passwordIn(path: string, variable: string): string {
+  try {
+    return readFileSync(path, "utf8").replace(/[\r\n]+$/, "");
+  } catch (cause) {
+    // Without the path: somebody may have given the password itself.
+    const advice = `name a file in ${SECRETS} that holds the password`;
+    throw new UsageError(`${variable}: ${systemReason(cause)}: ${advice}`);
+  }
+}
+
+/** What the image does before its first start. `given`: the variable CLUSTER_ID. */
+export function formatFirst(config: BrokerConfig, given: string | undefined): void {
+  if (!given && !config.isSet("process.roles")) return;
+  const clusterId = given || IMAGE_CLUSTER_ID;
+  takePlace(directoriesOf(config), { clusterId, nodeId: config.nodeId });
+}

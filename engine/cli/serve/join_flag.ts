@@ -1,0 +1,201 @@
+/** `serve --join HOST:PORT`: a broker of the cluster tells all that a new node has to know. */
+import { hostname } from "node:os";
+import type { Uuid } from "../../core/base/uuid.ts";
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import { refuseError } from "../../cluster/client/coordinators.ts";
+import { securityTowardsBrokers, securityTowardsControllers } from "../../cluster/client/peer_security.ts";
+import { SystemRandom } from "../../io/random.ts";
+import { newDirectoryId } from "../../cluster/metadata/format.ts";
+import { KNOWN_FEATURES } from "../../cluster/metadata/known_features.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { formatHostAndPort, isLoopback, parseListener } from "../../core/config/listener.ts";
+import { memberNumber } from "../../core/config/member_config.ts";
+import type { HostAndPort } from "../../core/config/member_config.ts";
+import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
+import { registeredEndpoints } from "../../cluster/store/store_settings.ts";
+import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
+import { hasFixedVoters } from "../../cluster/client/described_quorum.ts";
+import { JoinTarget } from "./join_target.ts";
+import type { FoundCluster } from "./join_target.ts";
+import { directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat } from "../../node/node_directory.ts";
+import {
+  checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
+} from "./node_start.ts";
+import type { NodeStart } from "./node_start.ts";
+import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
+import { checkReplaceable, inheritVote } from "./replace_node.ts";
+import { OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties } from "../../node/seat.ts";
+import type { Properties, Seat } from "../../node/seat.ts";
+
+/** A node that was in the cluster before can go on without an answer. */
+const RETURN_MS_MAX = 2_000;
+
+/** For a node whose own properties say nothing of a cluster. */
+export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Properties> {
+  const { config, logger } = start;
+  const dirs = directoriesOf(config);
+  const meta = metaOf(dirs[0]);
+  const remembered = meta === null ? null : readSeat(dirs[0]);
+  const address = remembered === null
+    ? ownAddress(start, { host: await hostTowards(start, at) })
+    : await returningAddress(start, remembered.address, [at]);
+  if (isLoopback(address.host) && !isLoopback(at.host) && !isLoopback(await hostTowards(start, at))) {
+    throw new UsageError(`--host ${address.host}: give the address by which other nodes reach this machine`);
+  }
+  const wanted = controllerPortFlag(start.flags);
+  const controllerPort = wanted === undefined ? remembered?.controllerPort ?? null : wanted;
+  const draft = { address, controllerPort, servers: [at] };
+  const member = configWith(config, seatProperties(config, config.nodeId, draft));
+  checkPorts(start.net, member);
+  const target = new JoinTarget(at, securityTowardsBrokers(member));
+  const { nodeId, seat } = meta === null
+    ? await target.patiently(patienceOf(config), logger, () => enter(start, target, draft))
+    : { nodeId: meta.nodeId!, seat: await comeBack(start, target, draft, remembered) };
+  if (!Bun.deepEquals(seat, remembered)) writeSeat(dirs[0], seat);
+  takePlace(dirs, { clusterId: null, nodeId });
+  return seatProperties(config, nodeId, seat);
+}
+
+/** For a node whose properties describe its cluster: only its directory, and its vote, may be missing. */
+export async function joinByProperties(start: NodeStart, at: HostAndPort): Promise<Properties> {
+  const { flags, logger } = start;
+  const config = configWith(start.config, OPENED);
+  const { nodeId } = config;
+  const replaced = flags.number("replace");
+  if (replaced !== undefined && replaced !== nodeId) {
+    throw new UsageError(`--replace ${replaced}: these are the properties of node ${nodeId}`);
+  }
+  checkPorts(start.net, config);
+  const dirs = directoriesOf(config);
+  const target = new JoinTarget(at, securityTowardsBrokers(config));
+  const isNew = metaOf(dirs[0]) === null;
+  const found = isNew
+    ? await target.patiently(patienceOf(config), logger, () => target.describe())
+    : await askAgain(target, dirs[0]);
+  const isFixed = config.list("controller.quorum.voters").length > 0;
+  if (found !== null && isNew) {
+    if (replaced === undefined) checkUnused(found, nodeId);
+    else await checkReplaceable(target, found, nodeId);
+    if (replaced === undefined && isFixed && config.listeners.controllers.length > 0) {
+      throw new UsageError(`--join: node ${nodeId} has no vote there: leave out controller.quorum.voters`);
+    }
+    takePlace(dirs, { clusterId: found.clusterId, nodeId });
+  }
+  const listeners = controllerEndpoints(config, hostname());
+  if (replaced !== undefined && listeners.length > 0) {
+    void inheritVote(target, { nodeId, directoryId: metaOf(dirs[0])!.directoryId!, listeners }, logger);
+  }
+  const servers = found?.controllers ?? [];
+  return isFixed || servers.length === 0 ? OPENED : new Map([...OPENED, bootstrapProperty(servers)]);
+}
+
+function patienceOf(config: BrokerConfig): number {
+  return memberNumber(config, "initial.broker.registration.timeout.ms");
+}
+
+/** Finds an id and a seat for a new directory, and formats it. */
+async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
+  const { config, flags, net } = start;
+  const found = await target.describe();
+  const draft = { ...first, address: await besideOthers(start, first.address, found.brokers) };
+  const replaced = flags.number("replace");
+  const nodeId = replaced ?? newId(config, found, draft.address);
+  if (replaced !== undefined) await checkReplaceable(target, found, replaced);
+  await target.open(found, draft.address.port);
+  const host = listeningHost(config, draft.address);
+  // Nodes of this machine that do not run now want their ports again.
+  const spared = [...found.brokers, ...found.controllers]
+    .filter((each) => replaced === undefined && each.host === draft.address.host).map(({ port }) => port);
+  const controllerPort = !flags.has("controller-port") && takesControllers(found)
+    ? freeControllerPort(net, { host, port: draft.address.port }, spared)
+    : draft.controllerPort;
+  const seat = { ...draft, controllerPort, servers: found.controllers };
+  const directoryId = newDirectoryId(new SystemRandom());
+  const member = configWith(config, seatProperties(config, nodeId, seat));
+  checkControllerLogin(member);
+  if (replaced === undefined) await reserveId(found, member, directoryId);
+  takePlace(directoriesOf(config), { clusterId: found.clusterId, nodeId, directoryId });
+  return { nodeId, seat };
+}
+
+/** Not where several voters are fixed, or controllers have processes of their own. */
+function takesControllers(found: FoundCluster): boolean {
+  const { brokers, leaderId, voters } = found;
+  return (voters.length === 1 || !hasFixedVoters(found)) &&
+    brokers.some((each) => each.brokerId === leaderId);
+}
+
+function idsOf({ brokers, voters }: FoundCluster): number[] {
+  return [...brokers.map(({ brokerId }) => brokerId), ...voters.map(({ id }) => id)];
+}
+
+function newId(config: BrokerConfig, found: FoundCluster, own: HostAndPort): number {
+  const before = found.brokers.find(({ host, port }) => host === own.host && port === own.port);
+  if (before !== undefined) {
+    const text = `${formatHostAndPort(own.host, own.port)} is node ${before.brokerId}, whose data is gone`;
+    throw new UsageError(`${text}: see --dir; if its disk is lost, add --replace ${before.brokerId}`);
+  }
+  if (!config.isSet("node.id")) return Math.max(...idsOf(found), ...found.observers.map(({ id }) => id)) + 1;
+  checkUnused(found, config.nodeId);
+  return config.nodeId;
+}
+
+function checkUnused(found: FoundCluster, nodeId: number): void {
+  if (!idsOf(found).includes(nodeId)) return;
+  const advice = `choose another node.id; or, if its disk is lost, add --replace ${nodeId}`;
+  throw new UsageError(`the cluster has a node ${nodeId} already: ${advice}`);
+}
+
+/**
+ * Nodes that join at one time choose the same id. The controller registers only one of them, and the others
+ * choose again, before the id stands in their directories.
+ */
+async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId: Uuid): Promise<void> {
+  const leader = parseListener(found.voters.find(({ id }) => id === found.leaderId)?.endpoints[0] ?? "");
+  if (leader === null) throw new ConnectionLost("nobody leads the controllers");
+  const { errorCode } = await new JoinTarget(leader, securityTowardsControllers(member)).ask((client) =>
+    client.call({ request: brokerRegistrationRequest, response: brokerRegistrationResponse }, {
+      brokerId: member.nodeId,
+      clusterId: found.clusterId,
+      incarnationId: new SystemRandom().uuid(),
+      listeners: registeredEndpoints(member),
+      features: KNOWN_FEATURES,
+      rack: member.text("broker.rack"),
+      logDirs: [directoryId],
+    }));
+  if (errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION || errorCode === ErrorCode.NOT_CONTROLLER) {
+    throw new ConnectionLost(`the id ${member.nodeId} cannot be had now`);
+  }
+  refuseError(errorCode, `node ${member.nodeId}`);
+}
+
+async function comeBack(start: NodeStart, target: JoinTarget, draft: Seat, before: Seat | null) {
+  const [dir] = directoriesOf(start.config);
+  const nodeId = metaOf(dir)!.nodeId!;
+  const replaced = start.flags.number("replace") ?? nodeId;
+  if (replaced !== nodeId) throw new UsageError(`--replace ${replaced}: ${dir} is node ${nodeId}: see --dir`);
+  const found = await askAgain(target, dir);
+  if (found?.leaderId === nodeId) {
+    throw new UsageError(`${dir} is of node ${nodeId}, which runs: name a new directory with --dir`);
+  }
+  // The first node stays the voter that its properties name.
+  if (before?.servers.length === 0) return { ...draft, servers: [] };
+  const known = knownCluster(dir, nodeId).controllers;
+  const servers = [found?.controllers ?? [], known, before?.servers ?? []].find((some) => some.length > 0);
+  if (servers === undefined) throw new UsageError(`--join ${target.name}: nobody names a controller there`);
+  return { ...draft, servers: servers.map(({ host, port }) => ({ host, port })) };
+}
+
+/** For a directory that is formatted. Null: that node is away, or its controllers are. */
+async function askAgain(target: JoinTarget, dir: string): Promise<FoundCluster | null> {
+  const found = await target.describe(RETURN_MS_MAX).catch((error: unknown) => {
+    if (error instanceof ConnectionLost || error instanceof KafkaError) return null;
+    throw error;
+  });
+  const { clusterId } = metaOf(dir)!;
+  if (found === null || found.clusterId === clusterId) return found;
+  const text = `${dir} is of the cluster ${clusterId}, and that of ${target.name} is ${found.clusterId}`;
+  throw new UsageError(`${text}: name a new directory with --dir`);
+}

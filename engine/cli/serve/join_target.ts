@@ -1,0 +1,128 @@
+import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
+import { Client } from "../../cluster/client/client.ts";
+import type { ClientSecurity } from "../../cluster/client/client_security.ts";
+import { ConnectionLost, HostUnknown } from "../../cluster/client/connection_lost.ts";
+import { refuseError } from "../../cluster/client/coordinators.ts";
+import { isRefusedByTls } from "../../cluster/client/peer_security.ts";
+import { SystemClock, pause } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { Operation, includesOperation } from "../../core/model/acl.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { formatHostAndPort, isLoopback, parseListener } from "../../core/config/listener.ts";
+import type { HostAndPort } from "../../core/config/member_config.ts";
+import { OPENING_LISTENER } from "../../core/model/opening.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
+import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
+import { describeQuorum, mayPass } from "../../cluster/client/described_quorum.ts";
+import type { DescribedQuorum } from "../../cluster/client/described_quorum.ts";
+
+export interface FoundCluster extends DescribedQuorum {
+  readonly brokers: readonly (HostAndPort & { readonly brokerId: number; readonly isFenced: boolean })[];
+  /** Those that can be reached from here. */
+  readonly controllers: readonly HostAndPort[];
+}
+
+const ANSWER_MS_MAX = 10_000;
+const ASK_AGAIN_MS = 50;
+/** A node closes its connections once when it opens to others. Who does it each time wants no strangers. */
+const CLOSINGS_MAX = 5;
+
+/**
+ * JoinTarget: the broker that `--join` names, asked with the login that this node has for other brokers.
+ *
+ * Errors: ConnectionLost where asking again may help, else UsageError or KafkaError.
+ */
+export class JoinTarget {
+  /** For people. */
+  readonly name: string;
+  readonly #address: HostAndPort;
+  readonly #security: ClientSecurity;
+
+  constructor(address: HostAndPort, security: ClientSecurity) {
+    this.name = formatHostAndPort(address.host, address.port);
+    this.#address = address;
+    this.#security = security;
+  }
+
+  async ask<Result>(work: (client: Client) => Promise<Result>, answerMsMax = ANSWER_MS_MAX): Promise<Result> {
+    const options = { clientId: "millrace-join", clock: new SystemClock(), answerMsMax };
+    const client = await Client.connect({ ...this.#address, ...options, ...this.#security });
+    try {
+      return await work(client);
+    } finally {
+      client.close();
+    }
+  }
+
+  /** Also finds out whether this node may be one of the cluster. */
+  describe(answerMsMax?: number): Promise<FoundCluster> {
+    return this.ask(async (client) => {
+      const about = await client.call(
+        { request: describeClusterRequest, response: describeClusterResponse },
+        { includeClusterAuthorizedOperations: true, includeFencedBrokers: true },
+      );
+      if (about.errorCode === ErrorCode.MISMATCHED_ENDPOINT_TYPE) {
+        throw new UsageError(`--join ${this.name} is the port of a controller: give the one for clients`);
+      }
+      refuseError(about.errorCode, `--join ${this.name}`, about.errorMessage);
+      if (!includesOperation(about.clusterAuthorizedOperations, Operation.CLUSTER_ACTION)) {
+        throw this.#denied("Describe and ClusterAction");
+      }
+      const quorum = await describeQuorum({ any: client.call.bind(client) });
+      const controllers = quorum.voters.flatMap(({ endpoints }) => parseListener(endpoints[0] ?? "") ?? [])
+        .filter(({ host }) => isLoopback(this.#address.host) || !isLoopback(host));
+      return { ...quorum, brokers: about.brokers, controllers };
+    }, answerMsMax);
+  }
+
+  /** Resolves when the cluster, as it was found, takes others in. Else it is asked to do so from now on. */
+  async open(found: FoundCluster, sparedPort: number): Promise<void> {
+    const { brokers, clusterId, controllers, leaderId, voters } = found;
+    if (voters.length === 1 && brokers.every(({ brokerId }) => brokerId === leaderId)) {
+      const listeners = [{ name: OPENING_LISTENER, host: this.#address.host, port: sparedPort }];
+      // Any directory will do: a cluster that is open refuses to add its leader once more.
+      const voter = { voterId: leaderId, voterDirectoryId: METADATA_TOPIC_ID, listeners };
+      const { errorCode, errorMessage } = await this.ask((client) => client.call(
+        { request: addRaftVoterRequest, response: addRaftVoterResponse },
+        { ...voter, clusterId, timeoutMs: ANSWER_MS_MAX },
+      ));
+      if (errorCode === ErrorCode.NONE) throw new ConnectionLost("it gets ready for other nodes");
+      if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) throw this.#denied("Alter");
+      if (errorCode === ErrorCode.INVALID_CONFIG) {
+        throw new UsageError(`--join ${this.name}: that node cannot take others in: ${errorMessage}`);
+      }
+    }
+    if (controllers.length > 0) return;
+    // Another new node may have opened it since it was described.
+    if ((await this.describe()).controllers.length > 0) throw new ConnectionLost("it has just changed");
+    const advice = "run `millrace serve` of this release there, with a --host that this machine reaches";
+    throw new UsageError(`--join ${this.name}: no controller can be reached from here: ${advice}`);
+  }
+
+  /** Does `work` again while nobody answers: the other node may be starting, too. */
+  async patiently<Result>(waitMsMax: number, logger: Logger, work: () => Promise<Result>): Promise<Result> {
+    const untilMs = performance.now() + waitMsMax;
+    for (let [turn, closings] = [0, 0]; ; turn++) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!mayPass(error)) throw error;
+        const text = `--join ${this.name}: ${error.message}`;
+        closings = error.message.endsWith("is closed") ? closings + 1 : 0;
+        if (closings === CLOSINGS_MAX) {
+          throw new UsageError(`${text}: it may want TLS or a login: give a --config like that node's`);
+        }
+        const isFinal = error instanceof HostUnknown || isRefusedByTls(error) || performance.now() > untilMs;
+        if (isFinal) throw new UsageError(text, { cause: error });
+        if (turn === 0) logger.info("waiting for the cluster", { address: this.name, reason: error.message });
+        await pause(ASK_AGAIN_MS);
+      }
+    }
+  }
+
+  #denied(rights: string): UsageError {
+    const advice = "name it in super.users there";
+    return new UsageError(`the node's user needs ${rights} on the cluster at ${this.name}: ${advice}`);
+  }
+}

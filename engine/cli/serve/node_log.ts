@@ -1,0 +1,68 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { nativeFailures } from "../../../native/native.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import { GatheringLogger } from "../../io/gathering_logger.ts";
+import type { Logger } from "../../io/logger.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { tellChanges } from "../../cluster/metadata/change_lines.ts";
+import type { ControllerNode } from "../../node/controller_node.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import { releaseVersion } from "../../io/system/version.ts";
+
+/** More than of what clients cause: a script that makes twenty topics is no flood. */
+const LINES_OF_A_KIND_MAX = 30;
+const SWEEP_MS = 2_000;
+const LEADERLESS_MS = 5_000;
+
+/** For all parts of a node, as long as the process lives. */
+export function withoutFloods(lines: Logger, clock: Clock): Logger {
+  const logger = GatheringLogger.over(lines, clock, {
+    linesMax: LINES_OF_A_KIND_MAX,
+    // Each group has a few lines, and there may be thousands of groups.
+    kindOf: (start) => start.startsWith("group ") ? "groups" : start,
+  });
+  clock.every(SWEEP_MS, () => logger.sweep());
+  process.on("exit", () => logger.end());
+  return logger;
+}
+
+/** An election takes a moment. One that does not end means that nothing in the cluster can change. */
+export function tellOfQuorum(quorum: ControllerNode["quorum"], logger: Logger, clock: Clock): void {
+  let cancel: Cancel | null = null;
+  const follow = (leaderId: number) => {
+    if (leaderId >= 0) cancel?.();
+    cancel = leaderId >= 0 ? null : cancel ?? clock.after(LEADERLESS_MS, () => {
+      const voters = [...quorum.controllers.keys()].join();
+      logger.warn("the quorum has no leader: most of its voters must run and reach each other", { voters });
+    });
+  };
+  quorum.onLeader(follow);
+  follow(quorum.leaderId);
+}
+
+/** Before `dir` is opened. One that is only formatted has no mark of a clean stop, and had no crash. */
+export function isUnused(dir: string): boolean {
+  return !existsSync(join(dir, METADATA_LOG_DIRECTORY));
+}
+
+/** What was found at the start, and from then on what changes. */
+export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnused: boolean): void {
+  const { clusterId, disk: { native }, image, nodeId } = store;
+  logger.info("millrace starts", {
+    version: releaseVersion(),
+    bun: Bun.version,
+    platform: `${process.platform}-${process.arch}`,
+    dir: store.directories.map((place) => place.dir).join(","),
+    lastStop: wasUnused ? "none" : store.lastStop,
+    tookMs,
+    native: native.build,
+    clusterId,
+    nodeId,
+    topics: image.topicCount,
+    partitions: image.partitionCount,
+  });
+  const reason = nativeFailures().join("; ");
+  if (native.build === "off" && reason !== "") logger.warn("no native library: it runs slower", { reason });
+  store.onImage((next, delta) => tellChanges(logger, next, delta));
+}

@@ -1,0 +1,83 @@
+/** `serve --replace`: an empty directory takes the place of a node whose disk is lost. */
+import type { Uuid } from "../../core/base/uuid.ts";
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import { refuseError } from "../../cluster/client/coordinators.ts";
+import { SystemClock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import type { Listener } from "../../core/config/listener.ts";
+import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
+import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
+import { hasFixedVoters, isFollowing } from "../../cluster/client/described_quorum.ts";
+import type { FoundCluster, JoinTarget } from "./join_target.ts";
+import { allPartitions } from "../admin/reassignments.ts";
+
+const LOOK_MS = 250;
+const CHANGE_MS_MAX = 5_000;
+/** By then a node has caught up, if nothing is wrong. */
+const WARN_AT_TURN = 60;
+
+/** Rejects with UsageError unless an empty directory can be this node now, without harm to the others. */
+export async function checkReplaceable(target: JoinTarget, found: FoundCluster, nodeId: number) {
+  const refuse = (why: string) => new UsageError(`--replace ${nodeId}: ${why}`);
+  const broker = found.brokers.find(({ brokerId }) => brokerId === nodeId);
+  const voter = found.voters.find(({ id }) => id === nodeId);
+  if (broker === undefined && voter === undefined) throw refuse("no such node: `millrace cluster` names all");
+  if (broker === undefined ? isFollowing(found, voter!) : !broker.isFenced) {
+    throw refuse("that node is in service: stop it, and wait until `millrace cluster` misses it");
+  }
+  // As their last leader it would lead them again, and the others would cut their logs to its empty one.
+  const runs = (id: number) => found.brokers.some(({ brokerId, isFenced }) => brokerId === id && !isFenced);
+  const waiting = (await target.ask((client) => allPartitions({ any: client.call.bind(client) })))
+    .find(({ leader, replicas }) => leader < 0 && replicas.includes(nodeId) && replicas.some(runs));
+  if (waiting !== undefined) {
+    const advice = "start its other replicas, or run `millrace elect-leaders --election-type unclean` first";
+    throw refuse(`${waiting.topic}-${waiting.partition} has no leader, and would begin empty: ${advice}`);
+  }
+  if (voter === undefined || !hasFixedVoters(found)) return;
+  // A fixed voter votes at once, without the records that it has promised to keep.
+  const silent = found.voters.find((each) => each !== voter && !isFollowing(found, each));
+  if (silent !== undefined) throw refuse(`start controller ${silent.id} first, or metadata could be lost`);
+}
+
+interface Heir {
+  readonly nodeId: number;
+  readonly directoryId: Uuid;
+  readonly listeners: readonly Listener[];
+}
+
+/** Moves the vote of the lost directory to the new one, as soon as that has caught up (KIP-853). */
+export async function inheritVote(target: JoinTarget, heir: Heir, logger: Logger): Promise<void> {
+  const clock = new SystemClock();
+  for (let turn = 0; ; turn++) {
+    await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+    try {
+      if (await stepToVote(target, heir)) return;
+    } catch (error) {
+      if (![ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind)) throw error;
+      const reason = (error as Error).message;
+      if (turn === WARN_AT_TURN) logger.warn("this node has no vote yet: trying on", { reason });
+    }
+  }
+}
+
+/** True: there is nothing left to do. */
+async function stepToVote(target: JoinTarget, { directoryId, listeners, nodeId }: Heir): Promise<boolean> {
+  const found = await target.describe();
+  const voter = found.voters.find(({ id }) => id === nodeId);
+  if (hasFixedVoters(found) || voter?.directoryId === directoryId) return true;
+  const self = found.observers.find((each) => each.directoryId === directoryId);
+  if (self === undefined || self.lastCaughtUpTimestamp < 0) return false;
+  const named = { clusterId: found.clusterId, voterId: nodeId };
+  const answer = await target.ask((client) => voter === undefined
+    ? client.call(
+      { request: addRaftVoterRequest, response: addRaftVoterResponse },
+      { ...named, voterDirectoryId: directoryId, listeners, timeoutMs: CHANGE_MS_MAX },
+    )
+    : client.call(
+      { request: removeRaftVoterRequest, response: removeRaftVoterResponse },
+      { ...named, voterDirectoryId: voter.directoryId },
+    ));
+  refuseError(answer.errorCode, `controller ${nodeId}`, answer.errorMessage);
+  return false;
+}

@@ -1,0 +1,146 @@
+/** The port of the page. All else of it is loaded when the first browser comes. */
+import type { Broker } from "../../server/kafka/broker.ts";
+import { serveHttp } from "../../server/net/http.ts";
+import type { HttpRequest } from "../../server/net/http.ts";
+import { NetError, SYSTEM_BUFFERS, isAnyHost } from "../../io/net.ts";
+import type { Listener, Net, TlsListening } from "../../io/net.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
+import { parseAddress } from "../../core/config/member_config.ts";
+import { entranceOf } from "../../server/page/entrance.ts";
+import type { Entrance } from "../../server/page/entrance.ts";
+import type * as Pages from "../../server/page/page.ts";
+import type { Flags } from "../shell/command.ts";
+import { DEFAULT_HOST } from "../shell/listener_flags.ts";
+import { releaseVersion } from "../../io/system/version.ts";
+
+/** Far from the ports that people give to further brokers, controllers and exporters. */
+const PAGE_PORT = 9480;
+const TOKEN_VARIABLE = "MILLRACE_PAGE_TOKEN";
+/** A head is long when other programs of this machine have set cookies. */
+const LIMITS = { connectionsMax: 64, headBytesMax: 32 * 1024, bodyBytesMax: 2 * 1024 * 1024 };
+
+/** A node opens its data anew when another joins: the address that it printed must hold then. */
+let printed: { readonly port: number; readonly token: string } | null = null;
+
+export const PAGE_FLAGS = {
+  "page-port": {
+    kind: "text",
+    value: "PORT",
+    help: `of the page for browsers; or HOST:PORT, or off (default ${PAGE_PORT}, else any free one)`,
+  },
+  "page-name": { kind: "list", value: "NAME", help: "a host name that reaches the page or /metrics" },
+} as const;
+
+export interface PagePlan {
+  readonly host: string;
+  /** The first that is free is taken. */
+  readonly ports: readonly number[];
+  readonly names: readonly string[];
+  /** Null: one is made. */
+  readonly token: string | null;
+}
+
+export interface ServedPage {
+  /** For whoever started the broker. */
+  readonly line: string;
+  stop(): void;
+}
+
+/** Null: no page. Throws UsageError, also for a port that was asked for and cannot be had. */
+export function planPage(flags: Flags, probe: Net): PagePlan | null {
+  const text = flags.text("page-port");
+  if (text === "off") return null;
+  const token = process.env[TOKEN_VARIABLE] || null;
+  if (token !== null && !/^[!-~]{16,256}$/.test(token)) {
+    throw new UsageError(`${TOKEN_VARIABLE}: give 16 to 256 characters of ASCII, without spaces`);
+  }
+  const names = flags.list("page-name");
+  if (text === undefined) {
+    return { host: DEFAULT_HOST, ports: flags.port("port") === 0 ? [0] : [PAGE_PORT, 0], names, token };
+  }
+  const { host, port } = parseAddress(text) ?? { host: DEFAULT_HOST, port: flags.port("page-port")! };
+  try {
+    probe.listen({ host, port, buffers: SYSTEM_BUFFERS, accept: () => null }).stop();
+  } catch (error) {
+    if (!(error instanceof NetError)) throw error;
+    throw new UsageError(`--page-port ${text}: ${error.message} (${error.code}): choose another`, {
+      cause: error,
+    });
+  }
+  return { host, ports: [port], names, token };
+}
+
+/** To be called when all other ports are open. Null: no port can be had, and the broker goes on without. */
+export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage | null {
+  const { host } = plan;
+  const { listeners } = broker.store.config;
+  const entrance = entranceNow(broker, host);
+  const token = plan.token ?? printed?.token ?? broker.random.uuid();
+  const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
+  let [page, pageEntrance]: [Pages.Page | null, Entrance] = [null, entrance];
+  const answer = async (request: HttpRequest) => {
+    const { Page } = require("../../server/page/page.ts") as typeof Pages;
+    const now = entranceNow(broker, host);
+    if (page === null || !isSameEntrance(now, pageEntrance)) {
+      page?.stop(); // its logins and connections were let in by other rules
+      page = new Page({ broker, entrance: now, token, names, version: releaseVersion(), use: processUse });
+      pageEntrance = now;
+    }
+    return page.answer(request);
+  };
+  const ofListener = broker.gates.get(entrance.listener)?.tls ?? null;
+  const tls = isLoopback(host) || ofListener === null ? null : encrypted(ofListener);
+  let listener: Listener | null = null;
+  for (const port of new Set([printed?.port ?? plan.ports[0], ...plan.ports])) {
+    try {
+      listener ??= serveHttp(net, { host, port, answer, ...LIMITS, ...(tls !== null && { tls }) });
+    } catch (error) {
+      if (!(error instanceof NetError)) throw error;
+      if (port === plan.ports.at(-1))
+        broker.logger.warn(`there is no page: ${error.message} (${error.code})`);
+    }
+  }
+  if (listener === null) return null;
+  printed = { port: listener.port, token };
+  if (!isLoopback(host) && tls === null) {
+    broker.logger.warn("the page is served beyond this machine in the clear: put a proxy with TLS before it");
+  }
+  const address = formatHostAndPort(isAnyHost(host) ? DEFAULT_HOST : host, listener.port);
+  const secret = entrance.entry === "token" && plan.token === null ? `#token=${token}` : "";
+  return {
+    line: `page: ${tls === null ? "http" : "https"}://${address}/${secret}\n`,
+    stop() {
+      listener.stop();
+      page?.stop();
+    },
+  };
+}
+
+/** With the security settings that were changed at run time. */
+function entranceNow({ gates, store }: Broker, host: string): Entrance {
+  const security = new Map(Array.from(gates, ([name, gate]) => [name, gate.security]));
+  return entranceOf({ ...store.config.listeners, security }, host);
+}
+
+/** The page never uses the listener's key as a client. */
+function isSameEntrance(one: Entrance, other: Entrance): boolean {
+  const keyless = ({ tls, ...rest }: Entrance) =>
+    [rest, tls && { ...tls, keystore: null, keyPassword: null }];
+  return Bun.deepEquals(keyless(one), keyless(other));
+}
+
+/** The listener's own certificate, whichever that is at the moment. */
+function encrypted(listener: TlsListening): TlsListening {
+  return {
+    get identity() {
+      return listener.identity;
+    },
+    clientAuth: "none",
+  };
+}
+
+function processUse() {
+  const { system, user } = process.cpuUsage();
+  return { cpuMs: (system + user) / 1000, memoryBytes: process.memoryUsage.rss(), upMs: performance.now() };
+}

@@ -1,0 +1,90 @@
+import { readClientSecurity } from "../../cluster/client/client_security.ts";
+import type { ClientSecurity } from "../../cluster/client/client_security.ts";
+import { Cluster } from "../../cluster/client/cluster.ts";
+import type { TopicPlace } from "../../cluster/client/cluster.ts";
+import { protocolOfServers } from "../../cluster/client/server_address.ts";
+import { SystemClock } from "../../io/clock.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { readClientFile } from "./client_file.ts";
+import type { Flag, Flags } from "./command.ts";
+import { warningLine } from "./error_line.ts";
+import { securedSettings } from "./secure_folder.ts";
+import { ProcessTerminal } from "./terminal.ts";
+
+const DEFAULT_SERVER = "127.0.0.1:9092";
+
+/** What every command that speaks to a broker takes. */
+export const CONNECTION_FLAGS: Record<string, Flag> = {
+  "bootstrap-server": {
+    kind: "text",
+    short: "b",
+    value: "HOST:PORT",
+    help: `broker to ask, several separated by commas (default ${DEFAULT_SERVER})`,
+  },
+  "command-config": {
+    kind: "text",
+    value: "FILE",
+    help: "a client.properties, with Java's or librdkafka's names: how to log in, whom to trust",
+  },
+};
+
+export interface Connection {
+  readonly servers: string;
+  readonly security: ClientSecurity;
+}
+
+/** Connects, calls `work`, and closes whatever happened. */
+export async function withCluster<Result>(
+  flags: Flags,
+  work: (cluster: Cluster) => Promise<Result>,
+): Promise<Result> {
+  const { security, servers } = connectionOf(flags);
+  const cluster = await Cluster.connect(servers, "millrace-cli", new SystemClock(), security);
+  try {
+    return await work(cluster);
+  } finally {
+    cluster.close();
+  }
+}
+
+/** Where the flags lead, and how to get in there. Throws UsageError. */
+export function connectionOf(flags: Flags): Connection {
+  const named = flags.text("bootstrap-server");
+  // The administrator's password goes to no other broker than the one that it was made for.
+  const path = flags.text("command-config") ?? (named === undefined ? securedSettings("client") : undefined);
+  if (path !== undefined) {
+    const { security, servers = DEFAULT_SERVER } = readClientFile(path, named, warn);
+    return { security, servers };
+  }
+  const servers = named ?? DEFAULT_SERVER;
+  // Of the secure protocols only SSL can do without a file: it trusts the system's CAs.
+  const protocol = protocolOfServers(servers) === "SSL" ? "SSL" : null;
+  const security = readClientSecurity((name) => (name === "security.protocol" ? protocol : null));
+  return { servers, security };
+}
+
+/** What `--command-config` says of the way to a broker. */
+export function securityOf(flags: Flags): ClientSecurity {
+  const path = flags.text("command-config");
+  return path === undefined ? {} : readClientFile(path, undefined, warn).security;
+}
+
+function warn(text: string): void {
+  new ProcessTerminal().error(warningLine(text));
+}
+
+/** A topic that must be there. */
+export async function existingTopic(cluster: Cluster, name: string): Promise<TopicPlace> {
+  try {
+    return await cluster.topic(name, false);
+  } catch (error) {
+    throw missingTopic(error, name, "`millrace topics --list` names those that exist");
+  }
+}
+
+/** What to do about a topic that is not there; any other error as it is. */
+export function missingTopic(error: unknown, name: string, advice: string): unknown {
+  const isMissing = error instanceof KafkaError && error.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+  return isMissing ? new UsageError(`there is no topic ${name}: ${advice}`, { cause: error }) : error;
+}

@@ -1,0 +1,49 @@
+import { UsageError } from "../../core/model/errors.ts";
+import { readTextFile } from "./text_file.ts";
+
+/** A file in the JSON of Kafka's tools: `{"version": 1, LIST: [...]}`. What is wrong is a UsageError. */
+export class JsonFile {
+  readonly #flag: string;
+  readonly #path: string;
+  readonly #jsonIn: (text: string) => string;
+
+  /** `jsonIn` finds the JSON in a file that holds more; it throws an Error where there is none. */
+  constructor(flag: string, path: string, jsonIn: (text: string) => string = (text) => text) {
+    this.#jsonIn = jsonIn;
+    this.#flag = flag;
+    this.#path = path;
+  }
+
+  /** The items of the list with this name. `example` shows how the file is written. */
+  items(list: string, example: string): readonly Readonly<Record<string, unknown>>[] {
+    let value: unknown;
+    try {
+      value = JSON.parse(this.#jsonIn(readTextFile(this.#flag, this.#path)));
+    } catch (error) {
+      throw error instanceof UsageError ? error : this.error((error as Error).message);
+    }
+    const { [list]: items, version = 1 } = isObject(value) ? value : {};
+    if (version !== 1) throw this.error(`version ${JSON.stringify(version)} is not known: write version 1`);
+    if (!Array.isArray(items) || !items.every(isObject)) throw this.error(`write it as ${example}`);
+    if (items.length === 0) throw this.error(`"${list}" is empty: write it as ${example}`);
+    return items;
+  }
+
+  error(why: string): UsageError {
+    return new UsageError(`--${this.#flag} ${this.#path}: ${why}`);
+  }
+}
+
+export function isWhole(value: unknown): value is number {
+  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+}
+
+/** What stands there a second time. */
+export function repeated<Item>(items: readonly Item[]): Item[] {
+  const seen = new Set<Item>();
+  return items.filter((item) => seen.size === seen.add(item).size);
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,96 @@
+/** The values of flags that take a time: read, refused with advice, or read with a warning. */
+import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
+import { listOffset } from "../../cluster/client/offsets.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { DATE_TIME_FORM, isUnixSeconds, parseTimestamp, readDateTime } from "../../core/model/time_text.ts";
+import { zoneAdvice, zoneText } from "../../core/model/time_zone_text.ts";
+import type { Terminal } from "./command.ts";
+
+export interface TypedTime {
+  /** How messages name it: "--time 1700000000". */
+  readonly label: string;
+  readonly text: string;
+  readonly ms: number;
+}
+
+export interface TopicPartitions {
+  readonly topic: TopicPlace;
+  readonly partitions: readonly number[];
+}
+
+/** For the notes of a command's help. */
+export const TIME_HELP = `\
+A TIME is a date and time such as 2026-03-01T17:05:09.120, in UTC unless a zone such as +02:00 follows, or as
+\`date\` or the web UI prints it. A number is milliseconds since 1970, and one of ten digits Unix seconds;
+1700000000s and 1700000000ms say which.`;
+
+export const TIME_FORMS = `milliseconds since 1970, or ${DATE_TIME_FORM}`;
+
+/** The first number of eleven digits: 26 April 1970 in milliseconds. */
+const TEN_DIGITS_END = 10_000_000_000;
+
+/** Throws UsageError, which names `forms`. */
+export function typedTime(label: string, text: string, forms = TIME_FORMS): TypedTime {
+  const ms = parseTimestamp(text);
+  if (ms !== null) return { label, text, ms };
+  throw new UsageError(`${label}: ${zoneAdvice(text) ?? `write a time that exists: ${forms}`}`);
+}
+
+/**
+ * The timestamp to look up in these partitions. Ten digits are Unix seconds, unless as milliseconds they find
+ * a record of early 1970: some producers put seconds into timestamps, and simulated clocks start at 0.
+ */
+export async function timestampIn(
+  cluster: Cluster,
+  topics: readonly TopicPartitions[],
+  time: TypedTime,
+  terminal: Terminal,
+): Promise<number> {
+  if (!isUnixSeconds(time.text)) return timestampOf(time, terminal);
+  for (const { partitions, topic } of topics) {
+    for (const partition of partitions) {
+      // A partition that fails is reported by the lookup that follows.
+      const at = (ms: number): Promise<number | null> =>
+        listOffset(cluster, topic, partition, ms).catch(() => null);
+      const found = await at(Number(time.text));
+      if (found !== null && found !== await at(TEN_DIGITS_END)) return millisecondsOf(time, terminal);
+    }
+  }
+  return timestampOf(time, terminal);
+}
+
+/** Takes every plain number as milliseconds, and warns of one that looks like Unix seconds. */
+export function millisecondsOf(time: TypedTime, terminal: Terminal): number {
+  const { label, text } = time;
+  if (!isUnixSeconds(text)) return timestampOf(time, terminal);
+  const advice = `for Unix seconds, write ${text.trim()}s`;
+  terminal.error(`millrace: ${label} is read as milliseconds, ${isoText(Number(text))}: ${advice}\n`);
+  return Number(text);
+}
+
+/** Says how the time was read wherever something else may have been meant. */
+export function timestampOf(time: TypedTime, terminal: Terminal): number {
+  const doubt = doubtOf(time.text.trim(), time.ms);
+  if (doubt !== null) terminal.error(`millrace: ${time.label} is read as ${doubt}\n`);
+  return time.ms;
+}
+
+function doubtOf(text: string, ms: number): string | null {
+  if (isUnixSeconds(text)) return `Unix seconds, ${isoText(ms)}`;
+  if (/^[12]\d{15}$/.test(text)) {
+    return `milliseconds, far in the future: if these are microseconds, write ${text.slice(0, -3)}`;
+  }
+  const date = text.replace(/^(20\d\d)(\d\d)(\d\d)(?:\d{4}|\d{6})?$/, "$1-$2-$3");
+  if (date !== text && readDateTime(date) !== null) {
+    return `milliseconds, ${isoText(ms)}: for a date, write ${date}`;
+  }
+  // The form with a T is Kafka's, where no zone means UTC too. The others are mostly read off a local clock.
+  if (readDateTime(text)?.hasZone !== false || /\dT\d/.test(text)) return null;
+  const localMinutes = -new Date(ms).getTimezoneOffset();
+  if (localMinutes === 0) return null;
+  return `UTC: for this machine's zone, add ${zoneText(localMinutes)} after the time of day`;
+}
+
+function isoText(ms: number): string {
+  return new Date(ms).toISOString();
+}

@@ -1,0 +1,340 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Dialer, TcpStream } from "../../io/bun/tcp.ts";
+import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
+import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
+import { saslHandshakeRequest, saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
+import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
+import { saslAuthenticateRequest, saslAuthenticateResponse } from "../../core/wire/api/36_sasl_authenticate.ts";
+import { decodeFrom, encodeInto } from "../../core/wire/codec.ts";
+import { FrameSplitter, joinFrame } from "../../core/wire/frame_splitter.ts";
+import type { Frame } from "../../core/wire/frame_splitter.ts";
+import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
+import { Reader } from "../../core/wire/reader.ts";
+import type { Fields, InputOfFields, Message, ValueOfFields } from "../../core/wire/schema.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { VersionRange } from "../../core/wire/version_range.ts";
+import {
+  ConnectionClosed,
+  ConnectionLost,
+  HandshakeFailed,
+  HostUnknown,
+  NoKafkaAnswer,
+} from "./connection_lost.ts";
+import { RESPONSE_HEAP_BYTES_MAX } from "./client_limits.ts";
+import { logIn } from "./sasl_login.ts";
+import type { Credentials } from "./sasl_login.ts";
+import { Writer } from "../../core/wire/writer.ts";
+
+/** A request and the response that belongs to it, as declared in wire/api. */
+export interface Call<Q extends Fields, S extends Fields> {
+  readonly request: Message<Q>;
+  readonly response: Message<S>;
+}
+
+export interface ClientOptions {
+  readonly host: string;
+  readonly port: number;
+  readonly clientId: string;
+  /** With it, a peer that does not answer at all is given up after ten seconds. */
+  readonly clock?: Clock;
+  /** Absent: the system's. */
+  readonly dialer?: Dialer;
+  /**
+   * With a clock: a connection on which an answer takes longer is given up. A machine that lost its power
+   * does not say goodbye.
+   */
+  readonly answerMsMax?: number;
+  /** Absent: the listener asks nobody. With a clock, the login is renewed before it ends. */
+  readonly login?: Credentials;
+}
+
+/** A login is renewed when this part of its life is over. */
+const LOGIN_SHARE = 0.85;
+
+/** A broker that is busy recovering answers within this. */
+const CONNECT_MS_MAX = 10_000;
+
+interface Waiting {
+  readonly answered: (reader: Reader) => void;
+  readonly failed: (error: Error) => void;
+  readonly headerVersion: number;
+}
+
+export { ConnectionLost };
+
+/**
+ * One connection to one broker: requests go out at once, pipelined, and answers are matched by
+ * correlation id. What the command line, the benchmarks and the tests speak with; not a consumer or
+ * producer library: no retries, no routing between brokers.
+ *
+ * Owner: whoever connected it; `close` it. Errors: ConnectionLost for everything unanswered at the
+ * end; WireError for an answer that cannot be read.
+ */
+export class Client {
+  readonly host: string;
+  readonly port: number;
+  readonly #clientId: string;
+  readonly #dialer: Dialer;
+  readonly #clock: Clock | null;
+  readonly #answerMsMax: number;
+  readonly #login: Credentials | null;
+  #renewAt = Infinity;
+  /** What waits until the login is renewed; null: it is not being renewed. */
+  #held: Uint8Array[] | null = null;
+  readonly #splitter = new FrameSplitter();
+  readonly #waiting = new Map<number, Waiting>();
+  readonly #serverVersions = new Map<number, VersionRange>();
+  #stream: TcpStream | null = null;
+  #nextCorrelationId = 1;
+  #lost: Error | null = null;
+  /** It has sent requests without a response, which only an orderly close delivers. */
+  #hasTold = false;
+
+  private constructor(options: ClientOptions) {
+    this.host = options.host;
+    this.port = options.port;
+    this.#clientId = options.clientId;
+    this.#dialer = options.dialer ?? SYSTEM_DIALER;
+    this.#clock = options.clock ?? null;
+    this.#answerMsMax = options.answerMsMax ?? Infinity;
+    this.#login = options.login ?? null;
+  }
+
+  /** Connects and asks for the versions that the broker serves. Rejects with ConnectionLost. */
+  static async connect(options: ClientOptions): Promise<Client> {
+    const client = new Client(options);
+    const late = Promise.withResolvers<never>();
+    late.promise.catch(() => {});
+    const cancel = options.clock?.after(CONNECT_MS_MAX, () => {
+      const what = `${options.host}:${options.port} does not answer as a Kafka broker would`;
+      client.#abort(null);
+      late.reject(new NoKafkaAnswer(what));
+    });
+    try {
+      await Promise.race([client.#greet(), late.promise]);
+      return client;
+    } catch (error) {
+      client.close(); // a refused login leaves the connection open
+      throw error;
+    } finally {
+      cancel?.();
+    }
+  }
+
+  async #greet(): Promise<void> {
+    const address = `${this.host}:${this.port}`;
+    try {
+      this.#stream = await this.#dialer.connect(this.host, this.port, {
+        onData: (bytes) => this.#received(bytes),
+        onEnd: (error) => this.#ended(error),
+      });
+    } catch (error) {
+      const isUnknown = (error as { syscall?: string }).syscall === "getaddrinfo";
+      if (isUnknown) throw new HostUnknown(`the name ${this.host} cannot be resolved`, { cause: error });
+      const isRefused = (error as Error).name === "TlsRefused";
+      if (isRefused) throw new HandshakeFailed(`${address}: ${(error as Error).message}`, { cause: error });
+      throw new ConnectionLost(`no broker answers at ${address}`, { cause: error });
+    }
+    if (this.#lost !== null) this.#stream.reset(); // given up meanwhile
+    const versions = await this.call(
+      { request: apiVersionsRequest, response: apiVersionsResponse },
+      { clientSoftwareName: "millrace", clientSoftwareVersion: "0" },
+      3,
+    );
+    for (const key of versions.apiKeys) {
+      this.#serverVersions.set(key.apiKey, { first: key.minVersion, last: key.maxVersion });
+    }
+    if (this.#login !== null) await this.#logIn(this.#login);
+  }
+
+  /** Rejects with KafkaError when the broker refuses. */
+  async #logIn(login: Credentials): Promise<void> {
+    const handshake = { request: saslHandshakeRequest, response: saslHandshakeResponse };
+    const { errorCode, mechanisms } = await this.call(handshake, { mechanism: login.mechanism });
+    if (errorCode !== ErrorCode.NONE) {
+      const offered = mechanisms.length === 0 ? "no login at all" : mechanisms.join(", ");
+      const text = `the broker has no ${login.mechanism} there, but ${offered}`;
+      throw new KafkaError(errorCode as ErrorCode, text);
+    }
+    let lifetimeMs = 0;
+    await logIn(login, async (token) => {
+      const step = { request: saslAuthenticateRequest, response: saslAuthenticateResponse };
+      const answer = await this.call(step, { authBytes: token });
+      if (answer.errorCode !== ErrorCode.NONE) {
+        const text = answer.errorMessage ?? "the broker refuses the login";
+        throw new KafkaError(answer.errorCode as ErrorCode, text);
+      }
+      lifetimeMs = answer.sessionLifetimeMs;
+      return answer.authBytes;
+    });
+    if (lifetimeMs > 0 && this.#clock !== null) {
+      this.#renewAt = this.#clock.monotonicMs() + lifetimeMs * LOGIN_SHARE;
+    }
+  }
+
+  /** Requests that come meanwhile wait: the broker takes none between the steps of a login. */
+  async #renewLogin(login: Credentials): Promise<void> {
+    this.#held = [];
+    this.#renewAt = Infinity;
+    try {
+      await this.#logIn(login);
+      for (const bytes of this.#held) this.#stream!.write(bytes);
+    } catch (error) {
+      this.#abort(error as Error);
+    }
+    this.#held = null;
+  }
+
+  /** By API key. */
+  get serverVersions(): ReadonlyMap<number, VersionRange> {
+    return this.#serverVersions;
+  }
+
+  /** The highest version that both sides know; -1 when there is none. */
+  versionOf(request: Message): number {
+    const server = this.#serverVersions.get(request.apiKey);
+    if (server === undefined) return -1;
+    const version = Math.min(server.last, request.versions.last);
+    return version >= Math.max(server.first, request.versions.first) ? version : -1;
+  }
+
+  async call<Q extends Fields, S extends Fields>(
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+    version = this.versionOf(call.request),
+  ): Promise<ValueOfFields<S>> {
+    assert(call.request.apiKey === call.response.apiKey, "a response to another request");
+    const api = findApi(call.request.apiKey);
+    assert(api !== undefined, "no such api", call.request.apiKey);
+    if (version < 0) throw new ConnectionLost(`the broker does not serve ${api.name}`);
+    if (this.#lost !== null) throw this.#lost;
+    const correlationId = this.#nextCorrelationId++;
+    this.#send(call.request, version, value, correlationId);
+    const answered = new Promise<ValueOfFields<S>>((resolve, reject) => {
+      this.#waiting.set(correlationId, {
+        answered: (reader) => resolve(decodeFrom(call.response, version, reader)),
+        failed: reject,
+        headerVersion: responseHeaderVersion(api, version),
+      });
+    });
+    return this.#answerMsMax === Infinity ? answered : this.#inTime(answered);
+  }
+
+  async #inTime<Answer>(answered: Promise<Answer>): Promise<Answer> {
+    const cancel = this.#clock!.after(this.#answerMsMax, () => {
+      this.#abort(new Error(`no answer within ${this.#answerMsMax} ms`));
+    });
+    try {
+      return await answered;
+    } finally {
+      cancel();
+    }
+  }
+
+  /** For requests that have no answer (produce with acks=0). */
+  tell<Q extends Fields>(
+    request: Message<Q>,
+    value: InputOfFields<Q>,
+    version = this.versionOf(request),
+  ): void {
+    if (this.#lost !== null) throw this.#lost;
+    this.#hasTold = true;
+    this.#send(request, version, value, this.#nextCorrelationId++);
+  }
+
+  /** Resolves when everything sent has left this process; rejects when the connection is gone. */
+  async drained(): Promise<void> {
+    while (this.#lost === null && this.#stream!.pendingBytes > 0) await this.#stream!.drained();
+    if (this.#lost !== null) throw this.#lost;
+  }
+
+  /** See TcpStream. */
+  giveBack(bytes: Uint8Array): void {
+    this.#stream!.giveBack?.(bytes);
+  }
+
+  /** Nothing can be asked any more: another connection is needed. */
+  get isLost(): boolean {
+    return this.#lost !== null;
+  }
+
+  /** Requests in flight fail, and are not delivered afterwards. */
+  close(): void {
+    if (this.#waiting.size > 0 && !this.#hasTold) this.#abort(null);
+    else this.#stream?.close();
+  }
+
+  /**
+   * After an orderly close the kernel retransmits unacknowledged bytes for minutes, so a request that its
+   * caller saw fail could arrive after the caller's retry.
+   */
+  #abort(error: Error | null): void {
+    this.#ended(error);
+    this.#stream?.reset();
+  }
+
+  #send<Q extends Fields>(
+    request: Message<Q>,
+    version: number,
+    value: InputOfFields<Q>,
+    correlationId: number,
+  ): void {
+    const api = findApi(request.apiKey)!;
+    const writer = new Writer();
+    writer.beginFrame();
+    encodeInto(writer, requestHeader, requestHeaderVersion(api, version), {
+      requestApiKey: request.apiKey,
+      requestApiVersion: version,
+      correlationId,
+      clientId: this.#clientId,
+    });
+    encodeInto(writer, request, version, value);
+    writer.endFrame();
+    const isOfLogin = request.apiKey === saslHandshakeRequest.apiKey ||
+      request.apiKey === saslAuthenticateRequest.apiKey;
+    if (isOfLogin) return this.#stream!.write(writer.take());
+    const isDue = this.#renewAt < Infinity && this.#clock!.monotonicMs() >= this.#renewAt;
+    if (isDue) void this.#renewLogin(this.#login!);
+    if (this.#held === null) this.#stream!.write(writer.take());
+    else this.#held.push(writer.take());
+  }
+
+  #received(bytes: Uint8Array): void {
+    try {
+      this.#splitter.push(bytes);
+      for (;;) {
+        const frame = this.#splitter.next();
+        if (frame === null) return;
+        this.#answer(joinFrame(frame));
+      }
+    } catch (error) {
+      this.#abort(error as Error);
+    }
+  }
+
+  #answer(frame: Frame): void {
+    const reader = new Reader(frame.bytes, frame.start, frame.end, RESPONSE_HEAP_BYTES_MAX);
+    const { correlationId } = decodeFrom(responseHeader, 0, reader);
+    const waiting = this.#waiting.get(correlationId);
+    if (waiting === undefined) throw new Error(`an answer to no request: ${correlationId}`);
+    this.#waiting.delete(correlationId);
+    try {
+      const body = new Reader(frame.bytes, frame.start, frame.end, RESPONSE_HEAP_BYTES_MAX);
+      decodeFrom(responseHeader, waiting.headerVersion, body);
+      waiting.answered(body);
+    } catch (error) {
+      waiting.failed(error as Error);
+    }
+  }
+
+  #ended(error: Error | null): void {
+    if (this.#lost !== null) return;
+    const address = `${this.host}:${this.port}`;
+    this.#lost = new ConnectionClosed(`the connection to ${address} is closed`, { cause: error });
+    const waiting = [...this.#waiting.values()];
+    this.#waiting.clear();
+    for (const one of waiting) one.failed(this.#lost);
+  }
+}

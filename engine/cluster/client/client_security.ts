@@ -1,0 +1,64 @@
+import type { Dialer } from "../../io/bun/tcp.ts";
+import type * as TlsContexts from "../../io/bun/tls_context.ts";
+import type * as TlsDialers from "../../io/bun/tls_dialer.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { parseJaas } from "../../core/config/jaas.ts";
+import { MECHANISMS, SECURITY_PROTOCOLS, hasLogin, isEncrypted } from "../../core/config/listener_security.ts";
+import { readTlsSettings } from "../../core/config/tls_settings.ts";
+import type { SettingText } from "../../core/config/tls_settings.ts";
+import type { Credentials } from "./sasl_login.ts";
+import { tokenSource } from "./token_source.ts";
+
+/** How a client reaches a listener that is not PLAINTEXT: what `Client.connect` takes of it. */
+export interface ClientSecurity {
+  readonly dialer?: Dialer;
+  readonly login?: Credentials;
+}
+
+/**
+ * Reads what Kafka's clients have in a client.properties: `security.protocol`, `sasl.*`, `ssl.*`. What else
+ * is there is about other things. Throws UsageError with one line, which holds no password.
+ */
+export function readClientSecurity(textOf: SettingText): ClientSecurity {
+  const named = (textOf("security.protocol") ?? "PLAINTEXT").trim();
+  const protocol = SECURITY_PROTOCOLS.find((one) => one === named.toUpperCase());
+  if (protocol === undefined) {
+    throw new UsageError(`security.protocol=${named}: there are ${SECURITY_PROTOCOLS.join(", ")}`);
+  }
+  return {
+    ...(isEncrypted(protocol) && { dialer: encryptedDialer(textOf) }),
+    ...(hasLogin(protocol) && { login: readCredentials(textOf) }),
+  };
+}
+
+function encryptedDialer(textOf: SettingText): Dialer {
+  const problems: string[] = [];
+  const settings = readTlsSettings(textOf, problems);
+  if (problems.length > 0) throw new UsageError(problems.join("; "));
+  const checksHost = (textOf("ssl.endpoint.identification.algorithm") ?? "https").trim() !== "";
+  const { TlsIdentity } = require("../../io/bun/tls_context.ts") as typeof TlsContexts;
+  const { tlsDialer } = require("../../io/bun/tls_dialer.ts") as typeof TlsDialers;
+  return tlsDialer(new TlsIdentity(settings), checksHost);
+}
+
+function readCredentials(textOf: SettingText): Credentials {
+  const named = textOf("sasl.mechanism")?.trim() ?? "GSSAPI";
+  if (named === "OAUTHBEARER") {
+    const module = parseJaas(textOf("sasl.jaas.config") ?? "");
+    const options = typeof module === "string" ? new Map<string, string>() : module.options;
+    return { mechanism: named, token: tokenSource(textOf, options) };
+  }
+  const mechanism = MECHANISMS.find((one) => one === named);
+  if (mechanism === undefined) {
+    throw new UsageError(`sasl.mechanism=${named}: set one of ${MECHANISMS.join(", ")}, OAUTHBEARER`);
+  }
+  const entry = parseJaas(textOf("sasl.jaas.config") ?? "");
+  if (typeof entry === "string") throw new UsageError(`sasl.jaas.config: ${entry}`);
+  const [user, password] = [entry.options.get("username"), entry.options.get("password")];
+  if (user === undefined || password === undefined) {
+    const advice = 'write username="..." and password="..." behind the word required';
+    throw new UsageError(`sasl.jaas.config: ${advice}`);
+  }
+  const isToken = entry.options.get("tokenauth")?.toLowerCase() === "true";
+  return { mechanism, user, password, ...(isToken && { isToken }) };
+}

@@ -1,0 +1,75 @@
+import { ZERO_UUID } from "../../core/base/uuid.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { ConnectionLost } from "./connection_lost.ts";
+import { refuseError } from "./coordinators.ts";
+import type { Cluster } from "./cluster.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
+import type { ValueOf } from "../../core/wire/schema.ts";
+
+const METADATA_TOPIC = "__cluster_metadata";
+
+type DescribedPartition = ValueOf<typeof describeQuorumResponse>["topics"][number]["partitions"][number];
+
+/** The controllers, and who else follows the metadata log. */
+export async function describeQuorum(cluster: Pick<Cluster, "any">) {
+  const about = await cluster.any(
+    { request: describeClusterRequest, response: describeClusterResponse },
+    { includeClusterAuthorizedOperations: false },
+  );
+  refuseError(about.errorCode, "the cluster", about.errorMessage);
+  const answer = await cluster.any(
+    { request: describeQuorumRequest, response: describeQuorumResponse },
+    { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] },
+  );
+  refuseError(answer.errorCode, "the quorum", answer.errorMessage);
+  const partition = answer.topics[0]!.partitions[0]!;
+  refuseError(partition.errorCode, "the quorum", partition.errorMessage);
+  const endpoints = new Map(
+    answer.nodes.map(({ listeners, nodeId }) => [
+      nodeId,
+      listeners.map(({ host, name, port }) => `${name}://${host.includes(":") ? `[${host}]` : host}:${port}`),
+    ]),
+  );
+  const viewOf = (replica: DescribedPartition["observers"][number]) => ({
+    id: replica.replicaId,
+    directoryId: replica.replicaDirectoryId,
+    endpoints: endpoints.get(replica.replicaId) ?? [],
+    logEndOffset: replica.logEndOffset,
+    lastFetchTimestamp: replica.lastFetchTimestamp,
+    lastCaughtUpTimestamp: replica.lastCaughtUpTimestamp,
+  });
+  return {
+    clusterId: about.clusterId,
+    leaderId: partition.leaderId,
+    leaderEpoch: partition.leaderEpoch,
+    highWatermark: partition.highWatermark,
+    voters: partition.currentVoters.map(viewOf),
+    observers: partition.observers.map(viewOf),
+  };
+}
+
+export type DescribedQuorum = Awaited<ReturnType<typeof describeQuorum>>;
+
+/** A voter fetches several times a second. */
+const SILENCE_MS_MAX = 5_000;
+
+/** Whether the voter leads, or takes what the leader writes. */
+export function isFollowing(quorum: DescribedQuorum, voter: DescribedQuorum["voters"][number]): boolean {
+  const leader = quorum.voters.find(({ id }) => id === quorum.leaderId);
+  return leader !== undefined && leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX;
+}
+
+/** The voters stand in everybody's properties (kraft.version 0). */
+export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
+  return voters.some(({ directoryId }) => directoryId === ZERO_UUID);
+}
+
+const PASSING: readonly ErrorCode[] =
+  [ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT];
+
+/** A node is away, another controller takes over, or the last change of voters is on its way. */
+export function mayPass(error: unknown): error is Error {
+  return error instanceof ConnectionLost || error instanceof KafkaError && PASSING.includes(error.errorCode);
+}

@@ -1,0 +1,114 @@
+/** librdkafka's and kcat's client properties, translated to those of Kafka's Java client. */
+import { UsageError } from "../../core/model/errors.ts";
+
+type Properties = ReadonlyMap<string, string>;
+
+export interface Translation {
+  /** By Java's names. Where the source is one of `PEM_FILES`, the value is still the path. */
+  readonly settings: Properties;
+  /** By Java's name, librdkafka's name that the value comes from. */
+  readonly sources: ReadonlyMap<string, string>;
+  readonly warnings: readonly string[];
+}
+
+/** Each names a file whose text is the value of the Java property. */
+export const PEM_FILES = ["ssl.ca.location", "ssl.key.location", "ssl.certificate.location"];
+
+/** librdkafka has no escapes and reads UTF-8, which matters in these. */
+export const LITERAL_PROPERTIES =
+  ["sasl.username", "sasl.password", "sasl.oauthbearer.client.secret", ...PEM_FILES];
+
+const JAVA_NAMES: Properties = new Map([
+  ["metadata.broker.list", "bootstrap.servers"],
+  ["sasl.mechanisms", "sasl.mechanism"],
+  ["sasl.username", "sasl.jaas.config"],
+  ["sasl.oauthbearer.client.id", "sasl.oauthbearer.client.credentials.client.id"],
+  ["sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.credentials.client.secret"],
+  ["ssl.ca.location", "ssl.truststore.certificates"],
+  ["ssl.ca.pem", "ssl.truststore.certificates"],
+  ["ssl.key.location", "ssl.keystore.key"],
+  ["ssl.key.pem", "ssl.keystore.key"],
+  ["ssl.certificate.location", "ssl.keystore.certificate.chain"],
+  ["ssl.certificate.pem", "ssl.keystore.certificate.chain"],
+]);
+
+/** Where a file has both kinds of names for one thing, Java's decides. */
+export function translateLibrdkafka(given: Properties): Translation {
+  const [settings, sources] = [new Map(given), new Map<string, string>()];
+  const warnings: string[] = [];
+  for (const [name, javaName] of JAVA_NAMES) {
+    const value = javaValue(given, name);
+    if (value === null) continue;
+    const store = /^ssl\.(?:key|trust)store/.exec(javaName)?.[0];
+    const rivals = store === undefined ? [javaName] : [javaName, `${store}.location`];
+    const rival = rivals.find((other) => isSet(settings, other));
+    if (rival !== undefined) {
+      const isSame = settings.get(rival)!.trim() === value;
+      if (!isSame) warnings.push(`${name} has no effect beside ${sources.get(rival) ?? rival}`);
+      continue;
+    }
+    settings.set(javaName, value);
+    sources.set(javaName, name);
+    if (store !== undefined) settings.set(`${store}.type`, "PEM");
+  }
+  const hostCheck = "ssl.endpoint.identification.algorithm";
+  if (given.get(hostCheck)?.trim().toLowerCase() === "none") settings.set(hostCheck, "");
+  return { settings, sources, warnings };
+}
+
+/** Null: the property asks for nothing. */
+function javaValue(given: Properties, name: string): string | null {
+  const value = given.get(name)?.trim() ?? "";
+  // "probe" is the system's CAs, which are the default.
+  if (value === "" || (name === "ssl.ca.location" && value === "probe")) return null;
+  if (name !== "sasl.username") return value;
+  const password = given.get("sasl.password");
+  const options = `username=${quoted(value)}${password === undefined ? "" : ` password=${quoted(password)}`}`;
+  return `LoginModule required ${options};`;
+}
+
+function quoted(text: string): string {
+  return `"${text.replace(/["\\]/g, "\\$&")}"`;
+}
+
+export function isSet(properties: Properties, name: string): boolean {
+  return (properties.get(name) ?? "").trim() !== "";
+}
+
+interface Unsupported {
+  readonly of: "TLS" | "OAUTHBEARER";
+  readonly name: string;
+  /** The values that ask for what is done anyway. */
+  readonly harmless?: RegExp;
+  readonly advice?: string;
+}
+
+const UNSUPPORTED: readonly Unsupported[] = [
+  {
+    of: "TLS",
+    name: "enable.ssl.certificate.verification",
+    harmless: /^(true|t|1)$/i,
+    advice: "certificates are always verified. Leave it out, and name the broker's CA in ssl.ca.location; " +
+      "ssl.endpoint.identification.algorithm=none accepts any host name",
+  },
+  { of: "TLS", name: "ssl.crl.location" },
+  { of: "TLS", name: "ssl.curves.list" },
+  { of: "TLS", name: "ssl.sigalgs.list" },
+  { of: "TLS", name: "ssl.engine.location" },
+  { of: "TLS", name: "ssl.providers", harmless: /^(default|legacy|[, ])+$/ },
+  { of: "OAUTHBEARER", name: "https.ca.location", harmless: /^probe$/ },
+  { of: "OAUTHBEARER", name: "https.ca.pem" },
+  { of: "OAUTHBEARER", name: "enable.sasl.oauthbearer.unsecure.jwt", harmless: /^(false|f|0)$/i },
+  { of: "OAUTHBEARER", name: "sasl.oauthbearer.config" },
+  { of: "OAUTHBEARER", name: "sasl.oauthbearer.extensions" },
+  { of: "OAUTHBEARER", name: "sasl.oauthbearer.grant.type", harmless: /^client_credentials$/ },
+  { of: "OAUTHBEARER", name: "sasl.oauthbearer.metadata.authentication.type", harmless: /^none$/ },
+];
+
+/** Throws UsageError for a property of this feature that cannot be honoured. */
+export function refuseUnsupported(given: Properties, feature: Unsupported["of"]): void {
+  for (const { advice = "leave it out", harmless, name, of } of UNSUPPORTED) {
+    if (of !== feature || !isSet(given, name) || harmless?.test(given.get(name)!.trim()) === true) continue;
+    throw new UsageError(`${name} is not supported with this value: ${advice}`);
+  }
+}

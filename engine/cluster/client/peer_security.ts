@@ -1,0 +1,84 @@
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { formatHostAndPort, protocolOf } from "../../core/config/listener.ts";
+import { quorumPlace } from "../../core/config/member_config.ts";
+import type { ConfigTexts } from "../../core/config/member_config.ts";
+import { Client } from "./client.ts";
+import type { ClientOptions } from "./client.ts";
+import { readClientSecurity } from "./client_security.ts";
+import type { ClientSecurity } from "./client_security.ts";
+import { ConnectionLost, HostUnknown } from "./connection_lost.ts";
+
+/**
+ * How this node reaches the other brokers: by their listener of the same name, with the key of its own, as
+ * the user that this one's `sasl.jaas.config` names. Throws UsageError.
+ */
+export function securityTowardsBrokers(config: ConfigTexts): ClientSecurity {
+  const { interBrokerListener } = quorumPlace(config);
+  return securityTowards(config, interBrokerListener, "sasl.mechanism.inter.broker.protocol");
+}
+
+/** The same for the controllers. */
+export function securityTowardsControllers(config: ConfigTexts): ClientSecurity {
+  const name = (config.effectiveText("controller.listener.names") ?? "").split(",")[0]!.trim().toUpperCase();
+  return securityTowards(config, name, "sasl.mechanism.controller.protocol");
+}
+
+/**
+ * For each new connection, the security under the configuration of the moment. While the values that were set
+ * at run time do not work, those before them stay. Throws UsageError for those of the start.
+ */
+export function followSecurity(
+  towards: (config: ConfigTexts) => ClientSecurity,
+  started: ConfigTexts,
+  configNow: () => ConfigTexts,
+): () => ClientSecurity {
+  let [config, security] = [started, towards(started)];
+  return () => {
+    const now = configNow();
+    try {
+      if (now !== config) [config, security] = [now, towards(now)];
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error; // the listener's log and /health name the cause
+    }
+    return security;
+  };
+}
+
+function securityTowards(config: ConfigTexts, listener: string, mechanismSetting: string): ClientSecurity {
+  const prefix = `listener.name.${listener.toLowerCase()}.`;
+  const mechanism = config.effectiveText(mechanismSetting) ?? "GSSAPI";
+  // A controllers' listener that the map does not name is in the clear, as for Kafka.
+  const protocol = protocolOf(listener, config.effectiveText("listener.security.protocol.map") ?? "");
+  const own = new Map<string, string | null>([
+    ["security.protocol", protocol ?? "PLAINTEXT"],
+    ["sasl.mechanism", mechanism],
+    ["sasl.jaas.config", config.effectiveText(`${prefix}${mechanism.toLowerCase()}.sasl.jaas.config`)],
+  ]);
+  try {
+    return readClientSecurity((name) =>
+      own.has(name) ? own.get(name)! : config.effectiveText(prefix + name) ?? config.effectiveText(name));
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    const text = error.message.replace(/^sasl\.mechanism=/, `${mechanismSetting}=`);
+    throw new UsageError(`towards other nodes by ${listener}: ${text}`, { cause: error });
+  }
+}
+
+/** Rejects with ConnectionLost, also when the node does not let this one in: its settings may change. */
+export async function connectPeer(options: ClientOptions, security: ClientSecurity): Promise<Client> {
+  try {
+    return await Client.connect({ ...options, ...security });
+  } catch (error) {
+    const isRefused = error instanceof KafkaError || error instanceof UsageError || isRefusedByTls(error);
+    if (error instanceof HostUnknown || !(isRefused || error instanceof ConnectionLost)) throw error;
+    const address = formatHostAndPort(options.host, options.port);
+    const text = isRefused
+      ? `no way in at ${address}: ${(error as Error).message}`
+      : `nobody answers at ${address}`;
+    throw new ConnectionLost(text, { cause: error });
+  }
+}
+
+export function isRefusedByTls(error: unknown): boolean {
+  return ((error as Error).cause as Error | undefined)?.name === "TlsRefused";
+}

@@ -1,0 +1,77 @@
+import { isSameSecret } from "../../core/base/constant_time.ts";
+import { hmac, secretBytes } from "../../io/crypto/hmac.ts";
+import {
+  SCRAM_HASHES,
+  SCRAM_ITERATIONS_MIN,
+  clientKeyOf,
+  maskedKey,
+  saltedPassword,
+  serverKeyOf,
+  storedKeyOf,
+} from "../../io/crypto/scram_keys.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { MechanismName } from "../../core/config/listener_security.ts";
+import { escapedName, readServerFinal, readServerFirst } from "../../core/model/scram_message.ts";
+import type { TokenSource } from "./token_source.ts";
+
+/** Who logs in, and how. */
+export type Credentials = PasswordCredentials | TokenCredentials;
+
+interface PasswordCredentials {
+  readonly mechanism: MechanismName;
+  readonly user: string;
+  readonly password: string;
+  /** User and password are id and HMAC of a delegation token. */
+  readonly isToken?: boolean;
+}
+
+interface TokenCredentials {
+  readonly mechanism: "OAUTHBEARER";
+  readonly token: TokenSource;
+}
+
+/** Sends one token and gives the answer to it. Rejects when the server refuses. */
+type SendToken = (token: Uint8Array) => Promise<Uint8Array>;
+
+/** Throws when the server cannot prove that it knows the password, too. */
+export async function logIn(credentials: Credentials, send: SendToken): Promise<void> {
+  if (credentials.mechanism === "OAUTHBEARER") return sendToken(await credentials.token(), send);
+  const { isToken = false, mechanism, password, user } = credentials;
+  if (mechanism === "PLAIN") {
+    await send(Buffer.from(`\0${user}\0${password}`));
+    return;
+  }
+  const hash = SCRAM_HASHES.get(mechanism)!;
+  const nonce = Buffer.from(secretBytes(24)).toString("base64");
+  const bare = `n=${escapedName(user)},r=${nonce}${isToken ? ",tokenauth=true" : ""}`;
+  const serverFirst = Buffer.from(await send(Buffer.from(`n,,${bare}`)));
+  const first = readServerFirst(serverFirst);
+  const isGood = first !== null && first.nonce.startsWith(nonce) && first.nonce.length > nonce.length &&
+    first.iterations >= SCRAM_ITERATIONS_MIN && first.iterations <= ITERATIONS_MAX;
+  if (!isGood) throw loginFailed("the broker's answer to the login is not one of SCRAM");
+  const salted = saltedPassword(hash, password, first.salt, first.iterations);
+  const clientKey = clientKeyOf(hash, salted);
+  const withoutProof = `c=biws,r=${first.nonce}`;
+  const exchange = `${bare},${serverFirst.toString()},${withoutProof}`;
+  const proof = maskedKey(hash, storedKeyOf(hash, clientKey), exchange, clientKey);
+  const clientFinal = `${withoutProof},p=${Buffer.from(proof).toString("base64")}`;
+  const final = readServerFinal(await send(Buffer.from(clientFinal)));
+  const expected = hmac(hash, serverKeyOf(hash, salted), exchange);
+  if (final === null || !isSameSecret(final, expected)) {
+    throw loginFailed("the broker does not know this user's password: it is not the one that it says it is");
+  }
+}
+
+function loginFailed(reason: string): KafkaError {
+  return new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, reason);
+}
+
+/** RFC 7628: who is refused is told so in JSON, and hears the error once he has answered with a byte. */
+async function sendToken(token: string, send: SendToken): Promise<void> {
+  const answer = await send(Buffer.from(`n,,\x01auth=Bearer ${token}\x01\x01`));
+  if (answer.length > 0) await send(Buffer.from([1]));
+}
+
+/** More would keep this process busy for a server that nobody has come to trust. */
+const ITERATIONS_MAX = 1_000_000;

@@ -1,0 +1,112 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { PartitionImage } from "../metadata/image.ts";
+import { partitionRecord } from "../metadata/image_records.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import type { ClusterView } from "./cluster_view.ts";
+import { RecoveryState, nextPartition, partitionChange } from "./partition_change.ts";
+
+/** A replica as its leader knows it; epoch -1: it does not. */
+export interface ReplicaOfIsr {
+  readonly brokerId: number;
+  readonly brokerEpoch: number;
+}
+
+/** What the leader of a partition wants its in-sync set to be. */
+export interface IsrProposal {
+  readonly topicId: Uuid;
+  readonly partitionIndex: number;
+  readonly leaderEpoch: number;
+  readonly partitionEpoch: number;
+  readonly newIsr: readonly ReplicaOfIsr[];
+  readonly leaderRecoveryState: number;
+}
+
+export interface IsrAnswer {
+  readonly errorCode: ErrorCode;
+  /** As it is after the change; null when it was refused. */
+  readonly partition: Pick<PartitionImage, "isr" | "leader" | "leaderEpoch" | "partitionEpoch"> | null;
+}
+
+export interface IsrPlan {
+  readonly record: MetadataRecord | null;
+  readonly answer: IsrAnswer;
+}
+
+/**
+ * AlterPartition (56) for one partition, asked by `leaderId`, whose broker epoch was found right. The
+ * change may complete a reassignment, and that may give the partition another leader: then the asker hears
+ * NEW_LEADER_ELECTED, and the change counts all the same.
+ */
+export function planIsr(view: ClusterView, leaderId: number, proposal: IsrProposal): IsrPlan {
+  const topic = view.image.topicById(proposal.topicId);
+  if (topic === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_ID);
+  const partition = topic.partitions[proposal.partitionIndex];
+  if (partition === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+  if (hasCountedFurther(leaderId, partition, proposal)) {
+    // A PartitionRecord states the epoch outright, for every node. A deposed controller cannot commit it.
+    const agreed = { ...partition, partitionEpoch: proposal.partitionEpoch + 1 };
+    const record = partitionRecord(topic.id, proposal.partitionIndex, agreed, view.image.metadataVersion);
+    return { ...refuse(ErrorCode.INVALID_UPDATE_VERSION), record };
+  }
+  const errorCode = objection(view, leaderId, partition, proposal);
+  if (errorCode !== ErrorCode.NONE) return refuse(errorCode);
+  const { leaderRecoveryState, newIsr } = proposal;
+  const edit = { isr: newIsr.map(({ brokerId }) => brokerId), leaderRecoveryState };
+  const after = nextPartition(partition, edit, view.rulesOf(topic, partition));
+  const { partitionIndex } = proposal;
+  const record = partitionChange(topic.id, partitionIndex, partition, after, view.image.metadataVersion);
+  if (after.leader !== leaderId) {
+    return { record, answer: { errorCode: ErrorCode.NEW_LEADER_ELECTED, partition: null } };
+  }
+  return { record, answer: { errorCode: ErrorCode.NONE, partition: after } };
+}
+
+/** More than any snapshot can lack: one for each change of min.insync.replicas. */
+const EPOCH_LAG_MAX = 10_000;
+
+/** The rightful leader has a higher partition epoch than this controller: see cluster/metadata/epoch_lag.ts. */
+function hasCountedFurther(leaderId: number, partition: PartitionImage, proposal: IsrProposal): boolean {
+  const lag = proposal.partitionEpoch - partition.partitionEpoch;
+  const isLeader = leaderId === partition.leader && proposal.leaderEpoch === partition.leaderEpoch;
+  return isLeader && lag > 0 && lag <= EPOCH_LAG_MAX;
+}
+
+/**
+ * Why the proposal cannot be granted, the first reason that applies:
+ *  A  it knows of epochs that are not here yet: another controller has taken over
+ *  B  it is of an older leader epoch, or of somebody who does not lead
+ *  C  it is of an older state of the partition
+ *  D  the set has strangers or repetitions, or lacks the leader
+ *  E  a leader that recovers is alone in sync, and one that has recovered does not begin again
+ *  F  somebody in the set is not in service, or is another incarnation than the one that caught up (KIP-903)
+ */
+function objection(
+  view: ClusterView,
+  leaderId: number,
+  partition: PartitionImage,
+  proposal: IsrProposal,
+): ErrorCode {
+  const { leaderEpoch, leaderRecoveryState, newIsr, partitionEpoch } = proposal;
+  const ids = new Set(newIsr.map(({ brokerId }) => brokerId));
+  const isRecovering = leaderRecoveryState === RecoveryState.RECOVERING;
+  if (leaderEpoch > partition.leaderEpoch || partitionEpoch > partition.partitionEpoch) { // A
+    return ErrorCode.NOT_CONTROLLER;
+  }
+  if (leaderEpoch < partition.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH; // B
+  if (leaderId !== partition.leader) return ErrorCode.INVALID_REQUEST; // B
+  if (partitionEpoch < partition.partitionEpoch) return ErrorCode.INVALID_UPDATE_VERSION; // C
+  const isPossible = ids.size === newIsr.length && ids.has(leaderId) &&
+    [...ids].every((id) => partition.replicas.includes(id));
+  if (!isPossible) return ErrorCode.INVALID_REQUEST; // D
+  if (isRecovering && (ids.size > 1 || partition.leaderRecoveryState === RecoveryState.RECOVERED)) { // E
+    return ErrorCode.INVALID_REQUEST;
+  }
+  const isEligible = ({ brokerEpoch, brokerId }: ReplicaOfIsr) =>
+    view.isInService(brokerId) && (brokerEpoch === -1 || brokerEpoch === view.broker(brokerId)!.epoch);
+  return newIsr.every(isEligible) ? ErrorCode.NONE : ErrorCode.INELIGIBLE_REPLICA; // F
+}
+
+function refuse(errorCode: ErrorCode): IsrPlan {
+  return { record: null, answer: { errorCode, partition: null } };
+}

@@ -1,0 +1,391 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import { tryTls } from "../../io/bun/tls_trial.ts";
+import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
+import type { PartitionImage, TopicImage } from "../metadata/image.ts";
+import { attempt } from "../metadata/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
+import { planProducerIds } from "../metadata/plan_producer_ids.ts";
+import type { ProducerIdBlock } from "../metadata/plan_producer_ids.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { impairmentText } from "../../core/model/impairment.ts";
+import { NO_OFFSET } from "../../core/model/offsets.ts";
+import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
+import { planIsr } from "./alter_partition.ts";
+import type { IsrAnswer, IsrProposal } from "./alter_partition.ts";
+import { BrokerSessions } from "./broker_sessions.ts";
+import type { Heartbeat } from "./broker_sessions.ts";
+import { ClusterView } from "./cluster_view.ts";
+import { NO_LEADER } from "./election.ts";
+import { ImpairedReplicas, planHandOvers } from "./hand_over.ts";
+import {
+  beginShutdown,
+  changes,
+  fenceBroker,
+  isLastInSync,
+  leadsSomething,
+  relieveBroker,
+  unfenceBroker,
+  unregisterBroker,
+} from "./membership.ts";
+import { registerController } from "./plan_controllers.ts";
+import { cordonDirectories, loseDirectories, planDirectories } from "./plan_directories.ts";
+import type { PlacedReplica } from "./plan_directories.ts";
+import { registerBroker } from "./registration.ts";
+import type { BrokerRegistration } from "./registration.ts";
+
+/** The metadata log as its leader has it. */
+export interface LedMetadata {
+  /** All operations so far, those on their way included: what the next one is planned on. */
+  readonly latest: MetadataImage;
+  readonly nextOffset: Offset;
+  /** Resolves when the records are committed. */
+  append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
+  /** Resolves when all of `latest` is committed. Absent: nothing that was appended is ever taken back. */
+  settled?(): Promise<unknown>;
+}
+
+export interface ControllerSettings {
+  /** broker.session.timeout.ms */
+  readonly sessionMs: number;
+  /** leader.imbalance.check.interval.seconds; null: leaders stay where they are. */
+  readonly balanceMs: number | null;
+  /** unclean.leader.election.interval.ms */
+  readonly uncleanMs: number;
+  /** metadata.max.idle.interval.ms: a record that says nothing is written so often. Absent, 0: never. */
+  readonly idleMs?: number;
+}
+
+export interface ControllerOptions {
+  readonly metadata: LedMetadata;
+  readonly clusterId: string;
+  /** With the dynamic values of an image. */
+  readonly configOf: (image: MetadataImage) => BrokerConfig;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly settings: ControllerSettings;
+  /** The broker in this process, if there is one: whoever was registered before it is dead. */
+  readonly ownBrokerId?: number | null;
+}
+
+export interface HeartbeatAnswer {
+  readonly isCaughtUp: boolean;
+  readonly isFenced: boolean;
+  readonly shouldShutDown: boolean;
+  /** It acts on `impairedReplicas`. Apache Kafka's controllers and those of earlier releases do not. */
+  readonly handsOver: boolean;
+}
+
+/** Sessions are looked at so often within their length. */
+const LOOKS_A_SESSION = 8;
+/** Timers count whole milliseconds. */
+const TIMER_EARLY_MS_MAX = 2;
+const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
+
+/**
+ * Controller: decides for the whole cluster, while it is the active one.
+ *
+ *   request -> plan on the latest metadata (pure) -> one batch of the metadata log -> committed -> answer
+ *
+ * Invariants:
+ *  D1  whatever is answered is committed; what is planned next knows of it already
+ *  D2  a broker is fenced once nothing was heard of it for a session, and not before a whole one of this
+ *      controller's; half of one where its silence is known to have begun earlier
+ *
+ * Owner: whoever leads the metadata log, from `start` to `stop`. Concurrency: plans are made in the order
+ * of the calls, each in one turn. Errors: KafkaError and Refusal with the code for the asker.
+ */
+export class Controller {
+  readonly #options: ControllerOptions;
+  readonly #sessions: BrokerSessions;
+  readonly #impaired = new ImpairedReplicas();
+  readonly #timers: Cancel[] = [];
+  #cancelExpiry: Cancel = () => {};
+  /** When sessions are looked at next. */
+  #lookDueMs: MonotonicMs;
+
+  constructor(options: ControllerOptions) {
+    this.#options = options;
+    this.#sessions = new BrokerSessions(options.settings.sessionMs);
+    this.#lookDueMs = options.clock.monotonicMs();
+  }
+
+  /** D2. A broker that is fenced has no session that a new process would have to wait for. */
+  start(): void {
+    const { clock, metadata, ownBrokerId, settings } = this.#options;
+    for (const { epoch, fenced, id } of metadata.latest.brokers.values()) {
+      const isReplaceable = fenced || id === ownBrokerId;
+      this.#sessions.begin(id, isReplaceable ? -1 : epoch, fenced, clock.monotonicMs());
+    }
+    const lookMs = settings.sessionMs / LOOKS_A_SESSION;
+    this.#lookDueMs = (clock.monotonicMs() + lookMs) as MonotonicMs;
+    this.#timers.push(clock.every(lookMs, () => {
+      this.#excuseStall(lookMs);
+      this.#fenceExpired();
+      this.#watchNextExpiry();
+    }));
+    this.#timers.push(() => this.#cancelExpiry());
+    this.#timers.push(clock.every(settings.uncleanMs, () => this.#findLeaders()));
+    const { idleMs = 0 } = settings;
+    if (idleMs > 0) this.#timers.push(clock.every(idleMs, () => this.#tellFailure(this.#append([NOTHING]))));
+    if (settings.balanceMs !== null) {
+      this.#timers.push(clock.every(settings.balanceMs, () => this.#balanceLeaders()));
+    }
+  }
+
+  /**
+   * Right after `start`: this node, which may be a broker, fell silent before the election. D2: one that
+   * lives could not be heard while nobody was active, and needs time to find this controller.
+   */
+  missedSince(nodeId: number, sinceMs: MonotonicMs): void {
+    const { clock, settings } = this.#options;
+    const earliestMs = clock.monotonicMs() - settings.sessionMs / 2;
+    this.#sessions.backdate(nodeId, Math.max(sinceMs, earliestMs) as MonotonicMs);
+  }
+
+  stop(): void {
+    for (const cancel of this.#timers.splice(0)) cancel();
+  }
+
+  /** Carries out what an administrator wants. `offset`: of the last record that it took; -1 for none. */
+  async change<Result extends Outcome>(
+    plan: (context: PlanContext) => Plan<Result>,
+  ): Promise<{ readonly results: readonly Result[]; readonly offset: Offset }> {
+    const { configOf, metadata, random } = this.#options;
+    const image = metadata.latest;
+    const { records, results } = plan({
+      image,
+      config: configOf(image),
+      newId: () => random.uuid(),
+      below: (bound) => random.below(bound),
+      tryTls,
+    });
+    if (records.length === 0) {
+      await metadata.settled?.(); // D1: "it is so already" may rest on records that are on their way
+      return { results, offset: NO_OFFSET };
+    }
+    for (const record of records) {
+      if (record.kind === "unregisterBroker") this.#sessions.end(record.value.brokerId);
+    }
+    const { position } = await metadata.append(records);
+    return { results, offset: position.offset };
+  }
+
+  /** Resolves to the broker's epoch. */
+  async registerBroker(registration: BrokerRegistration): Promise<number> {
+    const { clock, clusterId, metadata } = this.#options;
+    const { brokerId } = registration;
+    const known = metadata.latest.brokers.get(brokerId);
+    const isAlive = known !== undefined && this.#sessions.isAlive(brokerId, known.epoch, clock.monotonicMs());
+    const { nextOffset } = metadata;
+    const hasReported = (id: number): boolean => this.#sessions.hasReported(id);
+    const context = { clusterId, isAlive, nextOffset, hasReported };
+    const attempted = attempt(() => registerBroker(this.#view(), registration, context));
+    if ("refusal" in attempted) {
+      throw new KafkaError(attempted.refusal.errorCode, attempted.refusal.errorMessage ?? "refused");
+    }
+    const planned = attempted.value;
+    if (planned.isNewIncarnation) {
+      this.#sessions.begin(brokerId, planned.brokerEpoch, true, clock.monotonicMs());
+    }
+    await this.#append(planned.records);
+    return planned.brokerEpoch;
+  }
+
+  async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
+    const { clock, metadata } = this.#options;
+    const { brokerId, metadataOffset } = heartbeat;
+    const { epoch: registeredAt } = this.#requireBroker(brokerId, heartbeat.brokerEpoch);
+    const step = this.#sessions.hear(heartbeat, {
+      nowMs: clock.monotonicMs(),
+      registeredAt: registeredAt as Offset,
+      isLeading: heartbeat.wantsShutdown && leadsSomething(metadata.latest, brokerId),
+      nextOffset: metadata.nextOffset,
+    });
+    this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? []);
+    const failed = heartbeat.failedDirectories ?? [];
+    if (failed.length > 0) {
+      await this.#append(loseDirectories(this.#view(), metadata.latest.brokers.get(brokerId)!, failed));
+    }
+    if (heartbeat.cordonedDirectories != null) {
+      const broker = this.#requireBroker(brokerId, registeredAt);
+      const version = metadata.latest.metadataVersion;
+      this.#tellFailure(this.#append(cordonDirectories(version, broker, heartbeat.cordonedDirectories)));
+    }
+    const view = this.#view();
+    const isFenced = view.broker(brokerId)!.fenced;
+    switch (step) {
+      case "stay": this.#handOver(view, brokerId); break;
+      case "unfence": await this.#append(unfenceBroker(view, brokerId)); break;
+      case "begin shutdown": await this.#append(beginShutdown(view, brokerId)); break;
+      case "fence":
+      case "go": if (!isFenced) await this.#append(fenceBroker(view, brokerId));
+    }
+    return {
+      isCaughtUp: metadataOffset >= registeredAt,
+      isFenced: step === "unfence" ? false : isFenced || step === "fence" || step === "go",
+      shouldShutDown: step === "go",
+      handsOver: true,
+    };
+  }
+
+  /**
+   * Whether a new process may take this broker's place before its session ends: log directories are held by
+   * one process at a time, so that who has all of them has outlived the last one.
+   */
+  givesWay(brokerId: number, logDirs: readonly Uuid[]): boolean {
+    const before = this.#options.metadata.latest.brokers.get(brokerId)?.logDirs ?? [];
+    const isOutlived = before.length > 0 && before.every((directory) => logDirs.includes(directory));
+    if (isOutlived) this.#sessions.died(brokerId);
+    return isOutlived;
+  }
+
+  /**
+   * Somebody has seen that the process of this broker is dead, having looked since `sinceMs`. Resolves to
+   * false when it was heard of meanwhile; and when it is the last in sync of a partition: for that one only
+   * a whole session of silence is proof enough, while the others go on without it now.
+   */
+  async declareDead(brokerId: number, epoch: number, sinceMs: MonotonicMs): Promise<boolean> {
+    const broker = this.#options.metadata.latest.brokers.get(brokerId);
+    if (broker?.epoch !== epoch || this.#sessions.wasHeardSince(brokerId, sinceMs)) return false;
+    const view = this.#view();
+    if (isLastInSync(view, brokerId)) {
+      const records = relieveBroker(view, brokerId);
+      await this.#append(records);
+      const message = "a broker seems dead: it keeps only the partitions that have no other replica in sync";
+      if (records.length > 0) this.#options.logger.warn(message, { brokerId });
+      return false;
+    }
+    this.#sessions.died(brokerId);
+    await this.#append(broker.fenced ? [] : fenceBroker(view, brokerId));
+    return true;
+  }
+
+  /** AlterPartition, asked by one leader for any number of its partitions. */
+  async alterPartitions(
+    leaderId: number,
+    brokerEpoch: number,
+    proposals: readonly IsrProposal[],
+  ): Promise<readonly IsrAnswer[]> {
+    this.#requireBroker(leaderId, brokerEpoch);
+    const view = this.#view();
+    const plans = proposals.map((proposal) => planIsr(view, leaderId, proposal));
+    await this.#append(plans.flatMap(({ record }) => (record === null ? [] : [record])));
+    return plans.map(({ answer }) => answer);
+  }
+
+  /** AssignReplicasToDirs: where a broker keeps its replicas. The codes are in the order of the replicas. */
+  async assignDirectories(
+    brokerId: number,
+    brokerEpoch: number,
+    replicas: readonly PlacedReplica[],
+  ): Promise<readonly ErrorCode[]> {
+    this.#requireBroker(brokerId, brokerEpoch);
+    const { errorCodes, records } = planDirectories(this.#view(), brokerId, replicas);
+    await this.#append(records);
+    return errorCodes;
+  }
+
+  async allocateProducerIds(brokerId: number, brokerEpoch: number): Promise<ProducerIdBlock> {
+    const { epoch, id } = this.#requireBroker(brokerId, brokerEpoch);
+    const { block, records } = planProducerIds(this.#options.metadata.latest, { id, epoch });
+    await this.#append(records);
+    return block;
+  }
+
+  async registerController(controller: ControllerImage): Promise<void> {
+    await this.#append(registerController(this.#options.metadata.latest, controller));
+  }
+
+  async unregisterBroker(brokerId: number): Promise<void> {
+    this.#sessions.end(brokerId);
+    await this.#append(unregisterBroker(this.#view(), brokerId));
+  }
+
+  #view(): ClusterView {
+    const { latest } = this.#options.metadata;
+    return new ClusterView(latest, this.#options.configOf(latest));
+  }
+
+  #requireBroker(brokerId: number, epoch: number): BrokerImage {
+    const broker = this.#options.metadata.latest.brokers.get(brokerId);
+    if (broker?.epoch === epoch) return broker;
+    const reason = `broker ${brokerId} is not registered with epoch ${epoch}`;
+    throw new KafkaError(ErrorCode.STALE_BROKER_EPOCH, reason);
+  }
+
+  async #append(records: readonly MetadataRecord[]): Promise<void> {
+    if (records.length > 0) await this.#options.metadata.append(records);
+    else await this.#options.metadata.settled?.(); // D1
+  }
+
+  /** A process that stood still, or was starved, has not read the heartbeats that wait for it. */
+  #excuseStall(lookMs: number): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const lateMs = nowMs - this.#lookDueMs;
+    if (lateMs > lookMs) this.#sessions.excuse(lateMs);
+    this.#lookDueMs = (nowMs + lookMs) as MonotonicMs;
+  }
+
+  /** Producers wait for a session that ends before the next look. */
+  #watchNextExpiry(): void {
+    const { clock } = this.#options;
+    const dueMs = this.#sessions.nextExpiryMs();
+    this.#cancelExpiry();
+    if (dueMs === null || dueMs >= this.#lookDueMs) return;
+    this.#cancelExpiry = clock.after(dueMs - clock.monotonicMs() + TIMER_EARLY_MS_MAX, () => {
+      // Else this process has stood still, which the look has to excuse first.
+      if (clock.monotonicMs() < this.#lookDueMs) this.#fenceExpired();
+    });
+  }
+
+  /** One after the other: what the death of one brings about is known when the next is looked at. */
+  #fenceExpired(): void {
+    const { clock, logger, metadata } = this.#options;
+    for (const brokerId of this.#sessions.expired(clock.monotonicMs())) {
+      this.#sessions.fenced(brokerId);
+      const broker = metadata.latest.brokers.get(brokerId);
+      if (broker === undefined || broker.fenced) continue;
+      logger.warn("a broker is fenced: nothing was heard of it", { brokerId });
+      this.#tellFailure(this.#append(fenceBroker(this.#view(), brokerId)));
+    }
+  }
+
+  /** The heartbeat does not wait for the commit: the next one repeats its report. */
+  #handOver(view: ClusterView, brokerId: number): void {
+    const handOvers = planHandOvers(view, this.#impaired, brokerId);
+    if (handOvers.length === 0) return;
+    const reasons = new Set(handOvers.map(({ replica }) => impairmentText(replica.impairment)));
+    const fields = { brokerId, partitions: handOvers.length, reason: [...reasons].join(", ") };
+    this.#options.logger.warn("other replicas take over partitions from a broker", fields);
+    this.#tellFailure(this.#append(handOvers.map(({ record }) => record)));
+  }
+
+  #balanceLeaders(): void {
+    const view = this.#view();
+    const isElsewhere = ({ leader, replicas }: PartitionImage, topic: TopicImage, index: number): boolean =>
+      leader !== NO_LEADER && leader !== replicas[0] &&
+      this.#impaired.find(replicas[0]!, topic.id, index) === undefined;
+    this.#tellFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
+  }
+
+  /** Where a topic would rather lose records than stand still. */
+  #findLeaders(): void {
+    const records = changes(this.#view(), ({ leader }) => leader === NO_LEADER, () => ({}));
+    this.#tellFailure(this.#append(records));
+  }
+
+  /** What nobody asked for is tried again when it is looked at next. */
+  #tellFailure(done: Promise<void>): void {
+    done.catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      this.#options.logger.warn("metadata could not be changed", { reason: error.message });
+    });
+  }
+}

@@ -1,0 +1,82 @@
+import { decide } from "../../core/base/decision_table.ts";
+import type { Row } from "../../core/base/decision_table.ts";
+
+/** Nobody leads. */
+export const NO_LEADER = -1;
+
+/**
+ * "online": somebody who has everything. "preferred": the same, and the first replica if it can be.
+ * "unclean": rather somebody who lacks records than nobody.
+ */
+export type ElectionKind = "online" | "preferred" | "unclean";
+
+/** A partition as it stands when its leader is chosen. */
+export interface Candidates {
+  /** In the order of preference. */
+  readonly replicas: readonly number[];
+  readonly isr: readonly number[];
+  /** Those that had everything when they left the in-sync set (KIP-966). */
+  readonly eligible: readonly number[];
+  /** Who led last, where that is known and nobody leads now. */
+  readonly lastLeader: number | null;
+  readonly leader: number;
+}
+
+export interface Election {
+  /** NO_LEADER when there is nobody. */
+  readonly leader: number;
+  /** The leader may lack records that were acknowledged. */
+  readonly losesRecords: boolean;
+}
+
+interface ElectionFacts extends Readonly<Record<string, boolean>> {
+  /** The first replica is wanted, and has everything. */
+  readonly preferredIsWhole: boolean;
+  readonly leaderIsWhole: boolean;
+  readonly someoneIsWhole: boolean;
+  /** Nobody in sync or eligible is left, and the last leader is back: it lacks least. */
+  readonly lastLeaderIsBack: boolean;
+  readonly someoneMayLose: boolean;
+}
+
+type Choice = "preferred" | "stays" | "first whole" | "last leader" | "first alive" | "nobody";
+
+const NOBODY_WHOLE = { preferredIsWhole: false, leaderIsWhole: false, someoneIsWhole: false };
+
+export const ELECTION_TABLE: readonly Row<Choice, ElectionFacts>[] = [
+  { name: "preferred", when: { preferredIsWhole: true } },
+  { name: "stays", when: { preferredIsWhole: false, leaderIsWhole: true } },
+  { name: "first whole", when: { preferredIsWhole: false, leaderIsWhole: false, someoneIsWhole: true } },
+  { name: "last leader", when: { ...NOBODY_WHOLE, lastLeaderIsBack: true } },
+  { name: "first alive", when: { ...NOBODY_WHOLE, lastLeaderIsBack: false, someoneMayLose: true } },
+  { name: "nobody", when: { ...NOBODY_WHOLE, lastLeaderIsBack: false, someoneMayLose: false } },
+];
+
+/** `canLead`: whether a replica is in service, with the directory that holds it. */
+export function elect(
+  candidates: Candidates,
+  kind: ElectionKind,
+  canLead: (brokerId: number) => boolean,
+): Election {
+  const { eligible, isr, lastLeader, leader, replicas } = candidates;
+  // Whoever is in sync has more than who was: the eligible count when nobody is.
+  const haveAll = isr.length > 0 ? isr : eligible;
+  const isWhole = (id: number) => haveAll.includes(id) && canLead(id);
+  const firstWhole = replicas.find(isWhole);
+  const firstAlive = replicas.find(canLead);
+  const choice = decide(ELECTION_TABLE, {
+    preferredIsWhole: kind === "preferred" && isWhole(replicas[0]!),
+    leaderIsWhole: isWhole(leader),
+    someoneIsWhole: firstWhole !== undefined,
+    lastLeaderIsBack: haveAll.length === 0 && lastLeader !== null && canLead(lastLeader),
+    someoneMayLose: kind === "unclean" && firstAlive !== undefined,
+  });
+  switch (choice) {
+    case "preferred": return { leader: replicas[0]!, losesRecords: false };
+    case "stays": return { leader, losesRecords: false };
+    case "first whole": return { leader: firstWhole!, losesRecords: false };
+    case "last leader": return { leader: lastLeader!, losesRecords: true };
+    case "first alive": return { leader: firstAlive!, losesRecords: true };
+    case "nobody": return { leader: NO_LEADER, losesRecords: false };
+  }
+}

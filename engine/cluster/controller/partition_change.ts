@@ -1,0 +1,180 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { PartitionImage } from "../metadata/image.ts";
+import { NO_LEADER_CHANGE } from "../metadata/image_delta.ts";
+import { partitionVersion } from "../metadata/record_versions.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { NO_LEADER, elect } from "./election.ts";
+import type { ElectionKind } from "./election.ts";
+import { completedReassignment } from "./reassignment.ts";
+
+/** PartitionImage.leaderRecoveryState */
+export const RecoveryState = { RECOVERED: 0, RECOVERING: 1 } as const;
+
+/** What somebody wants of a partition; what is left out stays as it is, unless that brings other changes. */
+export interface PartitionEdit {
+  readonly isr?: readonly number[];
+  readonly replicas?: readonly number[];
+  readonly addingReplicas?: readonly number[];
+  readonly removingReplicas?: readonly number[];
+  readonly leaderRecoveryState?: number;
+  /** Came back without all that they had acknowledged. */
+  readonly lostReplicas?: readonly number[];
+  /** Who may lead when nobody in sync or eligible is left. */
+  readonly lastKnownElr?: readonly number[];
+  /** The leader epoch rises, even when the leader stays. */
+  readonly beginsEpoch?: boolean;
+  /** By replica. */
+  readonly directories?: ReadonlyMap<number, Uuid>;
+}
+
+/** What decides about a partition, beside itself. */
+export interface PartitionRules {
+  /** In service, and the replica's directory with it. */
+  readonly canLead: (brokerId: number) => boolean;
+  /** min.insync.replicas, capped at the number of replicas. */
+  readonly minIsr: number;
+  /** Whether eligible leaders are remembered (KIP-966). */
+  readonly hasElr: boolean;
+  readonly election: ElectionKind;
+  /** Before Kafka 3.6 followers needed a new leader epoch when the in-sync set shrank. */
+  readonly epochRisesOnShrink: boolean;
+  /** Where a replica's log is to be when nobody has said. */
+  readonly directoryOf: (brokerId: number) => Uuid;
+}
+
+/**
+ * The partition after `edit` and all that follows from it: a reassignment that is complete, who leads, who
+ * stays eligible, the epochs. The same value when nothing changes.
+ */
+export function nextPartition(
+  before: PartitionImage,
+  edit: PartitionEdit,
+  rules: PartitionRules,
+): PartitionImage {
+  const moved = completedReassignment({ ...before, ...edit }, rules.canLead);
+  const lost = edit.lostReplicas ?? [];
+  // Who left the partition has deleted its log, and has nothing of it when it comes back.
+  const stays = (id: number) => before.replicas.includes(id) && moved.replicas.includes(id);
+  const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, rules.minIsr).filter(stays) : [];
+  const [known = NO_LEADER, ...more] = moved.lastKnownElr;
+  const lastLeader = rules.hasElr && more.length === 0 && stays(known) ? known : null;
+  const { leader, losesRecords } = elect(
+    { replicas: moved.replicas, isr: moved.isr, eligible, lastLeader, leader: before.leader },
+    rules.election,
+    rules.canLead,
+  );
+  const isNew = leader !== before.leader;
+  const hasLost = isNew && losesRecords;
+  const startsAlone = hasLost || eligible.includes(leader);
+  const isr = startsAlone ? [leader] : isrAfter(before, moved.isr, rules.hasElr);
+  // After a lowered min.insync.replicas an elected replica may commit at once, and the others fall behind.
+  const staysEligible = !hasLost && (leader === NO_LEADER || isr.length < rules.minIsr);
+  const recovery = edit.leaderRecoveryState ?? before.leaderRecoveryState;
+  const epochRises = isNew || edit.beginsEpoch === true || !containsAll(moved.replicas, before.replicas) ||
+    rules.epochRisesOnShrink && !containsAll(isr, before.isr);
+  const after: PartitionImage = {
+    replicas: moved.replicas,
+    directories: directoriesAfter(before, moved.replicas, edit.directories, rules),
+    isr,
+    removingReplicas: moved.removingReplicas,
+    addingReplicas: moved.addingReplicas,
+    leader,
+    leaderRecoveryState: hasLost ? RecoveryState.RECOVERING : recovery,
+    leaderEpoch: (before.leaderEpoch + (epochRises ? 1 : 0)) as LeaderEpoch,
+    partitionEpoch: before.partitionEpoch,
+    eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
+    lastKnownElr: lastLeaderAfter(moved, leader, epochRises, rules.hasElr),
+  };
+  return isSame(before, after) ? before : { ...after, partitionEpoch: before.partitionEpoch + 1 };
+}
+
+/** The record that leads from one to the other; null when they are one. */
+export function partitionChange(
+  topicId: Uuid,
+  partitionId: number,
+  before: PartitionImage,
+  after: PartitionImage,
+  metadataVersion: number,
+): MetadataRecord | null {
+  if (before === after) return null;
+  const version = partitionVersion(metadataVersion);
+  const changed = <Item>(from: readonly Item[], to: readonly Item[], since = 0): Item[] | null =>
+    version < since || isSameList(from, to) ? null : [...to];
+  return {
+    kind: "partitionChange",
+    version,
+    value: {
+      partitionId,
+      topicId,
+      isr: changed(before.isr, after.isr),
+      // To name a leader is what raises the epoch, even when it is the same.
+      leader: after.leaderEpoch === before.leaderEpoch ? NO_LEADER_CHANGE : after.leader,
+      replicas: changed(before.replicas, after.replicas),
+      removingReplicas: changed(before.removingReplicas, after.removingReplicas),
+      addingReplicas: changed(before.addingReplicas, after.addingReplicas),
+      leaderRecoveryState: after.leaderRecoveryState === before.leaderRecoveryState
+        ? -1
+        : after.leaderRecoveryState,
+      directories: changed(before.directories, after.directories, 1),
+      eligibleLeaderReplicas: changed(before.eligibleLeaderReplicas, after.eligibleLeaderReplicas, 2),
+      lastKnownElr: changed(before.lastKnownElr, after.lastKnownElr, 2),
+    },
+  };
+}
+
+/** Who left the in-sync set while it was too small to be written to has all that was ever acknowledged. */
+function eligibleAfter(
+  before: PartitionImage,
+  isr: readonly number[],
+  lost: readonly number[],
+  minIsr: number,
+): number[] {
+  if (isr.length >= minIsr) return [];
+  return [...new Set([...before.eligibleLeaderReplicas, ...before.isr])]
+    .filter((id) => !isr.includes(id) && !lost.includes(id));
+}
+
+/** Where nobody remembers the eligible, the last one in sync stays in the set, be it there or not. */
+function isrAfter(before: PartitionImage, isr: readonly number[], hasElr: boolean): readonly number[] {
+  return isr.length === 0 && !hasElr ? before.isr : isr;
+}
+
+/** Kept from the moment at which nobody leads until somebody does. */
+function lastLeaderAfter(
+  before: Pick<PartitionImage, "lastKnownElr" | "leader">,
+  leader: number,
+  epochRises: boolean,
+  hasElr: boolean,
+): readonly number[] {
+  if (!hasElr || !epochRises) return before.lastKnownElr;
+  if (leader !== NO_LEADER) return [];
+  return before.leader === NO_LEADER ? before.lastKnownElr : [before.leader];
+}
+
+function directoriesAfter(
+  before: PartitionImage,
+  replicas: readonly number[],
+  chosen: ReadonlyMap<number, Uuid> | undefined,
+  rules: PartitionRules,
+): readonly Uuid[] {
+  return replicas.map((id) => {
+    const known = before.replicas.indexOf(id);
+    return chosen?.get(id) ?? (known >= 0 ? before.directories[known]! : rules.directoryOf(id));
+  });
+}
+
+function containsAll(all: readonly number[], some: readonly number[]): boolean {
+  return some.every((id) => all.includes(id));
+}
+
+function isSameList(one: readonly unknown[], other: readonly unknown[]): boolean {
+  return one.length === other.length && one.every((item, index) => item === other[index]);
+}
+
+function isSame(one: PartitionImage, other: PartitionImage): boolean {
+  return (Object.keys(one) as (keyof PartitionImage)[]).every((key) => {
+    const [before, after] = [one[key], other[key]];
+    return Array.isArray(before) ? isSameList(before, after as readonly unknown[]) : before === after;
+  });
+}

@@ -1,0 +1,112 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { BrokerImage, PartitionImage } from "../metadata/image.ts";
+import { isReassigning } from "../metadata/placement.ts";
+import { brokerRegistrationChangeVersion, recordsDirectories } from "../metadata/record_versions.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { ClusterView } from "./cluster_view.ts";
+import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
+import { NO_LEADER } from "./election.ts";
+import { changes, fenceBroker } from "./membership.ts";
+import { PartitionDrafts } from "./partition_drafts.ts";
+
+/** A replica, and the log directory of its broker in which it lies (KIP-858). */
+export interface PlacedReplica {
+  readonly topicId: Uuid;
+  readonly partitionIndex: number;
+  readonly directoryId: Uuid;
+}
+
+export interface PlannedPlaces {
+  readonly records: readonly MetadataRecord[];
+  /** In the order of the replicas. */
+  readonly errorCodes: readonly ErrorCode[];
+}
+
+/**
+ * AssignReplicasToDirs (73). A replica that came to lie in a directory that has failed is not in sync. Throws
+ * KafkaError where metadata.version cannot record directories.
+ */
+export function planDirectories(
+  view: ClusterView,
+  brokerId: number,
+  replicas: readonly PlacedReplica[],
+): PlannedPlaces {
+  if (!recordsDirectories(view.image.metadataVersion)) {
+    throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, "directories need metadata.version 3.7-IV2 or later");
+  }
+  const drafts = new PartitionDrafts(view.image);
+  const online = view.broker(brokerId)!.logDirs;
+  const errorCodes = replicas.map(({ directoryId, partitionIndex, topicId }) => {
+    const topic = view.image.topicById(topicId);
+    if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
+    const partition = drafts.find(topic, partitionIndex);
+    if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+    if (!partition.replicas.includes(brokerId)) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
+    const directories = new Map([[brokerId, directoryId]]);
+    // The other replicas would truncate their logs to that of a last leader which starts empty.
+    const isEmptied = partition.replicas.length > 1 && hasLostDirectory(partition, brokerId, online);
+    const lastKnownElr = partition.lastKnownElr.filter((id) => id !== brokerId || !isEmptied);
+    drafts.change(view, topic, partitionIndex, { directories, lastKnownElr });
+    // A broker that registered before metadata.version 3.7-IV2 has named no directories.
+    if (directoryId === LOST_DIRECTORY || online.length > 0 && !online.includes(directoryId)) {
+      const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
+      drafts.change(view, topic, partitionIndex, { isr });
+    } else if (partition.leader === NO_LEADER || isReassigning(partition)) {
+      // The change above judged the replica by its old directory, which may be that of a replaced disk.
+      drafts.change(view, topic, partitionIndex, {});
+    }
+    return ErrorCode.NONE;
+  });
+  return { records: drafts.records(), errorCodes };
+}
+
+function hasLostDirectory(partition: PartitionImage, brokerId: number, online: readonly Uuid[]): boolean {
+  const directory = partition.directories[partition.replicas.indexOf(brokerId)]!;
+  return online.length > 0 && !isUnsettledDirectory(directory) && !online.includes(directory);
+}
+
+/** The record in which a broker's cordoned directories stand. */
+const CORDONS_SINCE = 3;
+
+/** KIP-1066. A broker repeats them in every heartbeat. */
+export function cordonDirectories(
+  metadataVersion: number,
+  { cordonedLogDirs: before, epoch: brokerEpoch, id: brokerId }: BrokerImage,
+  cordoned: readonly Uuid[],
+): readonly MetadataRecord[] {
+  const version = brokerRegistrationChangeVersion(metadataVersion);
+  if (version < CORDONS_SINCE || Bun.deepEquals(new Set(before), new Set(cordoned))) return [];
+  const same = { brokerId, brokerEpoch, fenced: 0, inControlledShutdown: 0, logDirs: [] };
+  return [{ kind: "brokerRegistrationChange", version, value: { ...same, cordonedLogDirs: [...cordoned] } }];
+}
+
+/** Directories of a broker have failed: it goes on with the others, and other brokers lead what lay there. */
+export function loseDirectories(
+  view: ClusterView,
+  broker: BrokerImage,
+  failed: readonly Uuid[],
+): readonly MetadataRecord[] {
+  const logDirs = broker.logDirs.filter((directory) => !failed.includes(directory));
+  if (logDirs.length === broker.logDirs.length) return [];
+  if (logDirs.length === 0) return broker.fenced ? [] : fenceBroker(view, broker.id);
+  const isLost = ({ directories, isr, replicas }: PartitionImage) =>
+    isr.includes(broker.id) && failed.includes(directories[replicas.indexOf(broker.id)]!);
+  return [
+    {
+      kind: "brokerRegistrationChange",
+      version: brokerRegistrationChangeVersion(view.image.metadataVersion),
+      value: {
+        brokerId: broker.id,
+        brokerEpoch: broker.epoch,
+        fenced: 0,
+        inControlledShutdown: 0,
+        logDirs,
+        cordonedLogDirs: null,
+      },
+    },
+    ...changes(view.with({ ...broker, logDirs }), isLost, ({ isr }) =>
+      ({ isr: isr.filter((id) => id !== broker.id) })),
+  ];
+}

@@ -1,0 +1,127 @@
+import { checkAssignment, isReassigning } from "../metadata/placement.ts";
+import type { PartitionImage, TopicImage } from "../metadata/image.ts";
+import { DONE, Refusal, attempt, refused } from "../metadata/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { ClusterView } from "./cluster_view.ts";
+import type { ElectionKind } from "./election.ts";
+import { PartitionDrafts } from "./partition_drafts.ts";
+import type { PartitionEdit } from "./partition_change.ts";
+import { revertReassignment, startReassignment } from "./reassignment.ts";
+
+/** One partition of an AlterPartitionReassignments request. */
+export interface Reassignment {
+  readonly topic: string;
+  readonly partitionIndex: number;
+  /** Null: back to the replicas of before. */
+  readonly replicas: readonly number[] | null;
+}
+
+/** One partition of an ElectLeaders request. */
+export interface WantedElection {
+  readonly topic: string;
+  readonly partitionIndex: number;
+}
+
+/** AlterPartitionReassignments (45). The answers are in the order of the wishes. */
+export function planReassignments(
+  context: PlanContext,
+  wishes: readonly Reassignment[],
+  allowsOtherFactor: boolean,
+): Plan<Outcome> {
+  const drafts = new PartitionDrafts(context.image);
+  const view = new ClusterView(context.image, context.config);
+  const results = wishes.map(({ partitionIndex, replicas, topic: name }) => {
+    const planned = attempt(() => {
+      const topic = requireTopic(context, name);
+      const partition = drafts.find(topic, partitionIndex);
+      if (partition === undefined) throw unknown(`Unable to find partition ${name}:${partitionIndex}.`);
+      const edit = replicas === null
+        ? cancelled(view, topic, partitionIndex, partition)
+        : started(context, partition, replicas, allowsOtherFactor);
+      drafts.change(view, topic, partitionIndex, edit);
+    });
+    return "refusal" in planned ? planned.refusal : DONE;
+  });
+  return { records: drafts.records(), results };
+}
+
+function requireTopic({ image }: PlanContext, name: string): TopicImage {
+  const topic = image.topic(name);
+  if (topic === undefined) throw unknown(`Unable to find a topic named ${name}.`);
+  return topic;
+}
+
+function unknown(text: string): Refusal {
+  return new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text);
+}
+
+function started(
+  { image }: PlanContext,
+  partition: PartitionImage,
+  wanted: readonly number[],
+  allowsOtherFactor: boolean,
+): PartitionEdit {
+  checkAssignment(image, wanted, null);
+  const factor = partition.replicas.length - partition.removingReplicas.length;
+  if (!allowsOtherFactor && wanted.length !== factor) {
+    const text = `The replication factor is changed from ${factor} to ${wanted.length}`;
+    throw new Refusal(ErrorCode.INVALID_REPLICATION_FACTOR, text);
+  }
+  return startReassignment(partition, wanted);
+}
+
+function cancelled(
+  view: ClusterView,
+  topic: TopicImage,
+  index: number,
+  partition: PartitionImage,
+): PartitionEdit {
+  if (!isReassigning(partition)) {
+    throw new Refusal(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, null);
+  }
+  const { losesRecords, ...before } = revertReassignment(partition);
+  if (losesRecords && view.rulesOf(topic, partition).election !== "unclean") {
+    const text = `Unable to revert partition assignment for ${topic.name}:${index} because ` +
+      "it would require an unclean leader election.";
+    throw new Refusal(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text);
+  }
+  return before;
+}
+
+/** ElectLeaders (43). The answers are in the order of the wishes. */
+export function planElections(
+  context: PlanContext,
+  wishes: readonly WantedElection[],
+  kind: Exclude<ElectionKind, "online">,
+): Plan<Outcome> {
+  const drafts = new PartitionDrafts(context.image);
+  const view = new ClusterView(context.image, context.config);
+  const results = wishes.map(({ partitionIndex, topic: name }) => {
+    const topic = context.image.topic(name);
+    if (topic === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `No such topic as ${name}`);
+    const partition = drafts.find(topic, partitionIndex);
+    if (partition === undefined) {
+      const text = `No such partition as ${name}-${partitionIndex}`;
+      return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text);
+    }
+    const { leader, replicas } = partition;
+    if (kind === "preferred" ? leader === replicas[0] : leader >= 0) return NOT_NEEDED;
+    if (drafts.change(view, topic, partitionIndex, {}, kind)) return DONE;
+    return kind === "preferred" ? NO_PREFERRED : NOBODY_ELIGIBLE;
+  });
+  return { records: drafts.records(), results };
+}
+
+const NOT_NEEDED = refused(
+  ErrorCode.ELECTION_NOT_NEEDED,
+  "Leader election not needed for topic partition.",
+);
+const NO_PREFERRED = refused(
+  ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+  "The preferred leader was not available.",
+);
+const NOBODY_ELIGIBLE = refused(
+  ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
+  "Eligible topic partition leaders are not available.",
+);

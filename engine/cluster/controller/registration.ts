@@ -1,0 +1,135 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
+import { METADATA_VERSION_FEATURE } from "../metadata/image.ts";
+import { Refusal } from "../metadata/plan.ts";
+import { recordsDirectories, registerBrokerVersion } from "../metadata/record_versions.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import type { ClusterView } from "./cluster_view.ts";
+import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
+import { replaceIncarnation } from "./membership.ts";
+
+/** BrokerRegistration (62), in words of this house. */
+export interface BrokerRegistration {
+  readonly brokerId: number;
+  readonly clusterId: string;
+  /** New at every start of a broker. */
+  readonly incarnationId: Uuid;
+  readonly endpoints: readonly EndpointImage[];
+  readonly features: readonly FeatureRange[];
+  readonly rack: string | null;
+  readonly logDirs: readonly Uuid[];
+  /** The epoch in its clean-shutdown marker; -1: there was none. */
+  readonly previousEpoch: number;
+}
+
+export interface RegistrationContext {
+  readonly clusterId: string;
+  /** Whether the incarnation that is registered now was heard of within its session. */
+  readonly isAlive: boolean;
+  /** Where the next record goes. */
+  readonly nextOffset: number;
+  /** Whether this controller has had a heartbeat from a broker. Absent: from all. */
+  readonly hasReported?: (brokerId: number) => boolean;
+}
+
+export interface PlannedRegistration {
+  /** The registration itself is the last one. None: it is in the log already. */
+  readonly records: readonly MetadataRecord[];
+  readonly brokerEpoch: number;
+  readonly isNewIncarnation: boolean;
+}
+
+/**
+ * Lets a broker into the cluster, fenced until it has caught up. Its epoch is the offset of the record,
+ * which no other registration ever has. The same incarnation may register again with other endpoints, and
+ * keeps its epoch. Throws Refusal.
+ */
+export function registerBroker(
+  view: ClusterView,
+  registration: BrokerRegistration,
+  context: RegistrationContext,
+): PlannedRegistration {
+  const { brokerId, incarnationId } = registration;
+  const { image } = view;
+  const known = view.broker(brokerId);
+  const isNewIncarnation = known?.incarnationId !== incarnationId;
+  if (registration.clusterId !== context.clusterId) {
+    const text = `this is cluster ${context.clusterId}, not ${registration.clusterId}`;
+    throw new Refusal(ErrorCode.INCONSISTENT_CLUSTER_ID, text);
+  }
+  if (isNewIncarnation && context.isAlive) {
+    const text = `another broker ${brokerId} is alive; if it was stopped just now, its session ends soon`;
+    throw new Refusal(ErrorCode.DUPLICATE_BROKER_REGISTRATION, text);
+  }
+  const hasDirectories = recordsDirectories(image.metadataVersion);
+  if (hasDirectories) checkDirectories(view, registration);
+  const logDirs = hasDirectories ? [...registration.logDirs] : [];
+  checkFeatures(image, registration);
+  // A broker asks again when the quorum is slow, and a record for each try would make it slower still.
+  if (!isNewIncarnation && isAsKnown(known, { ...registration, logDirs })) {
+    return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
+  }
+  const wasClean = known === undefined || known.epoch === registration.previousEpoch;
+  const records = isNewIncarnation && known !== undefined
+    ? replaceIncarnation(view, brokerId, wasClean, context.hasReported)
+    : [];
+  const brokerEpoch = isNewIncarnation ? context.nextOffset + records.length : known!.epoch;
+  const version = registerBrokerVersion(image.metadataVersion);
+  records.push({
+    kind: "registerBroker",
+    version,
+    value: {
+      brokerId,
+      isMigratingZkBroker: false,
+      incarnationId,
+      brokerEpoch,
+      endPoints: registration.endpoints.map((endpoint) => ({ ...endpoint })),
+      features: registration.features.map((range) => ({ ...range })),
+      rack: registration.rack,
+      fenced: isNewIncarnation || known!.fenced,
+      inControlledShutdown: !isNewIncarnation && known!.inControlledShutdown,
+      logDirs,
+      cordonedLogDirs: null,
+    },
+  });
+  return { records, brokerEpoch, isNewIncarnation };
+}
+
+function isAsKnown(known: BrokerImage, registration: BrokerRegistration): boolean {
+  const told = ["endpoints", "features", "rack", "logDirs"] as const;
+  return told.every((name) => Bun.deepEquals(known[name], registration[name]));
+}
+
+function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegistration): void {
+  const refuse = (text: string) => new Refusal(ErrorCode.INVALID_REGISTRATION, text);
+  if (logDirs.length === 0) throw refuse("a broker needs a log directory");
+  if (new Set(logDirs).size < logDirs.length) throw refuse("two log directories have one id");
+  for (const directory of logDirs) {
+    if (isUnsettledDirectory(directory) || directory === LOST_DIRECTORY) {
+      throw refuse(`the directory id ${directory} is reserved`);
+    }
+    for (const { id, logDirs: others } of view.brokers) {
+      if (id !== brokerId && others.includes(directory)) {
+        throw refuse(`directory ${directory} belongs to broker ${id}: was it copied?`);
+      }
+    }
+  }
+}
+
+/** Whatever is in force in the cluster, the broker has to know: what it does not name, it does not know. */
+function checkFeatures(image: MetadataImage, { brokerId, features }: BrokerRegistration): void {
+  const ranges = new Map(features.map((range) => [range.name, range]));
+  if (!ranges.has(METADATA_VERSION_FEATURE)) {
+    throw new Refusal(ErrorCode.INVALID_REGISTRATION, `a broker has to name ${METADATA_VERSION_FEATURE}`);
+  }
+  for (const name of new Set([...ranges.keys(), ...image.features.keys()])) {
+    const level = image.features.get(name) ?? 0;
+    const { minSupportedVersion: min, maxSupportedVersion: max } = ranges.get(name) ?? UNKNOWN_FEATURE;
+    if (level >= min && level <= max) continue;
+    const text = `${name} is at level ${level}, broker ${brokerId} knows ${min} to ${max}`;
+    throw new Refusal(ErrorCode.UNSUPPORTED_VERSION, text);
+  }
+}
+
+const UNKNOWN_FEATURE = { minSupportedVersion: 0, maxSupportedVersion: 0 };

@@ -1,0 +1,294 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Client } from "../client/client.ts";
+import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { HeartbeatAnswer } from "../controller/controller.ts";
+import type { Heartbeat } from "../controller/broker_sessions.ts";
+import type { BrokerRegistration } from "../controller/registration.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import type { EndpointImage, FeatureRange } from "../metadata/image.ts";
+import { recordsDirectories } from "../metadata/record_versions.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { Impairment } from "../../core/model/impairment.ts";
+import type { ImpairedReplica } from "../../core/model/impairment.ts";
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { FetcherSettings } from "../replication/replica_fetcher.ts";
+import { Replication } from "../replication/replication.ts";
+import type { FollowedMetadata } from "../store/followed_metadata.ts";
+import { impairedReplicas } from "../store/impaired_replicas.ts";
+import { Peers } from "../store/peers.ts";
+import { ReplicaRoles } from "../store/replica_roles.ts";
+import type { ServedNode } from "../store/served_topics.ts";
+import { SelfFencing } from "../store/standing_back.ts";
+import type { Joined, Joining } from "../store/store.ts";
+
+/** The controller, as a broker reaches it. Everything rejects with KafkaError. */
+export interface ControllerLink {
+  registerBroker(registration: BrokerRegistration): Promise<number>;
+  heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer>;
+  alterPartitions(
+    brokerId: number,
+    brokerEpoch: number,
+    proposals: readonly IsrProposal[],
+  ): Promise<readonly IsrAnswer[]>;
+}
+
+export interface MemberSettings extends FetcherSettings {
+  /** broker.heartbeat.interval.ms */
+  readonly heartbeatMs: number;
+  /** replica.lag.time.max.ms */
+  readonly lagMsMax: number;
+  /**
+   * broker.session.timeout.ms. Who was not heard for so long is fenced, or there is nobody to do so: it need
+   * not ask any more whether it may go. Absent: it asks on.
+   */
+  readonly sessionMs?: number;
+}
+
+export interface MemberOptions {
+  readonly nodeId: number;
+  readonly clusterId: string;
+  readonly endpoints: readonly EndpointImage[];
+  readonly features: readonly FeatureRange[];
+  readonly rack: string | null;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly controller: ControllerLink;
+  readonly settings: MemberSettings;
+  /** Begins to follow the metadata: resolves with what there is now, and goes on from there. */
+  readonly followMetadata: () => Promise<FollowedMetadata>;
+  readonly connect: (brokerId: number) => Promise<Client>;
+}
+
+/** A registration that is refused because the last process still counts as alive is tried again. */
+const REGISTER_AGAIN_MS = 500;
+
+/** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
+const IMPAIRMENT_CHECK_MS = 250;
+
+/**
+ * ClusterMember: a broker among others, from its registration to its leave.
+ *
+ *   registered, fenced -- ready(): logs are open --> in service -- leave(): others lead --> gone
+ *                      <-- its disk fails, or is full ---'
+ *
+ * Owner: whoever runs the broker. Errors: `join` rejects when the cluster refuses this broker; later a
+ * controller that cannot be reached is asked again.
+ */
+export class ClusterMember {
+  readonly #options: MemberOptions;
+  readonly #peers: Peers;
+  #epoch = -1;
+  #registration: BrokerRegistration | null = null;
+  #metadata: FollowedMetadata | null = null;
+  #wantsFence = true;
+  /** The controller has not taken `#registration` yet. */
+  #mustRegister = false;
+  /** Its disk takes nothing any more, and others can go on without it. */
+  #mustStandBack = () => false;
+  #impairedReplicas = (): readonly ImpairedReplica[] => [];
+  /** As the controller's last response said. */
+  #controllerHandsOver = true;
+  #cancelChecks: Cancel = () => {};
+  #wantsShutdown = false;
+  #isFenced = true;
+  #cancelBeat: Cancel = () => {};
+  #isBeating = false;
+  /** Something has changed since the heartbeat that is on its way. */
+  #hasNews = false;
+  #isStopped = false;
+  /** When the controller last answered a heartbeat; before that, when the first was sent. */
+  #heardMs: MonotonicMs | null = null;
+  readonly #served = Promise.withResolvers<void>();
+  readonly #left = Promise.withResolvers<void>();
+
+  constructor(options: MemberOptions) {
+    this.#options = options;
+    this.#peers = new Peers(options.connect);
+  }
+
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  get isFenced(): boolean {
+    return this.#isFenced;
+  }
+
+  /** For Store.openMember. */
+  async join({ directories, directory, directoryId, previousEpoch }: Joining): Promise<Joined> {
+    const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
+    const incarnationId = random.uuid();
+    this.#registration = {
+      brokerId: nodeId,
+      clusterId,
+      incarnationId,
+      endpoints,
+      features,
+      rack,
+      logDirs: directories.ids,
+      previousEpoch,
+    };
+    this.#epoch = await this.#register(this.#registration);
+    const metadata = await this.#options.followMetadata();
+    this.#metadata = metadata;
+    const selfFencing = new SelfFencing(nodeId);
+    // Otherwise the controller knows which partitions lay on a failed disk, and takes only those.
+    const isCrippled = (failed: readonly Uuid[]): boolean => failed.includes(directoryId) ||
+      failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion) ||
+      directories.ids.every((id) => failed.includes(id));
+    this.#mustStandBack = () => isCrippled(directories.failedIds()) ||
+      !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
+    for (const disk of directories.disks) disk.onFault(() => void this.#beat());
+    void this.#beat();
+    const { controller, connect } = this.#options;
+    const { lagMsMax } = settings;
+    const checkpointedHighWatermark = (topic: string, index: number) =>
+      directory.checkpointedHighWatermark(topic, index);
+    const roles: Joined["roles"] = (node) => {
+      this.#reportImpairments(node, directory);
+      const replication = new Replication({
+        node, clock, logger, settings, connect,
+        cutter: directory,
+        brokerEpoch: () => this.#epoch,
+        alterPartitions: (proposals) => controller.alterPartitions(nodeId, this.#epoch, proposals),
+      });
+      const image = () => node.image;
+      return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, image, checkpointedHighWatermark });
+    };
+    return { metadata, roles, peers: this.#peers, retractCleanShutdown: () => this.#retractCleanShutdown() };
+  }
+
+  /** Only a new incarnation can tell the controller; no heartbeat goes out, or unfences it, before that. */
+  #retractCleanShutdown(): number {
+    const { logger, random } = this.#options;
+    logger.warn("recovery found damage: this broker registers again, as one that may have lost records");
+    this.#registration = { ...this.#registration!, incarnationId: random.uuid(), previousEpoch: -1 };
+    this.#mustRegister = true;
+    return this.#epoch;
+  }
+
+  #reportImpairments(node: ServedNode, directory: Joining["directory"]): void {
+    this.#impairedReplicas = () => (directory.impairment === Impairment.NONE ? [] : impairedReplicas(node));
+    if (this.#isStopped) return;
+    let known: Impairment = Impairment.NONE;
+    this.#cancelChecks = this.#options.clock.every(IMPAIRMENT_CHECK_MS, () => {
+      if (directory.impairment > known) void this.#beat();
+      known = directory.impairment;
+    });
+  }
+
+  /** The logs are open: the broker may serve. Resolves when the controller has taken it into service. */
+  ready(): Promise<void> {
+    this.#wantsFence = false;
+    void this.#beat();
+    return this.#served.promise;
+  }
+
+  /** Others take over what this broker leads, and when all know of that it may stop. */
+  leave(): Promise<void> {
+    this.#wantsShutdown = true;
+    void this.#beat();
+    return this.#left.promise;
+  }
+
+  /** Says nothing more: the end, however it came. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelBeat();
+    this.#cancelChecks();
+  }
+
+  async #register(registration: BrokerRegistration): Promise<number> {
+    const { clock, controller } = this.#options;
+    for (;;) {
+      try {
+        return await controller.registerBroker(registration);
+      } catch (error) {
+        if (!isPassing(error)) throw error;
+        await new Promise<void>((resolve) => clock.after(REGISTER_AGAIN_MS, resolve));
+      }
+    }
+  }
+
+  /**
+   * The registration of a process that died can arrive after that of this one. Nobody else who lives has
+   * these directories and these addresses.
+   */
+  #isDisplaced(): boolean {
+    const { brokerId, endpoints, logDirs } = this.#registration!;
+    const other = this.#metadata!.image.brokers.get(brokerId);
+    if (other === undefined || other.epoch <= this.#epoch || !other.fenced) return false;
+    const isOwn = ({ host, port }: EndpointImage) =>
+      endpoints.some((own) => own.host === host && own.port === port);
+    // Below metadata.version 3.7-IV2 a registration names no directories.
+    const hasSameDisk = other.logDirs.length === 0 || other.logDirs.includes(logDirs[0]!);
+    return hasSameDisk && other.endpoints.every(isOwn);
+  }
+
+  /** metadata.version has been raised to one that records directories since this broker registered. */
+  #lacksDirectories(): boolean {
+    const { brokers, metadataVersion } = this.#metadata!.image;
+    const own = brokers.get(this.#options.nodeId);
+    return own?.epoch === this.#epoch && own.logDirs.length === 0 && recordsDirectories(metadataVersion);
+  }
+
+  async #beat(): Promise<void> {
+    this.#hasNews = this.#isBeating;
+    if (this.#isBeating || this.#isStopped) return;
+    this.#isBeating = true;
+    this.#cancelBeat();
+    const { clock, controller, nodeId, settings } = this.#options;
+    // A frozen broker closes nothing, and transactions would wait for it long after others have taken over.
+    this.#peers.hangUp((id) => this.#metadata!.image.brokers.get(id)?.fenced !== false);
+    const sentMs = clock.monotonicMs();
+    this.#heardMs ??= sentMs;
+    try {
+      if (this.#mustRegister) {
+        this.#epoch = await controller.registerBroker(this.#registration!);
+        this.#mustRegister = false;
+      } else if (this.#isDisplaced()) {
+        this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
+        this.#options.logger.warn("registered again: a late request of an earlier process took this place");
+      }
+      const answer = await controller.heartbeat({
+        brokerId: nodeId,
+        brokerEpoch: this.#epoch,
+        metadataOffset: this.#metadata!.image.position.offset,
+        wantsFence: this.#wantsFence || this.#mustStandBack(),
+        wantsShutdown: this.#wantsShutdown,
+        impairedReplicas: this.#impairedReplicas(),
+      });
+      this.#controllerHandsOver = answer.handsOver;
+      this.#heardMs = clock.monotonicMs();
+      this.#isFenced = answer.isFenced;
+      if (!answer.isFenced) this.#served.resolve();
+      if (answer.shouldShutDown) {
+        this.#left.resolve();
+        this.stop();
+      } else if (this.#lacksDirectories()) {
+        this.#epoch = await controller.registerBroker(this.#registration!);
+      }
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error; // the next one may get through
+      const unheardMs = clock.monotonicMs() - this.#heardMs;
+      if (this.#wantsShutdown && unheardMs >= (settings.sessionMs ?? Infinity)) this.#left.resolve();
+    } finally {
+      this.#isBeating = false;
+      // Counted from the send, so that a heartbeat that timed out is repeated at once.
+      const waitMs = this.#hasNews ? 0 : Math.max(0, sentMs + settings.heartbeatMs - clock.monotonicMs());
+      if (!this.#isStopped) this.#cancelBeat = clock.after(waitMs, () => void this.#beat());
+    }
+  }
+}
+
+function isPassing(error: unknown): boolean {
+  return error instanceof KafkaError && (
+    error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION ||
+    error.errorCode === ErrorCode.REQUEST_TIMED_OUT ||
+    error.errorCode === ErrorCode.NOT_CONTROLLER
+  );
+}

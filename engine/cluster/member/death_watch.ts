@@ -1,0 +1,123 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Dialer } from "../../io/bun/tcp.ts";
+import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { isRefused } from "../quorum/peers.ts";
+import type { ControllerRole } from "./controller_role.ts";
+
+export interface DeathWatchOptions {
+  readonly clock: Clock;
+  readonly dialer: Dialer;
+  readonly logger: Logger;
+  readonly role: ControllerRole;
+  readonly image: () => MetadataImage;
+  /** The broker in this process is not watched. */
+  readonly ownBrokerId: number | null;
+  /** inter.broker.listener.name: the listener least likely to lie behind a proxy. */
+  readonly preferredListener: string;
+}
+
+/** Where a broker accepted connections in one of its epochs. */
+interface Reached {
+  readonly epoch: number;
+  readonly endpoints: readonly EndpointImage[];
+}
+
+/** So often in a row nobody listens where the broker did. */
+const REFUSALS = 2;
+const PAUSE_MS = 20;
+/** Whoever takes longer to answer may live. */
+const ANSWER_MS_MAX = 1_000;
+
+/**
+ * DeathWatch: tells a broker whose process has died from one that is silent, so that others lead at once, and
+ * not after a session.
+ *
+ *   in service -> reached at its address -- its connection closes, or this controller has just taken over -->
+ *   nobody listens there any more, twice: dead | anything else: only its silence counts
+ *
+ * The system of a machine that lives closes the sockets of a process that died, and refuses new ones. Who was
+ * never reached at its address, because of a firewall perhaps, is not judged by that; and timeouts and resets
+ * prove nothing.
+ *
+ * Owner: a controller, active or not. Errors: none.
+ */
+export class DeathWatch {
+  readonly #options: DeathWatchOptions;
+  readonly #reached = new Map<number, Reached>();
+  readonly #underWay = new Set<number>();
+
+  constructor(options: DeathWatchOptions) {
+    this.#options = options;
+  }
+
+  /** To be told of every image: by all controllers, for any may take over. */
+  follow(image: MetadataImage): void {
+    for (const broker of image.brokers.values()) {
+      const isKnown = this.#reached.get(broker.id)?.epoch === broker.epoch || this.#underWay.has(broker.id);
+      if (!broker.fenced && !isKnown && broker.id !== this.#options.ownBrokerId) void this.#reach(broker);
+    }
+  }
+
+  /** This controller has just become the active one: the one before may have died together with a broker. */
+  lookAtAll(): void {
+    for (const { fenced, id } of this.#options.image().brokers.values()) if (!fenced) void this.suspect(id);
+  }
+
+  /** Resolves to true when the broker is found dead, and is fenced: see Controller.declareDead. */
+  async suspect(brokerId: number): Promise<boolean> {
+    const { clock, image, logger, role } = this.#options;
+    const broker = image().brokers.get(brokerId);
+    const controller = role.active;
+    if (controller === null || broker === undefined) return false;
+    const reached = this.#reached.get(brokerId);
+    if (reached?.epoch !== broker.epoch) return false;
+    const sinceMs = clock.monotonicMs();
+    for (let refusals = 0; refusals < REFUSALS; refusals++) {
+      if (refusals > 0) await new Promise<void>((resolve) => clock.after(PAUSE_MS, resolve));
+      const answers = await Promise.all(reached.endpoints.map((endpoint) => this.#ask(endpoint)));
+      if (answers.some((answer) => answer !== "refused")) return false;
+    }
+    try {
+      const isDead = await controller.declareDead(brokerId, broker.epoch, sinceMs);
+      if (isDead && !broker.fenced) logger.warn("a broker is fenced: its process is dead", { brokerId });
+      return isDead;
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error; // its session ends in any case
+      return false;
+    }
+  }
+
+  async #reach(broker: BrokerImage): Promise<void> {
+    this.#underWay.add(broker.id);
+    const preferred = broker.endpoints.filter(({ name }) => name === this.#options.preferredListener);
+    let endpoints = await this.#accepting(preferred);
+    if (endpoints.length === 0) {
+      endpoints = await this.#accepting(broker.endpoints.filter((endpoint) => !preferred.includes(endpoint)));
+    }
+    if (endpoints.length > 0) this.#reached.set(broker.id, { epoch: broker.epoch, endpoints });
+    this.#underWay.delete(broker.id);
+  }
+
+  async #accepting(endpoints: readonly EndpointImage[]): Promise<EndpointImage[]> {
+    const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+    return endpoints.filter((_, at) => answers[at] === "there");
+  }
+
+  async #ask(endpoint: EndpointImage): Promise<"there" | "refused" | "unknown"> {
+    const { clock, dialer } = this.#options;
+    const answer = dialer.connect(endpoint.host, endpoint.port, { onData() {}, onEnd() {} }).then(
+      (stream) => {
+        stream.close();
+        return "there" as const;
+      },
+      (error: unknown) => (isRefused(error) ? "refused" as const : "unknown" as const),
+    );
+    const late = Promise.withResolvers<"unknown">();
+    const cancel = clock.after(ANSWER_MS_MAX, () => late.resolve("unknown"));
+    const first = await Promise.race([answer, late.promise]);
+    cancel();
+    return first;
+  }
+}

@@ -1,0 +1,104 @@
+import { planReassignments } from "../controller/plan_reassignments.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { MIN_ISR_CONFIG } from "../metadata/eligible_leaders.ts";
+import { ConfigResourceType } from "../metadata/image.ts";
+import type { MetadataImage, TopicImage } from "../metadata/image.ts";
+import { isActive, isReassigning } from "../metadata/placement.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import { planFactor } from "../metadata/replication_factor.ts";
+import type { PlacedPartition } from "../metadata/replication_factor.ts";
+import { configRecord } from "../metadata/topic_configs.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { minIsrOf } from "../store/standing_back.ts";
+import type { ControllerRole } from "./controller_role.ts";
+
+export interface InternalCopiesOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly role: ControllerRole;
+  readonly image: () => MetadataImage;
+}
+
+const LOOK_MS = 500;
+const REPLICAS = 3;
+const IN_SYNC_MIN = 2;
+
+/**
+ * InternalCopies: groups and transactions of a node that was alone are on it alone. As brokers join, its
+ * internal topics get replicas on them, three in all, and when these are in sync two have to be. Other topics
+ * are for their users to copy.
+ *
+ * Owner: the ControllerNode of a cluster that grows by itself, from `start` to `stop`. Errors: none; what
+ * fails is tried again.
+ */
+export class InternalCopies {
+  readonly #options: InternalCopiesOptions;
+  #cancel: Cancel = () => {};
+  /** The brokers and topics for which all was done: replicas that somebody takes away then stay away. */
+  #settled = "";
+  #seen: MetadataImage | null = null;
+
+  constructor(options: InternalCopiesOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#cancel = this.#options.clock.every(LOOK_MS, () => void this.#copy());
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  async #copy(): Promise<void> {
+    const { logger, role: { active } } = this.#options;
+    const image = this.#options.image();
+    if (image === this.#seen) return;
+    const [brokers, topics] = [[...image.brokers.values()].filter(isActive), internalTopics(image)];
+    const state = [...brokers.map(({ epoch }) => epoch), ...topics.map(({ name }) => name)].join();
+    const factor = Math.min(REPLICAS, brokers.length);
+    const records = inSyncRecords(image);
+    if (records.length === 0 && topics.every((topic) => isInSync(topic, factor))) this.#settled = state;
+    if (state === this.#settled) this.#seen = image;
+    if (active === null || state === this.#settled) return;
+    const wishes = missingCopies(image).map(({ partition: partitionIndex, replicas, topic }) =>
+      ({ topic, partitionIndex, replicas }));
+    try {
+      await active.change((context) => ({ records: inSyncRecords(context.image), results: [] }));
+      if (wishes.length === 0) return;
+      await active.change((context) => planReassignments(context, wishes, true));
+      logger.info("internal topics are copied to other brokers", { partitions: wishes.length });
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error; // looked at again soon
+    }
+  }
+}
+
+function internalTopics(image: MetadataImage): TopicImage[] {
+  return [...image.topics()].filter(({ name }) => isInternalTopic(name));
+}
+
+function isInSync({ partitions }: TopicImage, replicas: number): boolean {
+  return partitions.every(({ isr }) => isr.length >= replicas);
+}
+
+/** For internal topics that are content with one replica, and have three in sync. */
+function inSyncRecords(image: MetadataImage): MetadataRecord[] {
+  return internalTopics(image)
+    .filter((topic) => isInSync(topic, REPLICAS) && minIsrOf(image, topic) < IN_SYNC_MIN)
+    .map(({ name }) => configRecord(ConfigResourceType.TOPIC, name, MIN_ISR_CONFIG, String(IN_SYNC_MIN)));
+}
+
+/** Partitions of internal topics that could have more replicas, with where these shall be. */
+export function missingCopies(image: MetadataImage): ReturnType<typeof planFactor> {
+  const brokers = [...image.brokers.values()].filter(isActive);
+  const factor = Math.min(REPLICAS, brokers.length);
+  const partitions = [...image.topics()].flatMap(({ name: topic, partitions: all }) =>
+    all.map((each, partition) => ({ ...each, topic, partition })));
+  const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
+    isInternalTopic(topic) && replicas.length < factor &&
+    !isReassigning(image.topic(topic)!.partitions[partition]!);
+  return planFactor(partitions, lacksCopies, brokers, factor);
+}

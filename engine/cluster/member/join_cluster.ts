@@ -1,0 +1,306 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Client } from "../client/client.ts";
+import type { ClientSecurity } from "../client/client_security.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import {
+  connectPeer, followSecurity, securityTowardsBrokers, securityTowardsControllers,
+} from "../client/peer_security.ts";
+import type { Disk } from "../../io/disk.ts";
+import { keepProcessAlive } from "../../io/keep_alive.ts";
+import type { Dialer } from "../../io/bun/tcp.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
+import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
+import { KNOWN_FEATURES } from "../metadata/known_features.ts";
+import { changedTiering } from "../metadata/tiered_topics.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
+import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
+import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
+import type { HostAndPort } from "../../core/config/member_config.ts";
+import type { Crc32c } from "../../core/model/records.ts";
+import type { MetadataSource } from "../quorum/metadata_source.ts";
+import { QuorumLeader } from "../quorum/quorum_leader.ts";
+import { QuorumObserver } from "../quorum/quorum_observer.ts";
+import { rebuildImage } from "../quorum/rebuild_image.ts";
+import { ClusterMember } from "./cluster_member.ts";
+import type { MemberSettings } from "./cluster_member.ts";
+import { DirectoryAssignments } from "../store/directory_assignments.ts";
+import type { ReplicaPlace } from "../store/directory_assignments.ts";
+import { EpochRepair } from "../store/epoch_repair.ts";
+import { FollowedMetadata } from "../store/followed_metadata.ts";
+import { RemoteController } from "../store/remote_controller.ts";
+import type { BrokerDirectories } from "../store/several_directories.ts";
+import { withDynamicConfigs } from "../store/served_topics.ts";
+import { Store } from "../store/store.ts";
+import type { Joined, Joining, StoreOptions } from "../store/store.ts";
+import { metadataLogSettings, registeredEndpoints } from "../store/store_settings.ts";
+
+export interface JoinOptions extends StoreOptions {
+  readonly disk: Disk;
+  readonly dialer: Dialer;
+  /** What others know this machine by, for listeners without a host. */
+  readonly hostName: string;
+  /** Rejects when the cluster need not be joined any more. */
+  readonly cancelled: Promise<never>;
+  /** Absent: the controllers are other processes, and the metadata is fetched from them. */
+  readonly ownSource?: (joining: Joining, clusterId: string, leader: QuorumLeader) => MetadataSource;
+}
+
+/** A store that is part of a cluster, and its broker's place in there. */
+export interface MemberStore {
+  readonly store: Store;
+  readonly member: ClusterMember;
+  /** Rejects when the metadata cannot be followed any more: what is served then may be somebody else's. */
+  readonly failed: Promise<never>;
+}
+
+/** How long a start waits for the controller to learn of a replaced disk. */
+const ASSIGN_MS_MAX = 2_000;
+
+/**
+ * Opens the data directory of a broker whose configuration names the controllers of a cluster, and registers
+ * it there. Resolves when its metadata has caught up with that; it is in service after `member.ready()`.
+ * Rejects with one line that says what to do: DataDirectoryError, KafkaError.
+ */
+export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
+  const { config, dir, disk } = options;
+  const clusterId = clusterIdOf(disk, dir, config);
+  const connection = new ClusterConnection(options, clusterId);
+  const mayEnd = keepProcessAlive(); // also while nobody answers
+  try {
+    const store = await Store.openMember({ ...options, clusterId }, (joining) => connection.join(joining));
+    return { store, member: connection.member!, failed: connection.failed };
+  } catch (error) {
+    await connection.abandon();
+    throw error;
+  } finally {
+    mayEnd();
+  }
+}
+
+/** A new directory is not made here: in the place of a disk that is not mounted it would lose all data. */
+export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): string {
+  const bytes = disk.readAll(`${dir}/${META_PROPERTIES_FILE}`);
+  const meta = bytes === null ? null : parseMetaProperties(bytes);
+  if (meta?.ok === true && meta.value.clusterId !== null) return meta.value.clusterId;
+  const advice = `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster` +
+    `; after a lost disk add --join HOST:PORT --replace ${config.nodeId} to this command`;
+  const why = bytes === null ? "is not formatted" : `has a damaged ${META_PROPERTIES_FILE}`;
+  throw new DataDirectoryError("FOREIGN", `${dir} ${why} for node ${config.nodeId} of a cluster: ${advice}`);
+}
+
+/** All that connects one broker with the controllers of its cluster. */
+class ClusterConnection {
+  member: ClusterMember | null = null;
+  readonly #options: JoinOptions;
+  readonly #clusterId: string;
+  readonly #towardsControllers: () => ClientSecurity;
+  readonly #towardsBrokers: () => ClientSecurity;
+  readonly #leader: QuorumLeader;
+  #source: MetadataSource | null = null;
+  #controller: RemoteController | null = null;
+  #assignments: DirectoryAssignments | null = null;
+  #repair: EpochRepair | null = null;
+
+  constructor(options: JoinOptions, clusterId: string) {
+    this.#options = options;
+    this.#clusterId = clusterId;
+    const { config } = options;
+    const configNow = () => (this.#source === null ? config : withDynamicConfigs(config, this.#source.image));
+    this.#towardsControllers = followSecurity(securityTowardsControllers, config, configNow);
+    this.#towardsBrokers = followSecurity(securityTowardsBrokers, config, configNow);
+    const { servers, voters } = quorumPlace(config);
+    this.#leader = new QuorumLeader(servers, voters);
+  }
+
+  get failed(): Promise<never> {
+    return this.#source!.failed;
+  }
+
+  /** For Store.openMember, which lets the directory go when this rejects: nobody may write there then. */
+  async join(joining: Joining): Promise<Joined> {
+    try {
+      return await this.#join(joining);
+    } catch (error) {
+      await this.abandon();
+      throw error;
+    }
+  }
+
+  async #join(joining: Joining): Promise<Joined> {
+    const { cancelled, clock, config, hostName, logger, ownSource, random } = this.#options;
+    const endpoints = registeredEndpoints(config, hostName);
+    this.#warnOfLoopback(endpoints);
+    const own = ownSource?.(joining, this.#clusterId, this.#leader);
+    const source = this.#source = own ?? this.#observe(joining);
+    this.#repair = new EpochRepair({ clock, logger, source, rebuild: (offset) => this.#rebuild(offset) });
+    const controller = this.#controller = this.#reach(joining.directories, source);
+    const member = this.member = new ClusterMember({
+      nodeId: config.nodeId,
+      clusterId: this.#clusterId,
+      endpoints,
+      features: KNOWN_FEATURES,
+      rack: config.text("broker.rack"),
+      clock,
+      random,
+      logger,
+      controller,
+      settings: memberSettings(config),
+      followMetadata: () => this.#follow(source, controller, joining.directories),
+      connect: (brokerId) => this.#connectBroker(source.image, brokerId),
+    });
+    source.start();
+    const joined = await Promise.race([member.join(joining), source.failed, cancelled]);
+    const replicaMoved = (topicId: Uuid) => this.#assignments?.follow(source.image, [topicId]);
+    return { ...joined, controller, replicaMoved };
+  }
+
+  /** By default a broker listens for its own machine alone. */
+  #warnOfLoopback(endpoints: readonly EndpointImage[]): void {
+    const { interBrokerListener, servers } = quorumPlace(this.#options.config);
+    const own = endpoints.find(({ name }) => name === interBrokerListener);
+    if (own === undefined || !isLoopback(own.host) || servers.every(({ host }) => isLoopback(host))) return;
+    const text = "other machines cannot reach this broker: name it in listeners and advertised.listeners";
+    this.#options.logger.warn(text, { address: formatHostAndPort(own.host, own.port) });
+  }
+
+  /** The end of a join that did not succeed. */
+  async abandon(): Promise<void> {
+    this.member?.stop();
+    this.#controller?.stop();
+    const source = this.#source;
+    this.#source = null;
+    await source?.close();
+  }
+
+  #observe({ directory, directoryId, environment }: Joining): QuorumObserver {
+    const { clock, config, dir, logger } = this.#options;
+    return new QuorumObserver({
+      environment,
+      logger,
+      clock,
+      dir,
+      directoryId,
+      cleanStop: directory.wasCleanlyClosed,
+      settings: metadataLogSettings(config),
+      leader: this.#leader,
+      clusterId: this.#clusterId,
+      nodeId: config.nodeId,
+      observer: {
+        fetchBytesMax: memberNumber(config, "controller.quorum.fetch.max.bytes"),
+        snapshotBytesMax: memberNumber(config, "controller.quorum.fetch.snapshot.max.bytes"),
+        backoffMs: memberNumber(config, "controller.quorum.retry.backoff.ms"),
+      },
+      connect: (address) => {
+        const answerMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
+        return this.#connect(address, `raft-client-${config.nodeId}`, answerMsMax);
+      },
+    });
+  }
+
+  #reach(directories: BrokerDirectories, source: MetadataSource): RemoteController {
+    const { clock, config, logger } = this.#options;
+    const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");
+    return new RemoteController({
+      clock,
+      logger,
+      nodeId: config.nodeId,
+      leader: this.#leader,
+      connect: (address) => this.#connect(address, String(config.nodeId), answerMsMax),
+      settings: {
+        registrationMsMax: memberNumber(config, "initial.broker.registration.timeout.ms"),
+        answerMsMax,
+        heartbeatMs: memberNumber(config, "broker.heartbeat.interval.ms"),
+        sessionMs: memberNumber(config, "broker.session.timeout.ms"),
+      },
+      until: (isWanted) => source.until(isWanted),
+      kraftVersion: () => source.kraftVersion,
+      offlineDirectories: directories.failedIds,
+      onStale: (proposals) => this.#repair!.suspect(proposals),
+    });
+  }
+
+  async #rebuild(offset: number): Promise<MetadataImage> {
+    const { config, disk: { native } } = this.#options;
+    const { address, epoch: leaderEpoch, whyUnknown } = this.#leader;
+    if (address === null) throw new ConnectionLost(whyUnknown);
+    const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");
+    const client = await this.#connect(address, String(config.nodeId), answerMsMax);
+    const crc32c: Crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    try {
+      return await rebuildImage({ client, leaderEpoch, crc32c, clusterId: this.#clusterId }, offset);
+    } finally {
+      client.close();
+    }
+  }
+
+  /** Resolves when the image knows of this broker's registration. */
+  async #follow(
+    source: MetadataSource,
+    controller: RemoteController,
+    { placeOf }: BrokerDirectories,
+  ): Promise<FollowedMetadata> {
+    await source.until(({ position }) => position.offset >= controller.brokerEpoch);
+    const { clock, config: { nodeId } } = this.#options;
+    const assign = (id: Uuid, replicas: readonly ReplicaPlace[]) => controller.assignDirectory(id, replicas);
+    const directories = this.#assignments = new DirectoryAssignments({ nodeId, placeOf, clock, assign });
+    const close = async () => {
+      directories.stop();
+      this.#repair!.stop();
+      controller.stop();
+      return source.close();
+    };
+    const files = { get sizeBytes() { return source.sizeBytes; }, close };
+    const metadata = new FollowedMetadata(source.image, refusePlans, files);
+    source.onCommit((image, delta) => {
+      metadata.take(image, delta);
+      directories.follow(image, [...delta.changedTopics, ...changedTiering(image, delta)]);
+    });
+    directories.begin(source.image);
+    // Kafka's controller elects at the unfencing, but not at an assignment that follows it.
+    await directories.told(ASSIGN_MS_MAX);
+    return metadata;
+  }
+
+  #connectBroker(image: MetadataImage, brokerId: number): Promise<Client> {
+    const { config } = this.#options;
+    const { interBrokerListener } = quorumPlace(config);
+    const endpoint = image.brokers.get(brokerId)?.endpoints.find(({ name }) => name === interBrokerListener);
+    if (endpoint === undefined) {
+      const text = `broker ${brokerId} has no listener ${interBrokerListener}`;
+      return Promise.reject(new ConnectionLost(text));
+    }
+    const answerMsMax = memberNumber(config, "replica.socket.timeout.ms");
+    return this.#connect(endpoint, `broker-${config.nodeId}`, answerMsMax, this.#towardsBrokers);
+  }
+
+  #connect(
+    { host, port }: HostAndPort,
+    clientId: string,
+    answerMsMax: number,
+    security = this.#towardsControllers,
+  ): Promise<Client> {
+    const { clock, dialer } = this.#options;
+    return connectPeer({ host, port, clientId, clock, dialer, answerMsMax }, security());
+  }
+}
+
+/** Administrators' requests go to the controller as they are (server/kafka/forwarding.ts). */
+function refusePlans(): Promise<never> {
+  const text = "the controllers of this cluster take no plans of brokers";
+  return Promise.reject(new KafkaError(ErrorCode.NOT_CONTROLLER, text));
+}
+
+function memberSettings(config: BrokerConfig): MemberSettings {
+  return {
+    heartbeatMs: memberNumber(config, "broker.heartbeat.interval.ms"),
+    sessionMs: memberNumber(config, "broker.session.timeout.ms"),
+    lagMsMax: memberNumber(config, "replica.lag.time.max.ms"),
+    waitMsMax: memberNumber(config, "replica.fetch.wait.max.ms"),
+    minBytes: memberNumber(config, "replica.fetch.min.bytes"),
+    answerBytesMax: memberNumber(config, "replica.fetch.response.max.bytes"),
+    partitionBytesMax: memberNumber(config, "replica.fetch.max.bytes"),
+    backoffMs: memberNumber(config, "replica.fetch.backoff.ms"),
+  };
+}

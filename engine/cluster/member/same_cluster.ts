@@ -1,0 +1,85 @@
+import type { Client } from "../client/client.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import type { HostAndPort } from "../../core/config/member_config.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
+
+export interface SameClusterOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly clusterId: string;
+  /** The other voters; where none are known yet, the controllers that may be asked. */
+  readonly others: readonly HostAndPort[];
+  /** Rejects with ConnectionLost. */
+  readonly connect: (address: HostAndPort) => Promise<Client>;
+}
+
+const TRY_AGAIN_MS = 1_000;
+const CONTROLLERS = 2;
+
+/**
+ * SameCluster: asks each of the other controllers once which cluster it is of. Nobody votes for a node of
+ * another cluster, and without this both would only wait for each other.
+ *
+ * Owner: the ControllerNode, from `start` to `stop`. Errors: `failed`, once this node can have no majority.
+ */
+export class SameCluster {
+  readonly #options: SameClusterOptions;
+  readonly #failure = Promise.withResolvers<never>();
+  #strangers = 0;
+  #isStopped = false;
+
+  constructor(options: SameClusterOptions) {
+    this.#options = options;
+    this.failed.catch(() => {}); // whether or not somebody waits
+  }
+
+  get failed(): Promise<never> {
+    return this.#failure.promise;
+  }
+
+  start(): void {
+    for (const address of this.#options.others) void this.#ask(address);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #ask(address: HostAndPort): Promise<void> {
+    const { clock, clusterId, connect } = this.#options;
+    while (!this.#isStopped) {
+      try {
+        const client = await connect(address);
+        const answer = await client.call(
+          { request: describeClusterRequest, response: describeClusterResponse },
+          { includeClusterAuthorizedOperations: false, endpointType: CONTROLLERS },
+        );
+        client.close();
+        if (answer.errorCode === ErrorCode.NONE && answer.clusterId !== clusterId) {
+          this.#meetStranger(address, answer.clusterId);
+        }
+        return;
+      } catch (error) {
+        if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
+        await new Promise<void>((resolve) => clock.after(TRY_AGAIN_MS, resolve));
+      }
+    }
+  }
+
+  #meetStranger({ host, port }: HostAndPort, theirs: string): void {
+    const { clusterId, logger, others } = this.#options;
+    const address = formatHostAndPort(host, port);
+    const who = `the controller at ${address} is of another cluster, ${theirs}, than this`;
+    const advice = "format a new directory with that id, or correct controller.quorum.*";
+    const text = `${who} data directory, ${clusterId}: ${advice}`;
+    this.#strangers++;
+    const votersLeft = others.length + 1 - this.#strangers;
+    if (2 * votersLeft > others.length + 1) logger.warn(text);
+    else this.#failure.reject(new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text));
+  }
+}

@@ -1,0 +1,73 @@
+import type { Disk } from "../../io/disk.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { encodeControlBatch, stampRaftBatch } from "../metadata/raft_batch.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { quorumPlace } from "../../core/config/member_config.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { BallotBox } from "../quorum/ballot_box.ts";
+import { NOBODY } from "../quorum/election.ts";
+import { FollowedLog } from "../quorum/followed_log.ts";
+import { KRAFT_VERSIONS, fixedVoters, voterControls, voterOf, votersOf } from "../quorum/voter_set.ts";
+import { holdAll } from "../store/held_directories.ts";
+import { clusterIdOf } from "./join_cluster.ts";
+import type { StoreOptions } from "../store/store.ts";
+import { openIdentity } from "../store/store_start.ts";
+import { metadataLogSettings } from "../store/store_settings.ts";
+
+export interface SoleVoter {
+  readonly nodeId: number;
+  /** Those that have no vote any more. */
+  readonly others: readonly number[];
+}
+
+/**
+ * Takes away the votes of all other controllers, in the log of this one, which must not run: what it has of
+ * the metadata is the truth from its next start on. For a cluster that has lost most of its controllers.
+ */
+export async function becomeSoleVoter(options: StoreOptions & { readonly disk: Disk }): Promise<SoleVoter> {
+  const { clock, config, dir, disk, logger, random } = options;
+  const clusterId = clusterIdOf(disk, dir, config);
+  const expected = { clusterId, nodeId: config.nodeId };
+  const held = holdAll({ ...options, expected, configNow: () => config });
+  try {
+    const { environment, first } = held;
+    const identity = { directory: first, config, disk, clock, random, clusterId };
+    const { directoryId, nodeId } = openIdentity(identity);
+    const faults: Error[] = [];
+    const log = new FollowedLog({
+      environment, logger,
+      dir: first.dir,
+      cleanStop: first.wasCleanlyClosed,
+      settings: metadataLogSettings(config),
+      onFault: (error) => faults.push(error),
+    }, () => {});
+    const [listenerName = "CONTROLLER"] = config.listeners.controllers.map(({ name }) => name);
+    const before = votersOf(log.controls, fixedVoters(quorumPlace(config).voters, listenerName));
+    const self = voterOf(before, nodeId);
+    if (self === undefined) {
+      throw new UsageError(`node ${nodeId} has no vote: do this on one of ${idsIn(before).join(", ")}`);
+    }
+    const ballots = new BallotBox(disk, `${first.dir}/${METADATA_LOG_DIRECTORY}`);
+    // Above all that the others may have begun and told nobody here of.
+    const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;
+    const alone = { ...self, key: { id: nodeId, directoryId }, versions: KRAFT_VERSIONS };
+    const crc32c = (bytes: Uint8Array, start: number, end: number) => disk.native.crc32c(bytes, start, end);
+    const batch = encodeControlBatch(voterControls({ version: 1, voters: [alone] }), clock.wallMs(), crc32c);
+    log.append(stampRaftBatch(batch, log.endOffset, epoch as LeaderEpoch));
+    await log.flush();
+    ballots.keep({ epoch, leaderId: NOBODY, voted: null }, { version: 1, voterIds: [nodeId] });
+    await ballots.settled();
+    await log.close();
+    if (faults[0] !== undefined) throw faults[0];
+    return { nodeId, others: idsIn(before).filter((id) => id !== nodeId) };
+  } finally {
+    // Nothing was recovered: the next start does that.
+    held.directory.abandon(true);
+  }
+}
+
+const EPOCHS_AHEAD = 100;
+
+function idsIn({ voters }: ReturnType<typeof votersOf>): number[] {
+  return voters.map(({ key }) => key.id);
+}

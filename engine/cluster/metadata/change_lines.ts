@@ -1,0 +1,164 @@
+import type { LogFields, LogLevel, Logger } from "../../io/logger.ts";
+import { Operation, PatternType, Permission, ResourceType } from "../../core/model/acl.ts";
+import { findBrokerConfig } from "../../core/config/broker_config_table.ts";
+import { isSensitive } from "../../core/config/config_definition.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import { changedPartitions, isUncleanElection, missingIn } from "./changed_partitions.ts";
+import type { ChangedPartition } from "./changed_partitions.ts";
+import { ConfigResourceType } from "./image.ts";
+import type { MetadataImage } from "./image.ts";
+import type { ImageDelta } from "./image_delta.ts";
+import { decodeMetadataRecord } from "./records.ts";
+
+/** Of the partitions that one line is about. */
+const NAMED_MAX = 5;
+
+type Line = readonly [level: LogLevel, message: string, fields: LogFields];
+
+/**
+ * Tells an operator what a change of the metadata means. Records carry no reasons: these are read from what
+ * else the image says, so that every node tells them, whoever's controller decided.
+ */
+export function tellChanges(logger: Logger, image: MetadataImage, delta: ImageDelta): void {
+  for (const linesOf of [ofFeatures, ofBrokers, ofTopics, ofConfigs, ofPartitions, ofAccess]) {
+    for (const [level, message, fields] of linesOf(image, delta)) logger[level](message, fields);
+  }
+}
+
+function* ofFeatures(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
+  if (base.features.size === 0) return; // a new cluster
+  for (const name of new Set([...base.features.keys(), ...image.features.keys()])) {
+    const [from, to] = [base.features.get(name) ?? 0, image.features.get(name) ?? 0];
+    if (from !== to) yield ["info", "feature changed", { name, from, to }];
+  }
+}
+
+function* ofBrokers(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
+  if (image.brokers.size === 1 && base.brokers.size === 1) return; // it says itself when it starts and stops
+  for (const [brokerId, now] of image.brokers) {
+    const before = base.brokers.get(brokerId);
+    if (before?.incarnationId !== now.incarnationId) {
+      const addresses = now.endpoints.map(({ host, port }) => formatHostAndPort(host, port)).join();
+      yield ["info", "broker registered", { brokerId, addresses, rack: now.rack ?? undefined }];
+    } else if (now.fenced && !before.fenced) {
+      yield ["info", "broker is out of service", { brokerId }];
+    } else if (now.inControlledShutdown && !before.inControlledShutdown) {
+      yield ["info", "broker hands over its partitions to stop", { brokerId }];
+    }
+    if (!now.fenced && before?.fenced !== false) yield ["info", "broker is in service", { brokerId }];
+  }
+  for (const brokerId of base.brokers.keys()) {
+    if (!image.brokers.has(brokerId)) yield ["info", "broker unregistered", { brokerId }];
+  }
+}
+
+function* ofTopics(image: MetadataImage, delta: ImageDelta): Generator<Line> {
+  for (const { id, name } of delta.deletedTopics.values()) {
+    yield ["info", "topic deleted", { topic: name, id }];
+  }
+  for (const id of delta.changedTopics) {
+    const { name: topic, partitions: all } = image.topicById(id)!;
+    const [from, to] = [delta.base.topicById(id)?.partitions.length, all.length];
+    const replicas = all[0]?.replicas.length;
+    const own = image.configs(ConfigResourceType.TOPIC, topic);
+    const configs = Array.from(own, (pair) => pair.join("=")).join(" ") || undefined;
+    if (from === undefined) yield ["info", "topic created", { topic, id, partitions: to, replicas, configs }];
+    else if (from !== to) yield ["info", "partitions added", { topic, from, to }];
+  }
+}
+
+function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta): Generator<Line> {
+  for (const key of changedConfigs) {
+    const [before, now] = [base.parts.configs.get(key), image.parts.configs.get(key)];
+    const resource = now ?? before;
+    if (resource === undefined) continue;
+    const comesOrGoes = image.topic(resource.name)?.id !== base.topic(resource.name)?.id;
+    if (resource.type === ConfigResourceType.TOPIC && comesOrGoes) continue;
+    const of = { [nameIn(ConfigResourceType, resource.type).toLowerCase()]: resource.name || "(all)" };
+    for (const name of new Set([...before?.values.keys() ?? [], ...now?.values.keys() ?? []])) {
+      const [from, to] = [before?.values.get(name), now?.values.get(name)];
+      const isSecret = resource.type === ConfigResourceType.BROKER && isSensitive(findBrokerConfig(name));
+      // A key may have been pasted into any setting.
+      const shown = (value?: string) =>
+        value === undefined ? "(default)" : isSecret || value.includes("PRIVATE KEY") ? "(hidden)" : value;
+      if (from !== to) yield ["info", "config changed", { ...of, name, from: shown(from), to: shown(to) }];
+    }
+  }
+}
+
+/** A broker that dies changes thousands of partitions in a few ways: each way is one line. */
+function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line> {
+  const ways = new Map<string, { line: Line; count: number; names: string[] }>();
+  for (const changed of changedPartitions(image, delta)) {
+    for (const line of [...ofLeader(image, changed), ...ofReplicas(image, changed)]) {
+      const key = JSON.stringify(line);
+      const way = ways.get(key) ?? { line, count: 0, names: [] };
+      ways.set(key, way);
+      if (way.count++ < NAMED_MAX) way.names.push(`${changed.topic}-${changed.index}`);
+    }
+  }
+  for (const { count, line: [level, message, fields], names } of ways.values()) {
+    yield [level, message, { ...fields, count, partitions: `${names}${count > NAMED_MAX ? ",..." : ""}` }];
+  }
+}
+
+function* ofLeader(image: MetadataImage, changed: ChangedPartition): Generator<Line> {
+  const [from, to] = [changed.before.leader, changed.now.leader];
+  if (from === to) return;
+  if (isUncleanElection(changed)) {
+    yield ["error", "a replica that was not in sync leads: records may be lost", { brokerId: to }];
+  } else if (from < 0) {
+    yield ["info", "partitions have a leader again", { brokerId: to }];
+  } else if (to < 0) {
+    const reason = whyAway(image, changed, from);
+    yield ["warn", "partitions are offline: no other replica is in sync", { from, reason }];
+  } else {
+    const isPreferred = to === changed.now.replicas[0] && changed.now.isr.includes(from);
+    const reason = isPreferred ? "the preferred replica takes over" : whyAway(image, changed, from);
+    yield ["info", "leader moved", { from, to, reason }];
+  }
+}
+
+function* ofReplicas(image: MetadataImage, changed: ChangedPartition): Generator<Line> {
+  const { before, now } = changed;
+  const added = missingIn(before.replicas, now.replicas).sort().join() || undefined;
+  const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
+  if ((added ?? removed) !== undefined) yield ["info", "replicas reassigned", { added, removed }];
+  for (const brokerId of missingIn(now.isr, before.isr).filter((id) => now.replicas.includes(id))) {
+    const reason = whyAway(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
+    const level = image.brokers.get(brokerId)?.inControlledShutdown === true ? "info" : "warn";
+    yield [level, "replicas are out of sync", { brokerId, reason }];
+  }
+  for (const brokerId of missingIn(before.isr, now.isr)) yield ["info", "replicas are in sync", { brokerId }];
+}
+
+function whyAway(image: MetadataImage, { now }: ChangedPartition, brokerId: number): string | undefined {
+  const broker = image.brokers.get(brokerId);
+  if (!now.replicas.includes(brokerId)) return "the partition was reassigned";
+  if (broker?.inControlledShutdown === true) return `broker ${brokerId} stops`;
+  return broker?.fenced === false ? undefined : `broker ${brokerId} is out of service`;
+}
+
+/** Who may do what. No secret is told. */
+function* ofAccess(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
+  for (const { before, now } of image.parts.preserved.differencesFrom(base.parts.preserved)) {
+    const { kind, value } = decodeMetadataRecord((now ?? before)!);
+    const done = now === undefined ? "removed" : "set";
+    if (kind === "userScramCredential") yield ["info", `password ${done}`, { user: value.name }];
+    if (kind === "delegationToken") yield ["info", `delegation token ${done}`, { owner: value.owner }];
+    if (kind === "clientQuota") {
+      const of = value.entity.map((part) => `${part.entityType}:${part.entityName ?? "(default)"}`).join();
+      yield ["info", `quota ${done}`, { of, name: value.key, value: value.value }];
+    }
+    if (kind === "accessControlEntry") {
+      const { host, operation, patternType, permissionType, principal, resourceName, resourceType } = value;
+      const rule = `${nameIn(Permission, permissionType)}:${nameIn(Operation, operation)}`;
+      const on = `${nameIn(ResourceType, resourceType)}:${nameIn(PatternType, patternType)}:${resourceName}`;
+      yield ["info", `ACL ${done}`, { principal, host, rule, on }];
+    }
+  }
+}
+
+function nameIn(names: Readonly<Record<string, number>>, code: number): string {
+  return Object.keys(names).find((name) => names[name] === code) ?? String(code);
+}

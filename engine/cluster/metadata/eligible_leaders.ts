@@ -1,0 +1,64 @@
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { ConfigSource } from "../../core/config/config_definition.ts";
+import type { MetadataImage } from "./image.ts";
+import { ConfigResourceType, METADATA_VERSION_FEATURE } from "./image.ts";
+import { NO_LEADER_CHANGE } from "./image_delta.ts";
+import { ELR_FEATURE, partitionVersion } from "./record_versions.ts";
+import type { MetadataRecord } from "./records.ts";
+import { configRecord } from "./topic_configs.ts";
+
+export const MIN_ISR_CONFIG = "min.insync.replicas";
+
+const ALL_BROKERS = "";
+const NO_CHANGE = {
+  isr: null, leader: NO_LEADER_CHANGE, replicas: null, removingReplicas: null, addingReplicas: null,
+  leaderRecoveryState: -1, directories: null,
+} as const;
+
+export function hasElr(image: MetadataImage): boolean {
+  return (image.features.get(ELR_FEATURE) ?? 0) > 0;
+}
+
+/**
+ * What goes with a change of min.insync.replicas, for one topic or (null) all. A leader may now commit
+ * without the eligible replicas, so they are cleared. A partition that still commits nothing gets them back,
+ * or it could only recover by an unclean election: one without a leader, or with fewer in sync than `minIsr`,
+ * the topic's new value where it has its own.
+ */
+export function clearElrRecords(
+  image: MetadataImage,
+  topicName: string | null,
+  minIsr: number,
+): MetadataRecord[] {
+  const records: MetadataRecord[] = [{ kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } }];
+  const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
+  for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
+    topic?.partitions.forEach((partition, partitionId) => {
+      const { eligibleLeaderReplicas, isr, lastKnownElr, leader, replicas } = partition;
+      const mayCommit = leader >= 0 && isr.length >= Math.min(minIsr, replicas.length);
+      if (mayCommit || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
+      const kept = { eligibleLeaderReplicas: [...eligibleLeaderReplicas], lastKnownElr: [...lastKnownElr] };
+      const value = { ...NO_CHANGE, ...kept, topicId: topic.id, partitionId };
+      records.push({ kind: "partitionChange", version, value });
+    });
+  }
+  return records;
+}
+
+/**
+ * What goes with the feature when it is switched on: from then on the least number of in-sync replicas is
+ * a matter of the whole cluster, so it is recorded there, as configured, and taken from single brokers.
+ */
+export function minIsrRecords(image: MetadataImage, config: BrokerConfig): MetadataRecord[] {
+  const records: MetadataRecord[] = [];
+  if (!image.configs(ConfigResourceType.BROKER, ALL_BROKERS).has(MIN_ISR_CONFIG)) {
+    const values = config.synonyms([MIN_ISR_CONFIG]);
+    const fixed = values.find(({ source }) => source >= ConfigSource.STATIC_BROKER)!;
+    records.push(configRecord(ConfigResourceType.BROKER, ALL_BROKERS, MIN_ISR_CONFIG, fixed.value));
+  }
+  for (const { type, name, values } of image.configResources()) {
+    if (type !== ConfigResourceType.BROKER || name === ALL_BROKERS || !values.has(MIN_ISR_CONFIG)) continue;
+    records.push(configRecord(type, name, MIN_ISR_CONFIG, null));
+  }
+  return records;
+}

@@ -1,0 +1,117 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Clock } from "../../io/clock.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { METADATA_BATCH_BYTES_MAX } from "../../core/model/limits.ts";
+import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import type { Crc32c } from "../../core/model/records.ts";
+import type { MetadataImage } from "./image.ts";
+import { ImageDelta } from "./image_delta.ts";
+import { encodeRaftBatch } from "./raft_batch.ts";
+import type { MetadataRecord } from "./records.ts";
+
+export interface LedMetadataOptions {
+  readonly clock: Clock;
+  readonly crc32c: Crc32c;
+  /** `image`: what is committed. */
+  readonly log: { readonly image: MetadataImage; readonly endOffset: Offset };
+  readonly epoch: LeaderEpoch;
+  /** Puts a batch at the end of the log, and returns its last offset. May throw KafkaError. */
+  readonly write: (batch: Uint8Array) => Offset;
+}
+
+/** What one operation does to the metadata. */
+export interface Change {
+  readonly image: MetadataImage;
+  readonly delta: ImageDelta;
+  /** Of its batch. */
+  readonly bytes: number;
+}
+
+interface Operation {
+  readonly image: MetadataImage;
+  /** Null: somebody only waits for those before. */
+  readonly change: Change | null;
+  readonly resolve: (image: MetadataImage) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/**
+ * LedMetadata: operations of the active controller on their way through the quorum, be it one of one.
+ *
+ *   append -> one batch, `latest` -> on the devices of a majority -> resolved, in order
+ *
+ * Owner: the leader, for its epoch; `end` when it leads no more. Errors: KafkaError from `append`.
+ */
+export class LedMetadata {
+  readonly #options: LedMetadataOptions;
+  #pending: Operation[] = [];
+  #isEnded = false;
+
+  constructor(options: LedMetadataOptions) {
+    this.#options = options;
+  }
+
+  get latest(): MetadataImage {
+    return this.#pending.at(-1)?.image ?? this.#options.log.image;
+  }
+
+  get nextOffset(): Offset {
+    return this.#options.log.endOffset;
+  }
+
+  async append(records: readonly MetadataRecord[]): Promise<MetadataImage> {
+    assert(records.length > 0, "an operation without records");
+    if (this.#isEnded) throw deposed();
+    const { clock, crc32c, epoch, write } = this.#options;
+    const nowMs = clock.wallMs();
+    const delta = new ImageDelta(this.latest);
+    for (const record of records) delta.replay(record);
+    const batch = encodeRaftBatch(records, nowMs, crc32c);
+    if (batch.length > METADATA_BATCH_BYTES_MAX) {
+      const text = `the operation takes ${batch.length} bytes of metadata`;
+      throw new KafkaError(ErrorCode.POLICY_VIOLATION, `${text}; ${METADATA_BATCH_BYTES_MAX} is the limit`);
+    }
+    const image = delta.apply({ offset: write(batch), epoch, timestamp: nowMs });
+    const change = { image, delta, bytes: batch.length };
+    return new Promise((resolve, reject) => this.#pending.push({ image, change, resolve, reject }));
+  }
+
+  async settled(): Promise<MetadataImage> {
+    if (this.#isEnded) throw deposed();
+    const image = this.latest;
+    if (this.#pending.length === 0) return image;
+    return new Promise((resolve, reject) => this.#pending.push({ image, change: null, resolve, reject }));
+  }
+
+  /** All up to `lastOffset` is committed. `apply` brings a change into `log.image`, if that lacks it. */
+  committed(lastOffset: Offset, apply?: (change: Change) => void): void {
+    for (const { change, image, reject, resolve } of this.#pending.splice(0, this.#countUpTo(lastOffset))) {
+      try {
+        if (change !== null) apply?.(change);
+        resolve(image);
+      } catch (error) {
+        reject(error);
+      }
+    }
+  }
+
+  /** The log has lost the batch that ends there. Later operations go with it: they were planned on it. */
+  takeBack(lastOffset: Offset, error: unknown): void {
+    for (const { reject } of this.#pending.splice(this.#countUpTo(lastOffset - 1))) reject(error);
+  }
+
+  #countUpTo(lastOffset: number): number {
+    const count = this.#pending.findIndex(({ image }) => image.position.offset > lastOffset);
+    return count < 0 ? this.#pending.length : count;
+  }
+
+  end(): void {
+    this.#isEnded = true;
+    for (const { reject } of this.#pending.splice(0)) reject(deposed());
+  }
+}
+
+function deposed(): KafkaError {
+  return new KafkaError(ErrorCode.NOT_CONTROLLER, "this node is not the active controller any more");
+}

@@ -1,0 +1,45 @@
+import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
+import { Log } from "../../storage/log/log.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
+import { METADATA_BATCH_BYTES_MAX } from "../../core/model/limits.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
+import type { FlushMode } from "../../core/config/log_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+
+const FOR_EVER = -1;
+
+export interface MetadataFiles {
+  readonly environment: LogEnvironment;
+  /** `__cluster_metadata-0` itself. */
+  readonly dir: string;
+  readonly settings: { readonly segmentBytes: number; readonly segmentMs: number };
+  readonly flushMode: FlushMode;
+  /** What a clean stop wrote is checked by its CRCs as it is replayed. */
+  readonly cleanStop: boolean;
+}
+
+/** As Kafka's: nothing is deleted by age or size, but only below a snapshot. */
+export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset): Log {
+  const { cleanStop, dir, environment, flushMode, settings: { segmentBytes, segmentMs } } = files;
+  return Log.open({
+    environment,
+    dir,
+    topic: METADATA_TOPIC_NAME,
+    partition: 0,
+    topicId: METADATA_TOPIC_ID,
+    config: {
+      ...LOG_CONFIG_DEFAULTS,
+      flushMode,
+      maxMessageBytes: METADATA_BATCH_BYTES_MAX,
+      retentionBytes: FOR_EVER,
+      retentionMs: FOR_EVER,
+      segmentBytes,
+      segmentMs,
+    },
+    cleanStop,
+    recoveryPoint: 0 as Offset,
+    isScannedWhole: true,
+    logStartOffset,
+  });
+}

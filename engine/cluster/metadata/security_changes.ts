@@ -1,0 +1,41 @@
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { isSecurityConfig } from "../../core/config/broker_config_security.ts";
+import { listenerSettingHint } from "../../core/config/ineffective_security.ts";
+import { securityInForce } from "../../core/config/stored_security.ts";
+import type { PlanContext } from "./plan.ts";
+
+/** A null value takes the config back. */
+type Changes = ReadonlyMap<string, string | null>;
+
+/**
+ * Why this node cannot take these changes of its security settings, or null. `then` is its configuration
+ * with them. Key stores and trust stores are loaded for a trial.
+ */
+export function securityChangesRefusal(
+  { config, tryTls }: PlanContext,
+  changes: Changes,
+  then: BrokerConfig,
+): string | null {
+  for (const [name, value] of changes) {
+    const hint = value === null ? "" : listenerSettingHint(name);
+    if (hint !== "") return `There is no config ${name}${hint}`;
+  }
+  const changed = [...changes.keys()].filter(isSecurityConfig);
+  if (changed.length === 0) return null;
+  const isNew = (reason: string) => !config.leftOut.includes(reason);
+  const isDropped = changed.some((name) => ![null, then.effectiveText(name)].includes(changes.get(name)!));
+  const reason = then.leftOut.find((one) => isDropped || isNew(one));
+  if (reason !== undefined) return reason;
+  for (const [listener, started] of config.listeners.security) {
+    const prefix = `listener.name.${listener.toLowerCase()}.`;
+    const { tls } = securityInForce(listener, started, then);
+    if (tls === null || tryTls === undefined) continue;
+    const touches = (store: RegExp) =>
+      changed.some((name) => name.startsWith(prefix) && store.test(name.slice(prefix.length)));
+    // Each by itself: a store that is broken already must not keep the other from being replaced.
+    const problem = (touches(/^ssl\.key/) ? tryTls({ ...tls.settings, truststore: null }) : null) ??
+      (touches(/^ssl\.truststore/) ? tryTls({ ...tls.settings, keystore: null }) : null);
+    if (problem !== null) return `Listener ${listener} cannot use this: ${problem}`;
+  }
+  return null;
+}

@@ -1,0 +1,88 @@
+import type { Clock } from "../../io/clock.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
+import type { ElectionEvent, ReplicaKey } from "./election.ts";
+import { isOfPeer } from "./peers.ts";
+import type { Peers } from "./peers.ts";
+
+export interface CampaignOptions {
+  readonly clock: Clock;
+  readonly clusterId: string;
+  readonly self: ReplicaKey;
+  readonly epoch: number;
+  readonly isPreVote: boolean;
+  /** Of this node's log. */
+  readonly lastEpoch: number;
+  readonly endOffset: number;
+  /** The other voters. */
+  readonly others: readonly ReplicaKey[];
+  readonly peers: Peers;
+  readonly retryMs: number;
+  readonly take: (event: ElectionEvent) => void;
+}
+
+const VOTE = { request: voteRequest, response: voteResponse };
+/** Before that nobody is asked beforehand whether he would vote. */
+const PRE_VOTE_SINCE = 2;
+
+/**
+ * Campaign: one voter asks the others for their votes, each until it has answered.
+ *
+ * Owner: one QuorumVoter, for one epoch, until `end`. Errors: none.
+ */
+export class Campaign {
+  readonly #options: CampaignOptions;
+  #isOver = false;
+
+  constructor(options: CampaignOptions) {
+    this.#options = options;
+  }
+
+  async run(): Promise<void> {
+    await Promise.all(this.#options.others.map((voter) => this.#ask(voter)));
+  }
+
+  end(): void {
+    this.#isOver = true;
+  }
+
+  async #ask(voter: ReplicaKey): Promise<void> {
+    const { clock, isPreVote, retryMs, take } = this.#options;
+    while (!this.#isOver) {
+      try {
+        const isGranted = await this.#votes(voter);
+        if (this.#isOver) return;
+        if (isGranted !== null) return take({ kind: "vote", from: voter.id, isGranted, isPreVote });
+      } catch (error) {
+        if (!isOfPeer(error)) throw error;
+      }
+      await new Promise<void>((resolve) => clock.after(retryMs, resolve));
+    }
+  }
+
+  /** Null: it cannot say now. */
+  async #votes(voter: ReplicaKey): Promise<boolean | null> {
+    const { clusterId, endOffset, epoch, isPreVote, lastEpoch, peers, self, take } = this.#options;
+    const client = await peers.connected(voter.id, "elections");
+    if (this.#isOver) return null;
+    if (isPreVote && client.versionOf(voteRequest) < PRE_VOTE_SINCE) return true;
+    const partition = {
+      partitionIndex: 0,
+      replicaEpoch: epoch,
+      replicaId: self.id,
+      replicaDirectoryId: self.directoryId,
+      voterDirectoryId: voter.directoryId,
+      lastOffsetEpoch: lastEpoch,
+      lastOffset: endOffset,
+      preVote: isPreVote,
+    };
+    const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
+    const answer = await client.call(VOTE, { clusterId, voterId: voter.id, topics });
+    peers.learn(answer.nodeEndpoints);
+    const part = answer.topics[0]?.partitions[0];
+    if (part === undefined) return null;
+    take({ kind: "heard", epoch: part.leaderEpoch, leaderId: part.leaderId });
+    return part.errorCode === ErrorCode.NONE ? part.voteGranted : null;
+  }
+}

@@ -1,0 +1,167 @@
+import type { Call, Client } from "../client/client.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import type { Clock } from "../../io/clock.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import type { VersionRange } from "../../core/wire/version_range.ts";
+import type { QuorumLeader, ServerAddress } from "./quorum_leader.ts";
+
+export interface ChannelOptions {
+  readonly clock: Clock;
+  readonly leader: QuorumLeader;
+  /** Rejects with ConnectionLost. */
+  readonly connect: (address: ServerAddress) => Promise<Client>;
+  /** A question is given up after this time, whoever should have answered it. */
+  readonly answerMsMax: number;
+  /**
+   * While no leader is known, an open connection to the last one is still used. Only for requests that are
+   * harmless when a frozen controller reads them late.
+   */
+  readonly triesLastLeader?: boolean;
+}
+
+interface Line {
+  readonly address: ServerAddress;
+  readonly client: Promise<Client>;
+  readonly dialedMs: MonotonicMs;
+  /** Null until the connection is established. */
+  connected: Client | null;
+  /** Who waits for the connection, or for an answer on it, gets ConnectionLost. */
+  end(): void;
+}
+
+/** Before a controller is asked again that is not there, or not the active one any more. */
+const ASK_AGAIN_MS = 50;
+/** A connect outlives requests with a shorter timeout, or a slow handshake or login could never finish. */
+const CONNECT_MS_MIN = 2_000;
+
+/**
+ * ControllerChannel: questions to the active controller, over one connection, in their order. When another
+ * controller takes over, what is unanswered is asked there.
+ *
+ * Owner: whoever has a kind of question: a controller answers a connection's requests one by one, and a
+ * heartbeat must not wait for the making of a thousand topics. Errors: KafkaError REQUEST_TIMED_OUT when no
+ * controller answers in time; what was asked may or may not have happened then, but is not sent later.
+ */
+export class ControllerChannel {
+  readonly #options: ChannelOptions;
+  #line: Line | null = null;
+  #lastVersions: ReadonlyMap<number, VersionRange> | null = null;
+  #isStopped = false;
+
+  constructor(options: ChannelOptions) {
+    this.#options = options;
+    // One that is frozen or cut off closes nothing.
+    options.leader.onConfirmed((address) => {
+      if (this.#line !== null && !isSame(this.#line.address, address)) this.#hangUp();
+    });
+  }
+
+  /** By API key, what the controller that was asked last serves; null before the first request. */
+  get lastVersions(): ReadonlyMap<number, VersionRange> | null {
+    return this.#lastVersions;
+  }
+
+  async call<Q extends Fields, S extends Fields>(
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+  ): Promise<ValueOfFields<S>> {
+    const { answerMsMax, clock, leader } = this.#options;
+    const late = Promise.withResolvers<never>();
+    late.promise.catch(ignore);
+    let isLate = false;
+    let sentOn: Client | null = null;
+    let last: string | null = null;
+    const cancel = clock.after(answerMsMax, () => {
+      isLate = true;
+      const why = last ?? leader.whyUnknown;
+      late.reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller answers: ${why}`));
+      this.#dropSilent(sentOn);
+    });
+    const ask = async (): Promise<ValueOfFields<S>> => {
+      while (!isLate && !this.#isStopped) {
+        try {
+          const client = await this.#client();
+          if (isLate) break;
+          sentOn = client;
+          this.#lastVersions = client.serverVersions;
+          const answer = await client.call(call, value);
+          if (codeOf(answer) !== ErrorCode.NOT_CONTROLLER) return answer;
+          last = `${client.host}:${client.port} is not the active one`;
+        } catch (error) {
+          if (!(error instanceof ConnectionLost)) throw error;
+          last = error.message;
+        }
+        sentOn = null;
+        await new Promise<void>((resolve) => clock.after(ASK_AGAIN_MS, resolve));
+      }
+      if (this.#isStopped) last = "this broker stops";
+      return late.promise;
+    };
+    try {
+      return await Promise.race([ask(), late.promise]);
+    } finally {
+      cancel();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#hangUp();
+  }
+
+  /** After a timeout: the request must not arrive later, and the next one must not queue behind it. */
+  #dropSilent(sentOn: Client | null): void {
+    sentOn?.close();
+    const line = this.#line;
+    if (line?.connected !== null) return;
+    if (this.#options.clock.monotonicMs() - line.dialedMs >= CONNECT_MS_MIN) this.#hangUp();
+  }
+
+  #hangUp(): void {
+    this.#line?.end();
+    this.#line = null;
+  }
+
+  #dial(address: ServerAddress): Line {
+    const connecting = this.#options.connect(address);
+    const { promise: client, reject, resolve } = Promise.withResolvers<Client>();
+    const end = (): void => {
+      reject(new ConnectionLost(`${address.host}:${address.port} is not asked any more`));
+      connecting.then((connected) => connected.close(), ignore);
+    };
+    const line: Line = { address, client, dialedMs: this.#options.clock.monotonicMs(), connected: null, end };
+    connecting.then((connected) => resolve(line.connected = connected), reject);
+    return line;
+  }
+
+  async #client(): Promise<Client> {
+    const { leader, triesLastLeader = false } = this.#options;
+    const open = this.#line?.connected;
+    if (triesLastLeader && leader.address === null && open?.isLost === false) return open;
+    const address = await leader.found();
+    if (this.#isStopped) throw new ConnectionLost("this broker stops");
+    const known = this.#line;
+    if (known !== null && isSame(known.address, address)) {
+      const client = await known.client.catch(ignore);
+      if (client?.isLost === false) return client;
+      // Another may have connected meanwhile, or hung up.
+      if (this.#line !== known) return this.#client();
+    }
+    this.#hangUp();
+    this.#line = this.#dial(address);
+    return this.#line.client;
+  }
+}
+
+function isSame(one: ServerAddress, other: ServerAddress): boolean {
+  return one.host === other.host && one.port === other.port;
+}
+
+function codeOf(answer: object): unknown {
+  return "errorCode" in answer ? answer.errorCode : ErrorCode.NONE;
+}
+
+function ignore(): void {}

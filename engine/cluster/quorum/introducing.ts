@@ -1,0 +1,110 @@
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
+import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
+import { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
+import { isSameReplica } from "./election.ts";
+import type { ReplicaKey } from "./election.ts";
+import { isOfPeer } from "./peers.ts";
+import type { Peers } from "./peers.ts";
+import { KRAFT_VERSIONS, voterOf } from "./voter_set.ts";
+import type { VoterListener, VoterSet } from "./voter_set.ts";
+
+export interface IntroducingOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly clusterId: string;
+  readonly self: ReplicaKey;
+  readonly listener: VoterListener;
+  readonly epoch: number;
+  readonly leaderId: number;
+  readonly peers: Peers;
+  readonly voters: () => VoterSet;
+  /** Whether it asks for a vote that it does not have. */
+  readonly joinsAlone: boolean;
+  readonly periodMs: number;
+}
+
+const ADD = { request: addRaftVoterRequest, response: addRaftVoterResponse };
+const REMOVE = { request: removeRaftVoterRequest, response: removeRaftVoterResponse };
+const UPDATE = { request: updateRaftVoterRequest, response: updateRaftVoterResponse };
+const CHANGE_MS_MAX = 30_000;
+
+type Step = "nothing" | "add" | "remove the old one" | "update";
+
+/**
+ * Introducing: a follower tells its leader who it is and where it listens, and asks for a vote if it is to
+ * have one (KIP-853). A leader that does not know the request need not be told.
+ *
+ * Owner: one QuorumVoter, for one leader, until `end`. Errors: none; it tries again.
+ */
+export class Introducing {
+  readonly #options: IntroducingOptions;
+  readonly #cancel: Cancel;
+  #isKnown = false;
+  #isAsking = false;
+
+  constructor(options: IntroducingOptions) {
+    this.#options = options;
+    this.#cancel = options.clock.every(options.periodMs, () => void this.#tell());
+  }
+
+  end(): void {
+    this.#cancel();
+  }
+
+  async #tell(): Promise<void> {
+    const { logger } = this.#options;
+    const step = this.#next();
+    if (step === "nothing" || this.#isAsking) return;
+    this.#isAsking = true;
+    try {
+      const errorCode = await this.#ask(step);
+      if (errorCode === ErrorCode.NONE && step === "update") this.#isKnown = true;
+      if (errorCode === ErrorCode.NONE && step === "add") logger.info("this node has a vote now");
+    } catch (error) {
+      if (!isOfPeer(error)) throw error;
+    } finally {
+      this.#isAsking = false;
+    }
+  }
+
+  #next(): Step {
+    const { joinsAlone, listener, self, voters } = this.#options;
+    const set = voters();
+    const known = voterOf(set, self.id);
+    if (set.version === 0) return known === undefined || this.#isKnown ? "nothing" : "update";
+    if (known !== undefined && isSameReplica(known.key, self)) {
+      const isRight = known.listeners.some((each) => Bun.deepEquals(each, listener));
+      return isRight ? "nothing" : "update";
+    }
+    if (!joinsAlone) return "nothing";
+    return known === undefined ? "add" : "remove the old one";
+  }
+
+  async #ask(step: Exclude<Step, "nothing">): Promise<number> {
+    const { clusterId, epoch, leaderId, listener, peers, self, voters } = this.#options;
+    const own = { clusterId, voterId: self.id, voterDirectoryId: self.directoryId };
+    const listeners = [listener];
+    switch (step) {
+      case "add":
+        // Its own log must take the change before a majority has it: it cannot wait for that here.
+        return (await peers.call(leaderId, "elections", ADD, {
+          ...own, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: false,
+        })).errorCode;
+      case "remove the old one": {
+        const { directoryId } = voterOf(voters(), self.id)!.key;
+        const old = { ...own, voterDirectoryId: directoryId };
+        return (await peers.call(leaderId, "elections", REMOVE, old)).errorCode;
+      }
+      case "update":
+        return (await peers.call(leaderId, "elections", UPDATE, {
+          ...own, listeners, currentLeaderEpoch: epoch,
+          kRaftVersionFeature: {
+            minSupportedVersion: KRAFT_VERSIONS.min, maxSupportedVersion: KRAFT_VERSIONS.max,
+          },
+        })).errorCode;
+    }
+  }
+}

@@ -1,0 +1,233 @@
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { LedMetadata } from "../metadata/led_metadata.ts";
+import type { ControlRecord } from "../metadata/raft_batch.ts";
+import { encodeControlBatch, leaderChange, stampRaftBatch } from "../metadata/raft_batch.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { NO_OFFSET } from "../../core/model/offsets.ts";
+import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import { lastOffsetOf } from "../../core/model/record_batch.ts";
+import type { Crc32c } from "../../core/model/records.ts";
+import { placeOfFollower } from "./log_agreement.ts";
+import type { FollowerPlace } from "./log_agreement.ts";
+import type { ReplicaKey } from "./election.ts";
+import type { FollowedLog } from "./followed_log.ts";
+import type { LedLog } from "./metadata_quorum.ts";
+import { News } from "./news.ts";
+import { ReplicaProgress } from "./replica_progress.ts";
+import { isVoter, voterControls } from "./voter_set.ts";
+import type { VoterSet } from "./voter_set.ts";
+
+export interface LeadingOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly crc32c: Crc32c;
+  readonly log: FollowedLog;
+  readonly self: ReplicaKey;
+  readonly epoch: LeaderEpoch;
+  /** Those of the moment: they are in force when they are written. */
+  readonly voters: () => VoterSet;
+  readonly grantingIds: readonly number[];
+  /** The others are told of the new leader again when they were silent for so long. */
+  readonly silenceMs: number;
+  readonly announce: (voter: ReplicaKey) => void;
+  /** A majority of the voters has fetched. */
+  readonly confirmed: () => void;
+  /** It is committed that this node has no vote any more. */
+  readonly excluded: () => void;
+  /** All that earlier leaders have committed is in `metadata.latest`. */
+  readonly begun: (metadata: LedLog) => void;
+}
+
+/** A replica that asks for more of the log. */
+export interface FollowerFetch {
+  readonly replica: ReplicaKey;
+  readonly endOffset: Offset;
+  /** Of its last record; 0 when it has none. */
+  readonly lastEpoch: LeaderEpoch;
+  /** What it knows to be committed: it hears at once of more. */
+  readonly highWatermark: number;
+  readonly maxBytes: number;
+  readonly maxWaitMs: number;
+}
+
+export interface FollowerAnswer {
+  readonly place: FollowerPlace;
+  readonly records: Uint8Array;
+  readonly highWatermark: Offset;
+}
+
+const NO_RECORDS = new Uint8Array(0);
+const CHANGE_LOOK_MS = 1000;
+
+/**
+ * Leading: one epoch of the quorum, as its leader has it.
+ *
+ *   batch -> written -> others fetch it -> on the devices of a majority -> committed, seen and answered
+ *
+ * Invariants:
+ *  E1  nothing is committed before a record of this epoch is, the leader change at its start
+ *  E2  the leader sees of what is committed only what is on its own device, too: below a snapshot its log
+ *      is deleted
+ *  E3  an operation is answered when it is committed, or when this node leads no more
+ *
+ * Owner: one QuorumVoter, until `end`. Errors: a fault of the disk is told by the log.
+ */
+export class Leading {
+  readonly metadata: LedMetadata;
+  readonly progress: ReplicaProgress;
+  readonly #options: LeadingOptions;
+  readonly #news: News;
+  readonly #epochStart: Offset;
+  readonly #cancelAnnouncing: Cancel;
+  #highWatermark: Offset = NO_OFFSET;
+  #isFlushDue = false;
+  #hasBegun = false;
+  /** Of the voters that were written last. */
+  #votersOffset: Offset = NO_OFFSET;
+  #isOver = false;
+
+  constructor(options: LeadingOptions) {
+    const { clock, crc32c, epoch, log, self, silenceMs, voters } = options;
+    this.#options = options;
+    this.#news = new News(clock);
+    this.#epochStart = log.endOffset;
+    const keysOf = ({ voters: all }: VoterSet) => all.map(({ key }) => key);
+    this.progress = new ReplicaProgress(clock, self, () => keysOf(voters()), this.#epochStart);
+    const write = (batch: Uint8Array) => this.#write(batch);
+    this.metadata = new LedMetadata({ clock, crc32c, log, epoch, write });
+    const voterIds = keysOf(voters()).map(({ id }) => id);
+    // What a directory was formatted with is in no log yet; nor is it when the node was alone so far.
+    const isFirst = (log.endOffset === 0 || voterIds.length === 1) && voters().version === 1;
+    const change = leaderChange(self.id, voterIds, options.grantingIds);
+    this.#writeControls(isFirst ? [change, ...voterControls(voters())] : [change]);
+    this.#cancelAnnouncing = clock.every(silenceMs, () => this.#announce());
+    this.#announce();
+  }
+
+  /** -1: not known yet. */
+  get highWatermark(): Offset {
+    return this.#highWatermark;
+  }
+
+  /** Waits for more as long as the follower wants to. Null: this node leads no more. */
+  async fetch(fetch: FollowerFetch): Promise<FollowerAnswer | null> {
+    const { clock, log } = this.#options;
+    const untilMs = clock.monotonicMs() + fetch.maxWaitMs;
+    this.#heard(fetch);
+    const knownWatermark = Math.min(fetch.highWatermark, this.#highWatermark);
+    for (;;) {
+      if (this.#isOver) return null;
+      const place = this.#placeOf(fetch);
+      const isThere = place.kind === "same" && fetch.endOffset < log.endOffset;
+      const records = isThere ? log.read(fetch.endOffset, fetch.maxBytes) : NO_RECORDS;
+      const leftMs = untilMs - clock.monotonicMs();
+      const hasNews = place.kind !== "same" || records.length > 0 || this.#highWatermark > knownWatermark;
+      if (hasNews || leftMs <= 0) return { place, records, highWatermark: this.#highWatermark };
+      await this.#news.wait(leftMs);
+    }
+  }
+
+  /** A replica takes a snapshot, and cannot fetch meanwhile. */
+  heardOf(replica: ReplicaKey): void {
+    this.progress.heard(replica);
+    if (this.progress.hasQuorum()) this.#options.confirmed();
+  }
+
+  /** One change at a time, and none before all that earlier leaders have changed is known to be committed. */
+  get mayChangeVoters(): boolean {
+    return this.#hasBegun && this.#votersOffset < this.#highWatermark;
+  }
+
+  /** Resolves when the change is committed. Rejects with KafkaError when this node leads no more. */
+  async changeVoters(next: VoterSet): Promise<void> {
+    const offset = this.#votersOffset = this.#writeControls(voterControls(next));
+    while (this.#highWatermark <= offset && !this.#isOver) await this.#news.wait(CHANGE_LOOK_MS);
+    if (this.#highWatermark > offset) return;
+    throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another node leads the quorum now");
+  }
+
+  /** E3 */
+  end(): void {
+    this.#isOver = true;
+    this.#cancelAnnouncing();
+    this.metadata.end();
+    this.#news.tell();
+  }
+
+  #placeOf({ endOffset, lastEpoch }: FollowerFetch): FollowerPlace {
+    const { log } = this.#options;
+    const snapshots = log.snapshots.filter((each) => each.endOffset > 0);
+    const { endOffset: ownEnd, epochs, lastEpoch: ownEpoch, startOffset } = log;
+    const view = { epochs, snapshots, startOffset, endOffset: ownEnd, lastEpoch: ownEpoch };
+    return placeOfFollower(view, endOffset, lastEpoch);
+  }
+
+  #heard(fetch: FollowerFetch): void {
+    const { endOffset, replica } = fetch;
+    if (replica.id < 0 || this.#placeOf(fetch).kind !== "same") return;
+    this.progress.fetched(replica, endOffset, this.#options.log.endOffset);
+    if (this.progress.hasQuorum()) this.#options.confirmed();
+    this.#advance();
+  }
+
+  #announce(): void {
+    const { announce, silenceMs } = this.#options;
+    for (const voter of this.progress.silentFor(silenceMs)) announce(voter);
+  }
+
+  #writeControls(controls: readonly ControlRecord[]): Offset {
+    const { clock, crc32c } = this.#options;
+    return this.#write(encodeControlBatch(controls, clock.wallMs(), crc32c));
+  }
+
+  #write(batch: Uint8Array): Offset {
+    const { clock, epoch, log } = this.#options;
+    log.append(stampRaftBatch(batch, log.endOffset, epoch));
+    if (!this.#isFlushDue) clock.atEndOfTick(() => this.#flush());
+    this.#isFlushDue = true;
+    return lastOffsetOf(batch, 0);
+  }
+
+  /** All batches of one tick. Others may have them before this device does. */
+  #flush(): void {
+    this.#isFlushDue = false;
+    const { log } = this.#options;
+    const flushed = log.flush();
+    this.#news.tell();
+    flushed.then(() => {
+      if (this.#isOver) return;
+      this.progress.stored(log.syncedOffset);
+      this.#advance();
+    }, () => {}); // the log has told of its fault
+  }
+
+  #advance(): void {
+    const { log } = this.#options;
+    const point = this.progress.commitPoint();
+    if (point === null) return;
+    const isMore = point > this.#highWatermark;
+    if (isMore) this.#highWatermark = point;
+    log.commitTo(Math.min(this.#highWatermark, log.syncedOffset) as Offset); // E2
+    if (!this.#hasBegun && log.image.position.offset >= this.#epochStart) this.#begin();
+    this.metadata.committed(log.image.position.offset);
+    if (isMore) this.#news.tell();
+    const { excluded, self, voters } = this.#options;
+    if (isMore && this.mayChangeVoters && !isVoter(voters(), self)) excluded();
+  }
+
+  #begin(): void {
+    this.#hasBegun = true;
+    const { begun, log } = this.#options;
+    if (log.isInTransaction) this.#abortTransaction();
+    begun(this.metadata);
+  }
+
+  /** The last leader has left its changes half done. */
+  #abortTransaction(): void {
+    const value = { reason: "the active controller was replaced" };
+    const aborted = this.metadata.append([{ kind: "abortTransaction", version: 0, value }]);
+    aborted.catch((error: Error) => this.#options.logger.warn(error.message)); // the next leader does it
+  }
+}

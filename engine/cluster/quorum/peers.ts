@@ -1,0 +1,84 @@
+import type { Call, Client } from "../client/client.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
+import type { ServerAddress } from "./quorum_leader.ts";
+
+/**
+ * What a connection is for: a controller answers the requests of one in their order, and a vote must not wait
+ * for news of the log.
+ */
+export type Lane = "elections" | "log";
+
+/** Whether the fault is the other side's, or that of the way there: it is asked again. */
+export function isOfPeer(error: unknown): error is Error {
+  return error instanceof ConnectionLost || error instanceof KafkaError || error instanceof WireError;
+}
+
+/** Nobody listens there, says the system of that machine, which lives: the process is gone. */
+export function isRefused(error: unknown): boolean {
+  for (let each = error; each instanceof Error; each = each.cause) {
+    if ("code" in each && each.code === "ECONNREFUSED") return true;
+  }
+  return false;
+}
+
+/**
+ * Peers: the connections of one voter to the others, made when they are needed.
+ *
+ * Owner: one QuorumVoter. Errors: those of `isOfPeer`.
+ */
+export class Peers {
+  readonly #connect: (address: ServerAddress) => Promise<Client>;
+  readonly #knownAddress: (id: number) => ServerAddress | null;
+  /** What others have said; it counts where nobody knows better. */
+  readonly #heardOf = new Map<number, ServerAddress>();
+  readonly #clients = new Map<string, Promise<Client>>();
+  #isClosed = false;
+
+  constructor(
+    connect: (address: ServerAddress) => Promise<Client>,
+    addressOf: (id: number) => ServerAddress | null,
+  ) {
+    this.#connect = connect;
+    this.#knownAddress = addressOf;
+  }
+
+  addressOf(id: number): ServerAddress | null {
+    return this.#knownAddress(id) ?? this.#heardOf.get(id) ?? null;
+  }
+
+  /** Answers and leaders say where nodes listen. */
+  learn(nodes: readonly (ServerAddress & { readonly nodeId: number })[]): void {
+    for (const { host, nodeId, port } of nodes) this.#heardOf.set(nodeId, { host, port });
+  }
+
+  async connected(id: number, lane: Lane): Promise<Client> {
+    const name = `${id} ${lane}`;
+    const known = this.#clients.get(name);
+    const client = await known?.catch(() => null);
+    if (client != null && !client.isLost) return client;
+    if (this.#isClosed) throw new ConnectionLost("this node stops");
+    const address = this.addressOf(id);
+    if (address === null) throw new ConnectionLost(`nobody says where node ${id} listens`);
+    // Another may have connected meanwhile.
+    if (this.#clients.get(name) === known) this.#clients.set(name, this.#connect(address));
+    return this.#clients.get(name)!;
+  }
+
+  async call<Q extends Fields, S extends Fields>(
+    id: number,
+    lane: Lane,
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+  ): Promise<ValueOfFields<S>> {
+    const client = await this.connected(id, lane);
+    return client.call(call, value);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const client of this.#clients.values()) client.then((one) => one.close(), () => {});
+  }
+}

@@ -1,0 +1,34 @@
+import type { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import type { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
+import type { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import type { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
+import type { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
+import type { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
+import type { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
+import type { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
+import type { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
+import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
+
+/** The body of an answer, without the throttle time, which is the listener's to say. */
+export type QuorumAnswer<Response> = Omit<InputOf<Response>, "throttleTimeMs">;
+
+/** An answer must not have fields that `version` cannot carry. It may come later; it never rejects. */
+type Answers<Request, Response> = (
+  request: ValueOf<Request>,
+  version: number,
+) => QuorumAnswer<Response> | Promise<QuorumAnswer<Response>>;
+
+/** The requests of the quorum's own protocol (KIP-595, KIP-630), as the controllers' listener has them. */
+export interface QuorumRequests {
+  /** Of voters and of observers. Waits for news as long as the request allows. */
+  readonly fetch: Answers<typeof fetchRequest, typeof fetchResponse>;
+  readonly fetchSnapshot: Answers<typeof fetchSnapshotRequest, typeof fetchSnapshotResponse>;
+  readonly vote: Answers<typeof voteRequest, typeof voteResponse>;
+  readonly beginQuorumEpoch: Answers<typeof beginQuorumEpochRequest, typeof beginQuorumEpochResponse>;
+  readonly endQuorumEpoch: Answers<typeof endQuorumEpochRequest, typeof endQuorumEpochResponse>;
+  readonly describeQuorum: Answers<typeof describeQuorumRequest, typeof describeQuorumResponse>;
+  /** Who has a vote, where that can change (KIP-853). */
+  readonly addRaftVoter: Answers<typeof addRaftVoterRequest, typeof addRaftVoterResponse>;
+  readonly removeRaftVoter: Answers<typeof removeRaftVoterRequest, typeof removeRaftVoterResponse>;
+  readonly updateRaftVoter: Answers<typeof updateRaftVoterRequest, typeof updateRaftVoterResponse>;
+}

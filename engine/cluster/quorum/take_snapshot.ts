@@ -1,0 +1,60 @@
+import type { Client } from "../client/client.ts";
+import type { SnapshotId } from "../metadata/snapshot.ts";
+import { ErrorCode, errorName } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
+import type { ReplicaKey } from "./election.ts";
+
+export interface SnapshotTaking {
+  /** Asked before each piece. Rejects with ConnectionLost. */
+  readonly connected: () => Promise<Client>;
+  readonly clusterId: string;
+  readonly replica: ReplicaKey;
+  readonly leaderEpoch: () => number;
+  readonly snapshotId: SnapshotId;
+  /** Of one piece. */
+  readonly bytesMax: number;
+  /** A piece has come. */
+  readonly progressed?: () => void;
+}
+
+const FETCH_SNAPSHOT = { request: fetchSnapshotRequest, response: fetchSnapshotResponse };
+
+/** Resolves to the bytes of a snapshot of the leader's. Rejects with ConnectionLost, KafkaError. */
+export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> {
+  const { bytesMax, clusterId, connected, leaderEpoch, progressed, replica, snapshotId } = taking;
+  const pieces: Uint8Array[] = [];
+  for (let position = 0, size = Infinity; position < size;) {
+    const client = await connected();
+    const partition = {
+      partition: 0,
+      currentLeaderEpoch: leaderEpoch(),
+      snapshotId,
+      position,
+      replicaDirectoryId: replica.directoryId,
+    };
+    const answer = await client.call(FETCH_SNAPSHOT, {
+      clusterId,
+      replicaId: replica.id,
+      maxBytes: bytesMax,
+      topics: [{ name: METADATA_TOPIC_NAME, partitions: [partition] }],
+    });
+    const part = answer.topics[0]?.partitions[0];
+    const errorCode = answer.errorCode || (part?.errorCode ?? ErrorCode.SNAPSHOT_NOT_FOUND);
+    if (part === undefined || errorCode !== ErrorCode.NONE) {
+      const text = `the controller does not give its snapshot (${errorName(errorCode as ErrorCode)})`;
+      throw new KafkaError(errorCode as ErrorCode, text);
+    }
+    const bytes = part.unalignedRecords as Uint8Array;
+    if (part.position !== position || bytes.length === 0) {
+      const text = "the controller sent a piece of a snapshot that was not asked for";
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, text);
+    }
+    progressed?.();
+    pieces.push(bytes);
+    position += bytes.length;
+    size = part.size;
+  }
+  return Buffer.concat(pieces);
+}

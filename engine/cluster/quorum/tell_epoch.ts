@@ -1,0 +1,63 @@
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
+import type { ElectionEvent, ReplicaKey } from "./election.ts";
+import { isOfPeer } from "./peers.ts";
+import type { Peers } from "./peers.ts";
+import type { VoterListener } from "./voter_set.ts";
+
+/** What a leader tells of itself. */
+export interface LedEpoch {
+  readonly clusterId: string;
+  readonly leaderId: number;
+  readonly epoch: number;
+  /** Where it listens: a voter whose log is behind may not know. */
+  readonly leaderEndpoints: readonly VoterListener[];
+}
+
+const BEGIN = { request: beginQuorumEpochRequest, response: beginQuorumEpochResponse };
+const END = { request: endQuorumEpochRequest, response: endQuorumEpochResponse };
+
+/** Tells a voter who leads. Who does not hear it is told again, for it will not fetch. */
+export async function announceEpoch(
+  peers: Peers,
+  voter: ReplicaKey,
+  { clusterId, epoch, leaderEndpoints, leaderId }: LedEpoch,
+  take: (event: ElectionEvent) => void,
+): Promise<void> {
+  const partition = { partitionIndex: 0, voterDirectoryId: voter.directoryId, leaderId, leaderEpoch: epoch };
+  const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
+  try {
+    const request = { clusterId, voterId: voter.id, topics, leaderEndpoints };
+    const answer = await peers.call(voter.id, "elections", BEGIN, request);
+    peers.learn(answer.nodeEndpoints);
+    const part = answer.topics[0]?.partitions[0];
+    if (part !== undefined) take({ kind: "heard", epoch: part.leaderEpoch, leaderId: part.leaderId });
+  } catch (error) {
+    if (!isOfPeer(error)) throw error;
+  }
+}
+
+/** Tells all others that the leader has gone, and in which order they should try. */
+export async function endEpoch(
+  peers: Peers,
+  successors: readonly ReplicaKey[],
+  { clusterId, epoch, leaderEndpoints, leaderId }: LedEpoch,
+): Promise<void> {
+  const partition = {
+    partitionIndex: 0,
+    leaderId,
+    leaderEpoch: epoch,
+    preferredSuccessors: successors.map(({ id }) => id),
+    preferredCandidates: successors.map(({ directoryId, id }) =>
+      ({ candidateId: id, candidateDirectoryId: directoryId })),
+  };
+  const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
+  await Promise.all(successors.map(async ({ id }) => {
+    try {
+      await peers.call(id, "elections", END, { clusterId, topics, leaderEndpoints });
+    } catch (error) {
+      if (!isOfPeer(error)) throw error; // it will miss its leader by itself
+    }
+  }));
+}

@@ -1,0 +1,208 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { EpochHistory } from "../../storage/log/epoch_history.ts";
+import type { Log } from "../../storage/log/log.ts";
+import type { CopyRate } from "../metadata/copy_rate.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+import { copiedSpans, damageText, epochOfCopied, isInOrder } from "./batch_order.ts";
+import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
+
+/** Who cuts logs: the data directory. */
+export interface LogCutter {
+  truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean>;
+  truncateLog(log: Log, offset: Offset): Promise<Log>;
+  restartLog(log: Log, offset: Offset): Promise<Log>;
+  /** After one of these was rejected: the log as it is now. Throws DiskFault. */
+  reopenLog(log: Log): Log;
+}
+
+export interface FollowerOptions {
+  readonly partition: Partition;
+  readonly leaderId: number;
+  readonly cutter: LogCutter;
+  /** Whether the leader counts this replica as in sync, as far as the metadata says. */
+  readonly isInSync: () => boolean;
+  /** A replica that is not in sync goes no faster. */
+  readonly rate: CopyRate;
+  readonly nowMs: () => number;
+  readonly after: (ms: number) => Promise<void>;
+  /** Resolves when it is time to try again what a disk had no room for. */
+  readonly pause: () => Promise<void>;
+}
+
+/** A rate that was changed is in force soon. */
+const HELD_BACK_MS_MAX = 1_000;
+/** Enough to verify and repair a segment by default. The leader may need this replica to commit. */
+const REPAIR_WAIT_MS_MAX = 60_000;
+
+/** A partition while one leader, in one epoch, is followed. */
+export class Follower implements FollowedPartition {
+  readonly leaderId: number;
+  readonly leaderEpoch: LeaderEpoch;
+  readonly #options: FollowerOptions;
+  readonly #partition: Partition;
+  /** Up to where the leader has said that it is committed, in this epoch. */
+  #leaderHighWatermark = -1 as Offset;
+  #repairDeadlineMs: number | null = null;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+    this.#partition = options.partition;
+    this.leaderId = options.leaderId;
+    this.leaderEpoch = options.partition.leaderEpoch;
+  }
+
+  get topic(): string {
+    return this.#partition.topic;
+  }
+
+  get topicId(): Uuid {
+    return this.#partition.topicId;
+  }
+
+  get index(): number {
+    return this.#partition.index;
+  }
+
+  get epochs(): EpochHistory {
+    return this.#partition.log.epochs;
+  }
+
+  get logEndOffset(): Offset {
+    return this.#partition.log.logEndOffset;
+  }
+
+  get logStartOffset(): Offset {
+    return this.#partition.log.logStartOffset;
+  }
+
+  get highWatermark(): Offset {
+    return this.#partition.highWatermark;
+  }
+
+  get isBehind(): boolean {
+    return this.logEndOffset < this.#leaderHighWatermark && !this.#options.isInSync();
+  }
+
+  isFollowing(leaderEpoch: LeaderEpoch): boolean {
+    const partition = this.#partition;
+    return partition.isFollowing && !partition.isGone && partition.leaderEpoch === leaderEpoch;
+  }
+
+  /**
+   * What the next fetch asks for acknowledges what is before. So one whose word counts - in the in-sync
+   * set, or about to get into it - asks when its records are on the device; one that has much to catch up
+   * with does not wait.
+   */
+  take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null {
+    this.#leaderHighWatermark = leader.highWatermark;
+    let settled: Promise<void> | null = null;
+    for (const piece of records) {
+      this.#options.rate.copied(this, piece.length);
+      for (const span of copiedSpans(piece)) {
+        const { end, start } = span;
+        // Of a newer leader, which has taken over while the answer was on its way (KAFKA-18723): its
+        // history may differ.
+        if (epochOfCopied(piece, start) > this.leaderEpoch) break;
+        if (!isInOrder(piece, span, this)) break;
+        const appended = this.#partition.replicate([piece.subarray(start, end)]);
+        if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
+        if (!appended.ok) {
+          // Retention deletes only below the high watermark, and is what ends a full disk.
+          this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
+          throw new KafkaError(appended.errorCode, appended.message);
+        }
+        ({ settled } = appended);
+      }
+      if (settled === null && piece.length > 0) {
+        throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, damageText(this.logEndOffset));
+      }
+    }
+    this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
+    if (settled === null) return null;
+    const counts = !this.isBehind;
+    if (!counts) {
+      settled.catch(ignore); // the disk has latched, and the next append says so
+      return this.#options.rate.msAhead(this) > 0 ? this.#holdBack() : null;
+    }
+    return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
+  }
+
+  unsettled(): Promise<void> | null {
+    const { log } = this.#partition;
+    return log.stableOffset >= log.logEndOffset || this.isBehind ? null : log.settled();
+  }
+
+  async #holdBack(): Promise<void> {
+    const { after, isInSync, rate } = this.#options;
+    while (this.isFollowing(this.leaderEpoch) && !isInSync()) {
+      const ms = rate.msAhead(this);
+      if (ms === 0) return;
+      await after(Math.min(ms, HELD_BACK_MS_MAX));
+    }
+  }
+
+  async cut(offset: Offset, leaderStart: Offset): Promise<void> {
+    const { log } = this.#partition;
+    if (offset >= log.logEndOffset) return;
+    if (offset < log.logStartOffset) return this.beginAnew(leaderStart);
+    // What the leader has deleted needs no repair, and would get none.
+    const { highWatermark } = this;
+    this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
+    await this.#requireIntact(log, offset);
+    return this.#replace((cutter) => cutter.truncateLog(log, offset));
+  }
+
+  /**
+   * The recovery after a truncation ends the log at damage. This replica would stay electable without
+   * committed records, of which it may have the last good copy. The fetcher tries again after a rejection.
+   */
+  async #requireIntact(log: Log, offset: Offset): Promise<void> {
+    const { cutter, nowMs } = this.#options;
+    const needsRepair = await cutter.truncationNeedsRepair(log, offset, this.highWatermark);
+    const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
+    if (!isCurrent || offset < log.logStartOffset) {
+      throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition changed before its truncation");
+    }
+    if (!needsRepair || nowMs() >= (this.#repairDeadlineMs ??= nowMs() + REPAIR_WAIT_MS_MAX)) return;
+    const reason = "this replica is damaged: the truncation waits for the repair";
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, reason);
+  }
+
+  beginAnew(offset: Offset): Promise<void> {
+    return this.#replace((cutter) => cutter.restartLog(this.#partition.log, offset));
+  }
+
+  async #replace(cut: (cutter: LogCutter) => Promise<Log>): Promise<void> {
+    const partition = this.#partition;
+    assert(partition.isFollowing, "a leader's log is cut", partition.topic, partition.index);
+    const { cutter } = this.#options;
+    let log: Log;
+    try {
+      log = await cut(cutter);
+    } catch (error) {
+      if (error instanceof DiskFault) await this.#reopen();
+      throw error;
+    }
+    if (!log.isOpen) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "deleted meanwhile");
+    partition.replaceLog(log);
+  }
+
+  /** The cut closed it. It is whole, and cut when it is looked at next. */
+  async #reopen(): Promise<void> {
+    const partition = this.#partition;
+    while (!partition.isRetired) {
+      try {
+        return partition.replaceLog(this.#options.cutter.reopenLog(partition.log));
+      } catch (error) {
+        if (!(error instanceof DiskFault)) throw error;
+        await this.#options.pause();
+      }
+    }
+  }
+}
+
+function ignore(): void {}

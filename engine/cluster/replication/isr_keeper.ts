@@ -1,0 +1,155 @@
+import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { ErrorCode, errorName } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+
+export interface IsrKeeperOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** replica.lag.time.max.ms */
+  readonly lagMsMax: number;
+  /** Asks the controller. Rejects with KafkaError when it cannot be reached. */
+  readonly alter: (proposals: readonly IsrProposal[]) => Promise<readonly IsrAnswer[]>;
+}
+
+/** Before the controller is asked again, which could not answer. */
+const RETRY_MS = 500;
+
+/**
+ * After these the partition has changed under the controller: the metadata will say how, and to ask again
+ * would be refused in the same way.
+ */
+const OVERTAKEN: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.INVALID_UPDATE_VERSION,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.INVALID_REQUEST,
+  ErrorCode.NEW_LEADER_ELECTED,
+]);
+
+/**
+ * IsrKeeper: keeps the in-sync sets of the partitions that this node leads as they are in truth: with one
+ * request under way, for all that have changed meanwhile.
+ *
+ * Owner: Replication. Errors: none; what the controller cannot do now is asked again.
+ */
+export class IsrKeeper {
+  readonly #options: IsrKeeperOptions;
+  readonly #led = new Set<Partition>();
+  readonly #due = new Set<Partition>();
+  readonly #cancelLooks: Cancel;
+  #isAsking = false;
+  #isStopped = false;
+
+  constructor(options: IsrKeeperOptions) {
+    this.#options = options;
+    this.#cancelLooks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
+  }
+
+  lead(partition: Partition): void {
+    this.#led.add(partition);
+  }
+
+  forget(partition: Partition): void {
+    this.#led.delete(partition);
+    this.#due.delete(partition);
+  }
+
+  /** One of its replicas may have caught up, or fallen behind. */
+  look(partition: Partition): void {
+    this.#due.add(partition);
+    if (this.#isAsking || this.#isStopped) return;
+    this.#isAsking = true;
+    void this.#ask();
+  }
+
+  lookAtAll(): void {
+    for (const partition of this.#led) {
+      // The high watermark may be waiting for a follower outside the ISR that can no longer join it.
+      partition.isrMoved();
+      this.look(partition);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelLooks();
+  }
+
+  async #ask(): Promise<void> {
+    await Promise.resolve(); // for the other partitions of the same fetch
+    while (this.#due.size > 0 && !this.#isStopped) {
+      const asked: Asked[] = [];
+      for (const partition of this.#due) {
+        const proposal = proposalOf(partition);
+        if (proposal !== null) asked.push({ partition, proposal });
+      }
+      this.#due.clear();
+      if (asked.length > 0) await this.#alter(asked);
+    }
+    this.#isAsking = false;
+  }
+
+  /**
+   * Until there is an answer: without one the controller may have granted what was proposed, and who it has
+   * in the set must count.
+   */
+  async #alter(all: readonly Asked[]): Promise<void> {
+    const { clock, logger } = this.#options;
+    for (let asked = all; asked.length > 0 && !this.#isStopped; asked = asked.filter(isWanted)) {
+      try {
+        const answers = await this.#options.alter(asked.map(({ proposal }) => proposal));
+        asked.forEach(({ partition, proposal }, index) => this.#take(partition, proposal, answers[index]!));
+        return;
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error;
+        const fields = { reason: error.message, partitions: asked.length };
+        logger.warn("the controller does not take in-sync sets", fields);
+        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      }
+    }
+  }
+
+  #take(partition: Partition, proposal: IsrProposal, { errorCode, partition: state }: IsrAnswer): void {
+    const { leadership } = partition;
+    if (leadership === null || !isWanted({ partition, proposal })) return;
+    if (state !== null) {
+      // A new ISR takes effect with the metadata, which brings a raised min.insync.replicas before it.
+      if (state.partitionEpoch === proposal.partitionEpoch) leadership.refused();
+      return;
+    }
+    const { index, topic } = partition;
+    const fields = { topic, partition: index, code: errorName(errorCode) };
+    this.#options.logger.debug("an in-sync set was refused", fields);
+    // Until the metadata comes the proposal counts: the controller may have granted it, and the answer be
+    // of a second try.
+    if (!OVERTAKEN.has(errorCode)) leadership.refused();
+  }
+}
+
+interface Asked {
+  readonly partition: Partition;
+  readonly proposal: IsrProposal;
+}
+
+/** The partition is still led, and in the same epoch. */
+function isWanted({ partition, proposal }: Asked): boolean {
+  return partition.leadership !== null && partition.leaderEpoch === proposal.leaderEpoch;
+}
+
+function proposalOf(partition: Partition): IsrProposal | null {
+  const { index, leaderEpoch, leadership, topicId } = partition;
+  const proposed = leadership?.propose(partition.logEnds) ?? null;
+  if (proposed === null) return null;
+  return {
+    topicId,
+    partitionIndex: index,
+    leaderEpoch,
+    partitionEpoch: proposed.partitionEpoch,
+    newIsr: proposed.isr.map((brokerId) => ({ brokerId, brokerEpoch: proposed.brokerEpochOf(brokerId) })),
+    leaderRecoveryState: 0,
+  };
+}

@@ -1,0 +1,71 @@
+import { decide } from "../../core/base/decision_table.ts";
+import type { Row } from "../../core/base/decision_table.ts";
+import type { EpochEnd, EpochHistory } from "../../storage/log/epoch_history.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+
+/** A follower's log, as far as it matters for a cut. */
+export interface FollowerLog {
+  readonly epochs: EpochHistory;
+  readonly logEndOffset: Offset;
+  readonly highWatermark: Offset;
+}
+
+interface CutFacts extends Readonly<Record<string, boolean>> {
+  /** The leader has a history for the epoch of our last record. */
+  readonly leaderKnows: boolean;
+  /** We have records of the epoch that it names. */
+  readonly hasThatEpoch: boolean;
+}
+
+type Cut = "high watermark" | "end of the epoch" | "end of the one before";
+
+/**
+ * Where a follower's log parts from its leader's (KIP-101, KIP-279). The leader names the largest epoch
+ * that it has at or below that of our last record, and where that epoch ends there. Never the high
+ * watermark while there are epochs: it lags behind what was acknowledged.
+ */
+export const CUT_TABLE: readonly Row<Cut, CutFacts>[] = [
+  { name: "high watermark", when: { leaderKnows: false } },
+  { name: "end of the epoch", when: { leaderKnows: true, hasThatEpoch: true } },
+  { name: "end of the one before", when: { leaderKnows: true, hasThatEpoch: false } },
+];
+
+/**
+ * From where on the follower's records go. After "the one before" the leader may name a still earlier
+ * epoch.
+ */
+export function cutOffset(log: FollowerLog, leader: EpochEnd): Offset {
+  const own = log.epochs.endOffsetFor(leader.epoch, log.logEndOffset);
+  const cut = decide(CUT_TABLE, {
+    leaderKnows: leader.endOffset >= 0 && leader.epoch >= 0,
+    hasThatEpoch: own === null || own.epoch === leader.epoch,
+  });
+  switch (cut) {
+    case "high watermark": return log.highWatermark;
+    case "end of the epoch": {
+      return Math.min(leader.endOffset, own?.endOffset ?? log.logEndOffset, log.logEndOffset) as Offset;
+    }
+    case "end of the one before": return Math.min(own!.endOffset, log.logEndOffset) as Offset;
+  }
+}
+
+interface RangeFacts extends Readonly<Record<string, boolean>> {
+  readonly endsBeforeUs: boolean;
+  readonly beginsBehindUs: boolean;
+}
+
+export type RangeStep = "cut" | "begin anew" | "ask again";
+
+/** What to do when the leader has nothing at the offset where we end. */
+export const RANGE_TABLE: readonly Row<RangeStep, RangeFacts>[] = [
+  // An election that lost records: ours beyond its end are of nobody any more.
+  { name: "cut", when: { endsBeforeUs: true } },
+  // We were away for so long that retention has deleted what we lack.
+  { name: "begin anew", when: { endsBeforeUs: false, beginsBehindUs: true } },
+  // It has gone on meanwhile.
+  { name: "ask again", when: { endsBeforeUs: false, beginsBehindUs: false } },
+];
+
+export function rangeStep(ownEnd: Offset, leaderStart: Offset, leaderEnd: Offset): RangeStep {
+  return decide(RANGE_TABLE, { endsBeforeUs: leaderEnd < ownEnd, beginsBehindUs: leaderStart > ownEnd });
+}

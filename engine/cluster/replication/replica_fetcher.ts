@@ -1,0 +1,467 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Client } from "../client/client.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { ErrorCode, errorName } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { NO_EPOCH } from "../../core/model/offsets.ts";
+import type { LeaderEpoch, MonotonicMs, Offset } from "../../core/model/offsets.ts";
+import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
+import type { ValueOf } from "../../core/wire/schema.ts";
+import { damageText } from "./batch_order.ts";
+import { FetchSessionClient } from "./fetch_session_client.ts";
+import type { FetchPosition } from "./fetch_session_client.ts";
+import type { FollowedPartition } from "./followed_partition.ts";
+import { cutOffset, rangeStep } from "./log_cut.ts";
+
+/** replica.fetch.* and its kind. */
+export interface FetcherSettings {
+  readonly waitMsMax: number;
+  readonly minBytes: number;
+  readonly answerBytesMax: number;
+  readonly partitionBytesMax: number;
+  readonly backoffMs: number;
+}
+
+export interface FetcherOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly settings: FetcherSettings;
+  readonly nodeId: number;
+  /** Of this broker as it is registered: who is heard of under an old one does not get into in-sync sets. */
+  readonly brokerEpoch: () => number;
+  readonly leaderId: number;
+  /** Where the leader listens by now. Rejects when it cannot be reached. */
+  readonly connect: () => Promise<Client>;
+  /** What came for the partition is dealt with: another fetcher may take it over now. */
+  readonly took?: (partition: FollowedPartition) => void;
+}
+
+type PartitionAnswer = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
+
+interface Followed {
+  readonly partition: FollowedPartition;
+  readonly leaderEpoch: LeaderEpoch;
+  readonly key: string;
+  /** As it was last asked for: the same object while it stays there. */
+  position: FetchPosition | null;
+  /** Not asked for before then: something failed. */
+  notBeforeMs: MonotonicMs;
+  /** How long it was left alone last; 0: the last answer was good. */
+  backoffMs: number;
+  /** When the log is next to say that the leader refuses it; null: the last response was good. */
+  warnAtMs: MonotonicMs | null;
+  /** A cut or a sync is under way. */
+  isBusy: boolean;
+}
+
+/** Before that a replica only says its id. */
+const EPOCH_SINCE = 15;
+const EARLIEST = -2;
+const LATEST = -1;
+/**
+ * A sync that takes longer does not hold up the other partitions: this one is asked for again when it is
+ * over.
+ */
+const SYNC_WAIT_MS_MAX = 50;
+/**
+ * Doubled after each failure, up to replica.fetch.backoff.ms. Mostly the leader has only heard of its
+ * election a moment later than this node, and producers wait meanwhile.
+ */
+const BACKOFF_MS_FIRST = 5;
+/** Shorter errors are those of a leader election. */
+const WARN_AFTER_MS = 5_000;
+const WARN_AGAIN_MS = 60_000;
+const FETCH = { request: fetchRequest, response: fetchResponse };
+export const CUT_MESSAGE = "records that the leader does not have were cut off";
+
+/**
+ * ReplicaFetcher: follows one leader in some of its partitions, with one request at a time.
+ *
+ *   wanted positions -> Fetch (session) -> records: append, and sync where the leader is to count them
+ *                                      `-> divergence, out of range: cut or begin anew, then ask again
+ *
+ * Invariants:
+ *  F1  an offset is asked for only when all below it is as safe here as the leader may take it for
+ *  F2  an answer counts only for the leader epoch and the offset that were asked with
+ *
+ * Owner: Replication, which says whom to follow. Errors: none; what fails is tried again later, and told.
+ */
+export class ReplicaFetcher {
+  readonly #options: FetcherOptions;
+  readonly #followed = new Map<FollowedPartition, Followed>();
+  readonly #byKey = new Map<string, Followed>();
+  readonly #session = new FetchSessionClient();
+  #client: Client | null = null;
+  #wake: (() => void) | null = null;
+  #isStopped = false;
+  #isRunning = false;
+  /** How long the leader was left alone last; 0: it answers. */
+  #backoffMs = 0;
+
+  constructor(options: FetcherOptions) {
+    this.#options = options;
+  }
+
+  get isIdle(): boolean {
+    return this.#followed.size === 0;
+  }
+
+  has(partition: FollowedPartition): boolean {
+    return this.#followed.has(partition);
+  }
+
+  follow(partition: FollowedPartition): void {
+    const notBeforeMs = -Infinity as MonotonicMs;
+    const { leaderEpoch } = partition;
+    const key = keyOf(partition.topicId, partition.index);
+    const followed: Followed = {
+      partition, leaderEpoch, key, position: null, notBeforeMs, backoffMs: 0, warnAtMs: null, isBusy: false,
+    };
+    this.#followed.set(partition, followed);
+    this.#byKey.set(key, followed);
+    this.#goOn();
+  }
+
+  forget(partition: FollowedPartition): void {
+    const followed = this.#followed.get(partition);
+    if (followed === undefined) return;
+    this.#followed.delete(partition);
+    if (this.#byKey.get(followed.key) === followed) this.#byKey.delete(followed.key);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#followed.clear();
+    this.#byKey.clear();
+    this.#client?.close();
+    this.#client = null;
+    this.#goOn();
+  }
+
+  #goOn(): void {
+    this.#wake?.();
+    if (this.#isRunning || this.#isStopped) return;
+    this.#isRunning = true;
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isStopped && this.#followed.size > 0) {
+      const { dueMs, ready } = this.#ready();
+      if (ready.length === 0) {
+        await this.#pause(dueMs);
+        continue;
+      }
+      try {
+        // More partitions may be ready when there is a connection.
+        if (this.#client?.isLost !== false) await this.#connect();
+        else await this.#fetch(this.#client, ready, dueMs);
+      } catch (error) {
+        if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
+        this.#lost(error);
+        await this.#pause(this.#backoffMs);
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  /** `dueMs`: from now until the first of the others is to be tried again. */
+  #ready(): { readonly ready: readonly Followed[]; readonly dueMs: number } {
+    const nowMs = this.#options.clock.monotonicMs();
+    const ready: Followed[] = [];
+    let dueMs = Infinity;
+    for (const followed of this.#followed.values()) {
+      if (followed.isBusy) continue;
+      const { leaderEpoch, notBeforeMs, partition } = followed;
+      // Its log is closed while it is cut, be it for the leader before: that is no end.
+      if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
+      if (followed.notBeforeMs > nowMs) {
+        dueMs = Math.min(dueMs, followed.notBeforeMs - nowMs);
+        continue;
+      }
+      const unsettled = partition.unsettled(); // F1
+      if (unsettled === null) ready.push(followed);
+      else void this.#whileBusy(followed, unsettled);
+    }
+    return { ready, dueMs };
+  }
+
+  /** Until then, or until something has changed. */
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      let cancel: Cancel = () => {};
+      const goOn = () => {
+        cancel();
+        this.#wake = null;
+        resolve();
+      };
+      this.#wake = goOn;
+      if (ms !== Infinity) cancel = this.#options.clock.after(ms, goOn);
+    });
+  }
+
+  #lost(error: Error): void {
+    const { leaderId, logger } = this.#options;
+    if (this.#backoffMs === 0 && !this.#isStopped) {
+      logger.warn("a leader cannot be followed", { leaderId, reason: error.message });
+    }
+    this.#backoffMs = this.#longer(this.#backoffMs);
+    this.#client?.close();
+    this.#client = null;
+    this.#session.reset();
+  }
+
+  async #connect(): Promise<void> {
+    this.#session.reset();
+    const client = await this.#options.connect();
+    if (this.#isStopped) client.close();
+    else this.#client = client;
+  }
+
+  async #fetch(client: Client, ready: readonly Followed[], dueMs: number): Promise<void> {
+    const positions = ready.map((followed) => this.#position(followed));
+    const { asked, forgotten, sessionEpoch, sessionId } = this.#session.next(positions);
+    const { settings } = this.#options;
+    const { replicaId, replicaState } = this.#identity(client);
+    this.#wake = this.#nudge;
+    const answer = await client.call(FETCH, {
+      replicaId,
+      replicaState,
+      maxWaitMs: Math.min(settings.waitMsMax, Math.ceil(dueMs)),
+      minBytes: settings.minBytes,
+      maxBytes: settings.answerBytesMax,
+      sessionId,
+      sessionEpoch,
+      topics: byTopic(asked, (position) => position),
+      forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
+    });
+    this.#wake = null;
+    if (answer.errorCode !== ErrorCode.NONE) {
+      // The leader has dropped the session: the next request begins a new one.
+      if (sessionId !== 0) return this.#session.reset();
+      const errorCode = answer.errorCode as ErrorCode;
+      throw new KafkaError(errorCode, `the leader responds to fetches with ${errorName(errorCode)}`);
+    }
+    this.#backoffMs = 0;
+    this.#session.answered(answer.sessionId);
+    const syncs: Promise<void>[] = [];
+    let records: Uint8Array | null = null;
+    for (const { partitions, topicId } of answer.responses) {
+      for (const part of partitions) {
+        if (records === null || records.length === 0) records = part.records as Uint8Array | null;
+        const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
+        if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
+        if (part.records !== null && part.records.length > 0) this.#moveToEnd(followed);
+        const sync = this.#take(followed, part);
+        if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
+        else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
+      }
+    }
+    if (records !== null) client.giveBack(records); // logs write what they took within the tick
+    if (syncs.length > 0) await this.#atMost(Promise.all(syncs), SYNC_WAIT_MS_MAX);
+  }
+
+  /** A leader fills its response in the order of a full request, so the others come first next time. */
+  #moveToEnd(followed: Followed): void {
+    this.#followed.delete(followed.partition);
+    this.#followed.set(followed.partition, followed);
+  }
+
+  #identity(client: Client) {
+    const { brokerEpoch, nodeId } = this.#options;
+    return client.versionOf(fetchRequest) < EPOCH_SINCE
+      ? { replicaId: nodeId, replicaState: undefined }
+      : { replicaId: undefined, replicaState: { replicaId: nodeId, replicaEpoch: brokerEpoch() } };
+  }
+
+  /**
+   * A partition is ready that the request under way does not name. A fetch of nothing behind that has a
+   * Millrace leader answer both at once. Apache Kafka lets the first wait on, as for its own followers.
+   */
+  readonly #nudge = (): void => {
+    this.#wake = null;
+    const nothing = { maxWaitMs: 0, minBytes: 0, topics: [], forgottenTopicsData: [] };
+    // If it fails, so does the request before it.
+    this.#client?.call(FETCH, { ...this.#identity(this.#client), ...nothing }).catch(() => {});
+  };
+
+  #position(followed: Followed): FetchPosition {
+    const { key, leaderEpoch, partition, position } = followed;
+    const isThere = position !== null && position.fetchOffset === partition.logEndOffset &&
+      position.lastFetchedEpoch === lastEpochOf(partition) &&
+      position.logStartOffset === partition.logStartOffset;
+    if (isThere) return position;
+    followed.position = {
+      key,
+      topicId: partition.topicId,
+      partition: partition.index,
+      currentLeaderEpoch: leaderEpoch,
+      fetchOffset: partition.logEndOffset,
+      lastFetchedEpoch: lastEpochOf(partition),
+      logStartOffset: partition.logStartOffset,
+      partitionMaxBytes: this.#options.settings.partitionBytesMax,
+    };
+    return followed.position;
+  }
+
+  #isCurrent({ leaderEpoch, partition, position }: Followed): boolean {
+    return partition.isFollowing(leaderEpoch) && partition.logEndOffset === position?.fetchOffset;
+  }
+
+  /** What has to be over before the partition is asked for again; null: nothing. */
+  #take(followed: Followed, answer: PartitionAnswer): Promise<void> | null {
+    const { partition } = followed;
+    const { divergingEpoch, errorCode } = answer;
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#findRange(followed);
+    if (errorCode === ErrorCode.CORRUPT_MESSAGE) {
+      this.#failed(followed, new KafkaError(errorCode, damageText(partition.logEndOffset)));
+      return null;
+    }
+    if (errorCode !== ErrorCode.NONE) {
+      this.#refused(followed, errorName(errorCode as ErrorCode));
+      return null;
+    }
+    try {
+      if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
+        const { endOffset, epoch } = divergingEpoch;
+        const end = { epoch: epoch as LeaderEpoch, endOffset: endOffset as Offset };
+        const offset = cutOffset(partition, end);
+        // The same fetch would get the same response, at once.
+        if (offset >= partition.logEndOffset) this.#refused(followed, `a diverging epoch ${epoch}`);
+        return this.#cut(partition, offset, answer.logStartOffset as Offset);
+      }
+      const offsets = {
+        highWatermark: answer.highWatermark as Offset,
+        logStartOffset: answer.logStartOffset as Offset,
+      };
+      const { records } = answer;
+      const work = partition.take(records === null ? [] : [records as Uint8Array], offsets);
+      followed.backoffMs = 0;
+      followed.warnAtMs = null;
+      return work;
+    } catch (error) {
+      this.#failed(followed, error);
+      return null;
+    }
+  }
+
+  /** The leader has nothing at our end: where does it begin and end? */
+  async #findRange(followed: Followed): Promise<void> {
+    const { leaderEpoch, partition } = followed;
+    const leaderStart = await this.#leaderOffset(partition, leaderEpoch, EARLIEST);
+    const leaderEnd = await this.#leaderOffset(partition, leaderEpoch, LATEST);
+    if (!partition.isFollowing(leaderEpoch)) return;
+    // Nobody has led in that epoch: it is damage in the last batch, where no recovery can tell.
+    const unreal = partition.epochs.entries.find(({ epoch }) => epoch > leaderEpoch);
+    if (unreal !== undefined) return this.#cut(partition, unreal.startOffset, leaderStart);
+    switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
+      case "cut": return this.#cut(partition, leaderEnd, leaderStart);
+      case "begin anew": return partition.beginAnew(leaderStart);
+      case "ask again": return this.#refused(followed, errorName(ErrorCode.OFFSET_OUT_OF_RANGE));
+    }
+  }
+
+  async #cut(partition: FollowedPartition, offset: Offset, leaderStart: Offset): Promise<void> {
+    const { index, logEndOffset, topic } = partition;
+    await partition.cut(offset, leaderStart);
+    if (offset >= logEndOffset) return;
+    const { leaderId, logger } = this.#options;
+    logger.info(CUT_MESSAGE, { topic, partition: index, leaderId, from: offset, to: logEndOffset });
+  }
+
+  async #leaderOffset(
+    { index, topic }: FollowedPartition,
+    leaderEpoch: LeaderEpoch,
+    timestamp: number,
+  ): Promise<Offset> {
+    const client = this.#client;
+    if (client === null) throw new ConnectionLost("the leader is gone");
+    const partitions = [{ partitionIndex: index, currentLeaderEpoch: leaderEpoch, timestamp }];
+    const answer = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
+      replicaId: this.#options.nodeId,
+      isolationLevel: 0,
+      topics: [{ name: topic, partitions }],
+    });
+    const { errorCode, offset } = answer.topics[0]!.partitions[0]!;
+    if (errorCode !== ErrorCode.NONE) {
+      throw new KafkaError(errorCode as ErrorCode, `the leader does not tell where ${topic}-${index} is`);
+    }
+    return offset as Offset;
+  }
+
+  async #whileBusy(followed: Followed, work: Promise<void>): Promise<void> {
+    followed.isBusy = true;
+    try {
+      await work;
+      this.#options.took?.(followed.partition);
+    } catch (error) {
+      this.#failed(followed, error);
+    } finally {
+      followed.isBusy = false;
+      this.#wake?.();
+    }
+  }
+
+  #failed(followed: Followed, error: unknown): void {
+    const isExpected = error instanceof KafkaError
+      || error instanceof ConnectionLost
+      || error instanceof DiskFault;
+    if (!isExpected) throw error;
+    const { index: partition, topic } = followed.partition;
+    const { leaderId, logger } = this.#options;
+    const fields = { topic, partition, leaderId, reason: error.message };
+    if (!this.#isStopped) logger.warn("a partition could not be followed", fields);
+    followed.backoffMs = this.#options.settings.backoffMs; // this does not pass in a moment
+    this.#postpone(followed);
+  }
+
+  #refused(followed: Followed, response: string): void {
+    const { clock, leaderId, logger } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#postpone(followed);
+    followed.warnAtMs ??= (nowMs + WARN_AFTER_MS) as MonotonicMs;
+    if (nowMs < followed.warnAtMs) return;
+    followed.warnAtMs = (nowMs + WARN_AGAIN_MS) as MonotonicMs;
+    const { index: partition, logEndOffset: offset, topic } = followed.partition;
+    logger.warn("replica fetches keep failing", { topic, partition, leaderId, offset, response });
+  }
+
+  #postpone(followed: Followed): void {
+    followed.backoffMs = this.#longer(followed.backoffMs);
+    followed.notBeforeMs = (this.#options.clock.monotonicMs() + followed.backoffMs) as MonotonicMs;
+  }
+
+  #longer(backoffMs: number): number {
+    return Math.max(1, Math.min(this.#options.settings.backoffMs, Math.max(BACKOFF_MS_FIRST, 2 * backoffMs)));
+  }
+
+  #atMost(work: Promise<unknown>, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#options.clock.after(ms, resolve);
+      void work.then(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+}
+
+/** An empty log cannot diverge, and what it remembers of deleted records may differ from the leader's. */
+function lastEpochOf({ epochs, logEndOffset, logStartOffset }: FollowedPartition): LeaderEpoch {
+  return logStartOffset === logEndOffset ? NO_EPOCH : epochs.latestEpoch;
+}
+
+function keyOf(topicId: Uuid, index: number): string {
+  return `${topicId} ${index}`;
+}
+
+function byTopic<Item extends { readonly topicId: FetchPosition["topicId"] }, Part>(
+  items: readonly Item[],
+  partOf: (item: Item) => Part,
+): { topicId: FetchPosition["topicId"]; partitions: Part[] }[] {
+  const topics = Map.groupBy(items, ({ topicId }) => topicId);
+  return Array.from(topics, ([topicId, parts]) => ({ topicId, partitions: parts.map(partOf) }));
+}

@@ -1,0 +1,112 @@
+import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { Client } from "../client/client.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { CopyRate } from "../metadata/copy_rate.ts";
+import type { ThrottledNode } from "../metadata/copy_rate.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+import { Follower } from "./follower.ts";
+import type { LogCutter } from "./follower.ts";
+import { IsrKeeper } from "./isr_keeper.ts";
+import { FetchLanes } from "./fetch_lanes.ts";
+import type { FetcherSettings } from "./replica_fetcher.ts";
+
+export interface ReplicationOptions {
+  /** Its configs may change. */
+  readonly node: ThrottledNode;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly settings: FetcherSettings & { readonly lagMsMax: number };
+  readonly cutter: LogCutter;
+  /** The epoch of this broker's registration. */
+  readonly brokerEpoch: () => number;
+  /** A new connection to another broker. Rejects with ConnectionLost. */
+  readonly connect: (brokerId: number) => Promise<Client>;
+  readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrAnswer[]>;
+}
+
+/**
+ * Replication: what this node does for partitions with several replicas: it fetches those that others lead,
+ * and keeps the in-sync sets of those that it leads.
+ *
+ * Owner: the store, which tells it of each change of a partition's role. Errors: none.
+ */
+export class Replication {
+  readonly #options: ReplicationOptions;
+  readonly #isrs: IsrKeeper;
+  readonly #rate: CopyRate;
+  /** By the broker that leads. */
+  readonly #fetchers = new Map<number, FetchLanes>();
+  readonly #followed = new Map<Partition, Follower>();
+
+  constructor(options: ReplicationOptions) {
+    this.#options = options;
+    const { alterPartitions: alter, clock, logger, node, settings: { lagMsMax } } = options;
+    this.#isrs = new IsrKeeper({ alter, clock, logger, lagMsMax });
+    this.#rate = new CopyRate("follower", node, clock);
+  }
+
+  lead(partition: Partition): void {
+    this.#unfollow(partition);
+    this.#isrs.lead(partition);
+  }
+
+  /** A replica outside of the in-sync set has fetched. */
+  look(partition: Partition): void {
+    this.#isrs.look(partition);
+  }
+
+  lookAtAll(): void {
+    this.#isrs.lookAtAll();
+  }
+
+  follow(partition: Partition, leaderId: number, isInSync: () => boolean): void {
+    const before = this.#followed.get(partition);
+    if (before?.leaderId === leaderId && before.leaderEpoch === partition.leaderEpoch) return;
+    this.#unfollow(partition);
+    this.#isrs.forget(partition);
+    const { clock, cutter, settings: { backoffMs } } = this.#options;
+    const after = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
+    const pause = () => after(backoffMs);
+    const rate = this.#rate;
+    const nowMs = (): number => clock.monotonicMs();
+    const follower = new Follower({ partition, leaderId, cutter, isInSync, rate, nowMs, after, pause });
+    this.#followed.set(partition, follower);
+    this.#fetcherOf(leaderId).follow(follower);
+  }
+
+  /** Nobody leads it, or it is no replica of this node any more. */
+  forget(partition: Partition): void {
+    this.#unfollow(partition);
+    this.#isrs.forget(partition);
+  }
+
+  stop(): void {
+    this.#isrs.stop();
+    for (const fetcher of this.#fetchers.values()) fetcher.stop();
+    this.#fetchers.clear();
+    this.#followed.clear();
+  }
+
+  #unfollow(partition: Partition): void {
+    const follower = this.#followed.get(partition);
+    if (follower === undefined) return;
+    this.#followed.delete(partition);
+    const fetcher = this.#fetchers.get(follower.leaderId);
+    fetcher?.forget(follower);
+    if (fetcher?.isIdle !== true) return;
+    fetcher.stop();
+    this.#fetchers.delete(follower.leaderId);
+  }
+
+  #fetcherOf(leaderId: number): FetchLanes {
+    const known = this.#fetchers.get(leaderId);
+    if (known !== undefined) return known;
+    const { brokerEpoch, clock, connect, logger, node: { nodeId }, settings } = this.#options;
+    const fetcher = new FetchLanes({
+      brokerEpoch, clock, logger, nodeId, settings, leaderId, connect: () => connect(leaderId),
+    });
+    this.#fetchers.set(leaderId, fetcher);
+    return fetcher;
+  }
+}

@@ -1,0 +1,148 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
+import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
+import type { LogDirectory } from "../../storage/directory/log_directory.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import type { MetadataLog } from "../metadata/metadata_log.ts";
+import { planAdoption } from "../metadata/plan_adoption.ts";
+import type { Adoption, FoundFolder, KnownTopic } from "../metadata/plan_adoption.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import { NO_EPOCH } from "../../core/model/offsets.ts";
+import type { LeaderEpoch, TimestampMs } from "../../core/model/offsets.ts";
+import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { afterwards } from "./store_start.ts";
+
+/**
+ * Ids given out before are not known any more. Nobody takes a thousand of them in each millisecond, so that
+ * this is beyond all: an id that comes again would have new records taken for repeated ones.
+ */
+const PRODUCER_IDS_PER_MS = 1000;
+
+/** Topics whose names are told one by one. */
+const TOPICS_TOLD_MAX = 100;
+
+/** Partitions with a folder that the metadata does not know. */
+function unknownFolders(disk: Disk, directory: LogDirectory, image: MetadataImage): FoundFolder[] {
+  const found: FoundFolder[] = [];
+  for (const { topic, partition } of directory.partitions()) {
+    if (image.topic(topic)?.partitions[partition] !== undefined) continue;
+    found.push({
+      topic,
+      partition,
+      topicId: directory.topicIdOnDisk(topic, partition),
+      leaderEpoch: lastEpoch(disk, `${directory.dir}/${partitionDirectoryName(topic, partition)}`),
+      isCompacted: directory.wasCompacted(topic, partition),
+    });
+  }
+  return found;
+}
+
+function lastEpoch(disk: Disk, path: string): LeaderEpoch {
+  const bytes = disk.readAll(`${path}/${EPOCH_CHECKPOINT_FILE}`);
+  const epochs = bytes === null ? null : parseEpochCheckpoint(bytes);
+  return epochs?.ok === true ? epochs.value.at(-1)?.epoch ?? NO_EPOCH : NO_EPOCH;
+}
+
+/** Where whoever knows a topic's kind can look for more than folders tell. */
+export interface AdoptionSource {
+  readonly config: BrokerConfig;
+  readonly disk: Disk;
+  readonly codecs: Codecs;
+  /** The data directory. */
+  readonly dir: string;
+}
+
+/** What is known of a topic beyond its folders; null: nothing. */
+export type KnownTopics = (
+  source: AdoptionSource,
+  topic: string,
+  folders: readonly FoundFolder[],
+) => KnownTopic | null;
+
+/** Appends the records of a start, and more with them. */
+export type AppendStart = (start: readonly MetadataRecord[], parts: StartParts) => Promise<void>;
+
+export interface StartParts extends Omit<AdoptionSource, "dir"> {
+  readonly directory: LogDirectory;
+  readonly metadata: MetadataLog;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/**
+ * Appends the records of a start, and with them topics for all folders that the metadata does not know.
+ * Throws KafkaError.
+ */
+export async function appendAdopting(
+  start: readonly MetadataRecord[],
+  parts: StartParts,
+  known: KnownTopics,
+): Promise<void> {
+  const { clock, config, directory, disk, logger, metadata, random } = parts;
+  const image = afterwards(metadata.image, start);
+  const { nodeId } = config;
+  const source = { ...parts, dir: directory.dir };
+  const folders = unknownFolders(disk, directory, image);
+  for (const { partition, topic } of folders) directory.distrust(topic, partition);
+  const adoption = planAdoption({
+    image,
+    nodeId,
+    newId: () => random.uuid(),
+    known: (topic, folders) => known(source, topic, folders),
+  }, folders);
+  const [first, ...more] = adoption.operations;
+  const adopted = first === undefined ? [] : [producerIdsRecord(image, nodeId, clock.wallMs()), ...first];
+  // In one batch: a start without topics would put their folders aside.
+  await metadata.append([...start, ...adopted]);
+  for (const records of more) await metadata.append(records);
+  tellAdoption(adoption, logger);
+}
+
+/** Keeps producers of before apart from those of after. */
+function producerIdsRecord(image: MetadataImage, nodeId: number, nowMs: TimestampMs): MetadataRecord {
+  const nextProducerId = Math.max(image.nextProducerId, nowMs * PRODUCER_IDS_PER_MS);
+  const brokerEpoch = image.brokers.get(nodeId)?.epoch ?? -1;
+  return { kind: "producerIds", version: 0, value: { brokerId: nodeId, brokerEpoch, nextProducerId } };
+}
+
+/** Says what came back, what did not, and what is to be done. */
+function tellAdoption({ adopted, left }: Adoption, logger: Logger): void {
+  for (const { missing, name, partitionCount } of adopted.slice(0, TOPICS_TOLD_MAX)) {
+    const fields = { topic: name, partitions: partitionCount };
+    // Most partitions of the broker's own topics never hold anything.
+    if (missing.length === 0 || isInternalTopic(name)) logger.info("topic made from its folders", fields);
+    else {
+      const message = "topic made from its folders: partitions without one begin empty";
+      logger.warn(message, { ...fields, without: ranges(missing) });
+    }
+  }
+  for (const { folder, reason } of left.slice(0, TOPICS_TOLD_MAX)) {
+    const name = partitionDirectoryName(folder.topic, folder.partition);
+    logger.warn("no topic is made from a folder, which is set aside", { folder: name, reason });
+  }
+  if (adopted.length === 0) return;
+  const count = adopted.reduce((sum, { partitionCount }) => sum + partitionCount, 0);
+  logger.warn(NOT_BROUGHT_BACK, { topics: adopted.length, partitions: count });
+}
+
+const NOT_BROUGHT_BACK = "topics were made from folders, which do not tell of topics and last partitions " +
+  "that never held a record, of configs (of topics, brokers, groups, client metrics), quotas, ACLs and " +
+  "SCRAM credentials: set them again. Until then these topics keep all records (retention.ms=-1). Leave " +
+  "out --adopt from now on";
+
+/** "1-3,7" */
+function ranges(numbers: readonly number[]): string {
+  const parts: string[] = [];
+  for (let at = 0; at < numbers.length; at++) {
+    const first = numbers[at]!;
+    while (numbers[at + 1] === numbers[at]! + 1) at++;
+    parts.push(first === numbers[at] ? String(first) : `${first}-${numbers[at]}`);
+  }
+  return parts.join(",");
+}

@@ -1,0 +1,97 @@
+import type { Logger } from "../../io/logger.ts";
+import { groupConfigProblems } from "../metadata/group_configs.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import { ConfigResourceType } from "../metadata/image.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import { topicConfigsInvalidReason } from "../../core/config/topic_config.ts";
+
+/** Of groups: a directory may hold thousands of them, whose bounds have moved. */
+const GROUPS_TOLD_MAX = 10;
+
+/** What is wrong with one config, or with several that do not go together. */
+interface Wrong {
+  readonly what: string;
+  readonly reason: string;
+}
+
+/**
+ * Says, once each, which configs of a data directory are not in force as they stand, and keeps those of now.
+ * An earlier release or a Kafka took them; here the broker starts all the same and goes on with a value that
+ * works.
+ */
+export class ConfigWarnings {
+  readonly #logger: Logger;
+  readonly #told = new Set<string>();
+  #ofBroker: readonly Wrong[] = [];
+  #ofGroups: readonly Wrong[] = [];
+  readonly #ofTopics = new Map<string, Wrong>();
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  tellBroker(config: BrokerConfig): void {
+    const leftOut = "a broker config that was set while running is left out: delete it, or set another value";
+    const contradiction = "broker configs do not go together: Apache Kafka would not start with them";
+    this.#ofBroker = [
+      ...config.leftOut.map((reason) => ({ what: leftOut, reason })),
+      ...config.ineffective.map((reason) => ({ what: "a setting is not in force as it stands", reason })),
+      ...config.contradictions().map(({ text }) => ({ what: contradiction, reason: text })),
+    ];
+    for (const wrong of this.#ofBroker) this.#tell(wrong);
+  }
+
+  tellGroups(config: BrokerConfig, image: MetadataImage): void {
+    const found: Wrong[] = [];
+    for (const { name, type, values } of image.configResources()) {
+      if (type !== ConfigResourceType.GROUP || found.length === GROUPS_TOLD_MAX) continue;
+      const [reason] = groupConfigProblems(config, values);
+      if (reason === undefined) continue;
+      found.push({ what: `configs of the group ${name} are not in force as they stand`, reason });
+    }
+    this.#ofGroups = found;
+    for (const wrong of found) this.#tell(wrong);
+  }
+
+  /** What was wrong may have been set right. */
+  followGroups(config: BrokerConfig, image: MetadataImage): void {
+    if (this.#ofGroups.length > 0) this.tellGroups(config, image);
+  }
+
+  tellTopic(config: BrokerConfig, name: string, own: ReadonlyMap<string, string>): void {
+    const reason = topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition));
+    if (reason === null) return;
+    const wrong = { what: `a config of the topic ${name} is not in force as it stands`, reason };
+    this.#ofTopics.set(name, wrong);
+    this.#tell(wrong);
+  }
+
+  /** Its configs have changed, or it is gone. */
+  forgetTopic(name: string): void {
+    this.#ofTopics.delete(name);
+  }
+
+  /** What topics inherit has changed: those to look at again. */
+  forgetTopics(): readonly string[] {
+    const names = [...this.#ofTopics.keys()];
+    this.#ofTopics.clear();
+    return names;
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    for (const { reason, what } of [...this.#ofBroker, ...this.#ofGroups]) yield problem(what, reason);
+    for (const [topic, { reason, what }] of this.#ofTopics) yield { ...problem(what, reason), topic };
+  }
+
+  #tell({ reason, what }: Wrong): void {
+    const line = `${what}: ${reason}`;
+    if (this.#told.has(line)) return;
+    this.#told.add(line);
+    this.#logger.warn(what, { reason });
+  }
+}
+
+function problem(what: string, reason: string): Problem {
+  return { kind: "config_not_in_force", reason: `${what}: ${reason}` };
+}

@@ -1,0 +1,48 @@
+import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
+import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import type { MetadataImage, TopicImage } from "../metadata/image.ts";
+import type { ImageDelta } from "../metadata/image_delta.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import type { CrashNotes } from "./crash_notes.ts";
+import type { LazyPartitions } from "./lazy_partitions.ts";
+
+/** What is needed of a Store. */
+export interface ClaimingNode {
+  readonly nodeId: number;
+  readonly image: MetadataImage;
+  readonly partitions: LazyPartitions;
+  logConfigOf(topic: TopicImage): LogConfig;
+  onImage(listener: (image: MetadataImage, delta: ImageDelta) => void): unknown;
+}
+
+/**
+ * Right after the logs were recovered: whether a replica that others could be truncated to may lack records
+ * that it acknowledged. A torn write cannot be told from damage, so it counts.
+ */
+export function hasDamagedReplica(node: ClaimingNode, directory: LogStorage): boolean {
+  return [...directory.partitions()].some(({ partition: index, topic }) => {
+    if ((node.image.topic(topic)?.partitions[index]?.replicas.length ?? 0) < 2) return false;
+    const log = node.partitions.find(topic, index)?.log;
+    if (log === undefined) return true;
+    const { deletedSegments, truncatedBytes } = log.recovery;
+    return deletedSegments + truncatedBytes > 0 ||
+      log.logEndOffset < (directory.checkpointedHighWatermark(topic, index) ?? 0);
+  });
+}
+
+/**
+ * Notes the broker's epoch once it is unfenced, and so has admitted any damage. One topic with flush.mode=os
+ * ends that for the run: its acknowledged records depend on a write-back that may fail unnoticed.
+ */
+export function keepCrashNotes(node: ClaimingNode, notes: CrashNotes): void {
+  const syncs = (topics: Iterable<TopicImage>): boolean =>
+    [...topics].every((topic) => node.logConfigOf(topic).flushMode === "commit");
+  let hasSynced = syncs(node.image.topics());
+  node.onImage((image, { changedConfigs, changedTopics }) => {
+    const changed = Array.from(changedTopics, (id) => image.topicById(id)!);
+    hasSynced &&= syncs(changedConfigs.size > 0 ? image.topics() : changed);
+    const own = image.brokers.get(node.nodeId);
+    if (!hasSynced) notes.write(NO_BROKER_EPOCH);
+    else if (own?.fenced === false) notes.write(own.epoch);
+  });
+}

@@ -1,0 +1,111 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import { LOST_DIRECTORY } from "../controller/directories.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { MetadataImage, TopicImage } from "../metadata/image.ts";
+import type { PlaceOf } from "../metadata/place_replicas.ts";
+import { recordsDirectories } from "../metadata/record_versions.ts";
+import { isTiered } from "../metadata/tiered_topics.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+
+/** A replica of this broker. */
+export interface ReplicaPlace {
+  readonly topicId: Uuid;
+  readonly partitionIndex: number;
+}
+
+export interface DirectoryAssignmentsOptions {
+  readonly nodeId: number;
+  readonly placeOf: PlaceOf;
+  readonly clock: Clock;
+  /** Tells the controller that they lie there. Rejects with KafkaError when it does not take it. */
+  readonly assign: (directoryId: Uuid, replicas: readonly ReplicaPlace[]) => Promise<void>;
+}
+
+interface Due {
+  readonly place: ReplicaPlace;
+  readonly directoryId: Uuid;
+}
+
+/** The most that Kafka's brokers put into one request. */
+const REPLICAS_A_REQUEST_MAX = 2250;
+const RETRY_MS = 1_000;
+
+/**
+ * DirectoryAssignments: tells the controller in which directory this broker's replicas lie, where the
+ * metadata says otherwise (KIP-858). It names none while a broker with several has not chosen yet; after a
+ * disk was replaced it names one that is gone, and a replica there may not lead.
+ *
+ * Owner: the connection to one cluster. Errors: none; what is refused is told again.
+ */
+export class DirectoryAssignments {
+  readonly #options: DirectoryAssignmentsOptions;
+  readonly #due = new Map<string, Due>();
+  /** Null: nothing is being told. */
+  #telling: Promise<void> | null = null;
+  #isStopped = false;
+
+  constructor(options: DirectoryAssignmentsOptions) {
+    this.#options = options;
+  }
+
+  /** The whole of the metadata. */
+  begin(image: MetadataImage): void {
+    for (const topic of image.topics()) this.#look(image, topic);
+    this.#tell(image);
+  }
+
+  follow(image: MetadataImage, changedTopics: Iterable<Uuid>): void {
+    for (const id of changedTopics) this.#look(image, image.topicById(id)!);
+    this.#tell(image);
+  }
+
+  /** Resolves when the controller has taken what is due, or after `msMax`. */
+  async told(msMax: number): Promise<void> {
+    if (this.#telling === null) return;
+    const late = Promise.withResolvers<void>();
+    const cancel = this.#options.clock.after(msMax, late.resolve);
+    await Promise.race([this.#telling, late.promise]);
+    cancel();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #look(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
+    const { nodeId } = this.#options;
+    // Every controller takes a replica in the lost directory out of the ISR, and never elects it.
+    const placeOf: PlaceOf = isTiered(image, name) ? () => LOST_DIRECTORY : this.#options.placeOf;
+    partitions.forEach(({ directories, replicas }, partitionIndex) => {
+      const at = replicas.indexOf(nodeId);
+      const key = `${topicId} ${partitionIndex}`;
+      const directoryId = at < 0 ? undefined : placeOf(name, partitionIndex, directories[at]);
+      if (directoryId === undefined || directories[at] === directoryId) this.#due.delete(key);
+      else this.#due.set(key, { place: { topicId, partitionIndex }, directoryId });
+    });
+  }
+
+  /** What is due waits until metadata.version can record it. */
+  #tell({ metadataVersion }: MetadataImage): void {
+    if (this.#telling !== null || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
+    this.#telling = this.#tellAll().finally(() => {
+      this.#telling = null;
+    });
+  }
+
+  async #tellAll(): Promise<void> {
+    const { assign, clock } = this.#options;
+    while (this.#due.size > 0 && !this.#isStopped) {
+      const { directoryId } = this.#due.values().next().value!;
+      const told = [...this.#due].filter(([, due]) => due.directoryId === directoryId)
+        .slice(0, REPLICAS_A_REQUEST_MAX);
+      try {
+        await assign(directoryId, told.map(([, { place }]) => place));
+        for (const [key, due] of told) if (this.#due.get(key) === due) this.#due.delete(key);
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error;
+        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      }
+    }
+  }
+}

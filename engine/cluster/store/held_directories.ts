@@ -1,0 +1,135 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import type { ExpectedIdentity } from "../../storage/directory/directory_state.ts";
+import { Journal } from "../../storage/journal/journal.ts";
+import { LogDirectories, abandonAll } from "../../storage/directory/log_directories.ts";
+import type { LeftOut, LogStorage, MemberDirectory } from "../../storage/directory/log_directories.ts";
+import { LogDirectory } from "../../storage/directory/log_directory.ts";
+import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import { refuseMisplaced, refuseNewFirst } from "./several_directories.ts";
+import type { DirectoryPlace } from "./several_directories.ts";
+import { directorySettings } from "./store_settings.ts";
+
+/** The data directories of one node, for this process alone. */
+export interface Held {
+  /** All of them as one. */
+  readonly directory: LogStorage;
+  readonly first: LogDirectory;
+  /** Of the first. */
+  readonly environment: LogEnvironment;
+  readonly others: readonly MemberDirectory[];
+  /** All that were named. The disk of one that was left out has a fault. */
+  readonly places: readonly DirectoryPlace[];
+  /** Null: there is one. */
+  readonly several: LogDirectories | null;
+}
+
+/**
+ * Opens all of them, or none. Only one whose disk does not let it be opened is left out, unless it is the
+ * first. Throws as LogDirectory.open.
+ */
+export function holdAll(holding: Holding): Held {
+  const { directory: first, environment } = holdDirectory(holding);
+  const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
+  const others: MemberDirectory[] = [];
+  const leftOut: LeftOut[] = [];
+  if ((holding.others ?? []).length === 0) {
+    return { directory: first, first, environment, others, places, several: null };
+  }
+  try {
+    const { clusterId, nodeId } = first.meta ?? holding.expected;
+    for (const { dir: path, disk } of holding.others!) {
+      try {
+        makeDirectories(disk, path);
+        const dir = disk.realPath(path);
+        if (places.some((place) => place.dir === dir)) {
+          throw new DataDirectoryError("FOREIGN", `log.dirs names ${dir} twice`);
+        }
+        const { directory } = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } });
+        others.push({ directory, disk });
+        places.push({ dir, disk });
+      } catch (error) {
+        const reason = whyUnusable(disk, path, error);
+        if (reason === null) throw error;
+        holding.logger.error("a data directory is left out: it cannot be opened", { dir: path, reason });
+        leftOut.push({ dir: path, reason });
+        places.push({ dir: path, disk });
+      }
+    }
+    refuseMisplaced(first.dir, places.slice(1));
+    refuseNewFirst(first, others);
+    const members = [{ directory: first, disk: holding.disk }, ...others];
+    const several = new LogDirectories(members, leftOut, holding.config.isMetadataApart);
+    return { directory: several, first, environment, others, places, several };
+  } catch (error) {
+    abandonAll([first, ...others.map(({ directory }) => directory)], true);
+    throw error;
+  }
+}
+
+/**
+ * Why the disk does not let a directory be opened that is there; null: it is something else. The disk has a
+ * fault from then on, as one that fails later.
+ */
+function whyUnusable(disk: Disk, dir: string, error: unknown): string | null {
+  if (error instanceof DataDirectoryError && error.code === "READ_ONLY" && disk.isDirectory(dir)) {
+    disk.report(new DiskFault("open", dir, "EROFS", error));
+    return error.message;
+  }
+  return error instanceof DiskFault && disk.fault !== null ? error.message : null;
+}
+
+export interface Holding {
+  readonly dir: string;
+  readonly disk: Disk;
+  /** See StoreOptions. */
+  readonly others?: readonly DirectoryPlace[];
+  readonly config: BrokerConfig;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly codecs: Codecs;
+  readonly logger: Logger;
+  readonly expected: ExpectedIdentity;
+  /** With what the metadata adds, once there is any. */
+  readonly configNow: () => BrokerConfig;
+  /** Absent: false. */
+  readonly hasPeers?: boolean;
+}
+
+/** The directory, for this process alone, and what its logs share. */
+function holdDirectory(holding: Holding): { directory: LogDirectory; environment: LogEnvironment } {
+  const { clock, codecs, config, configNow, dir, disk, expected, hasPeers = false, logger, random } = holding;
+  const syncer = new Journal({ disk, dir, clock, random });
+  const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
+  const environment = createLogEnvironment({
+    disk, clock, random, codecs, syncer, producerExpirationMs, hasPeers,
+  });
+  const settings = directorySettings(config);
+  return { environment, directory: LogDirectory.open({ dir, environment, logger, settings, expected }) };
+}
+
+/** Makes the directory and those above it. */
+export function makeDirectories(disk: Disk, dir: string): void {
+  if (dir === "") return;
+  const parent = dir.slice(0, Math.max(0, dir.lastIndexOf("/")));
+  makeDirectories(disk, parent);
+  if (disk.isDirectory(dir)) return;
+  if (disk.exists(dir)) {
+    throw new DataDirectoryError("FOREIGN", `${dir} is a file, not a directory: choose another with --dir`);
+  }
+  try {
+    disk.makeDirectory(dir);
+  } catch (error) {
+    if (!(error instanceof DiskFault)) throw error;
+    const why = `${dir} could not be made (${error.systemCode})`;
+    const advice = "choose another place with --dir, or make it yourself for the user that runs this";
+    throw new DataDirectoryError("READ_ONLY", `${why}: ${advice}`, error);
+  }
+  disk.syncDirectory(parent === "" ? "/" : parent);
+}

@@ -1,0 +1,73 @@
+import type { Disk } from "../../io/disk.ts";
+import { METADATA_LOG_DIRECTORY, parsePartitionDirectory } from "../../storage/log/directory_names.ts";
+import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
+import { topicsBeforeDamage } from "../metadata/cut_short.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+
+/** Of the metadata's snapshots. */
+const SNAPSHOT_SUFFIX = ".checkpoint";
+
+export const LOST_METADATA_ADVICE = `put ${METADATA_LOG_DIRECTORY} back from a backup, or make topics from ` +
+  "the folders with `millrace serve --adopt`";
+
+/**
+ * The topics with folders in a data directory whose metadata log is lost, sorted; none where there is one,
+ * even one that says nothing. Only looks.
+ */
+export function topicsWithoutMetadata(disk: Disk, dir: string): string[] {
+  if (hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`)) return [];
+  if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) return [];
+  const folders = disk.listEntries(dir).filter(({ isDirectory }) => isDirectory);
+  const partitions = folders.flatMap(({ name }) => {
+    const partition = name === METADATA_LOG_DIRECTORY ? null : parsePartitionDirectory(name);
+    return partition?.kind === "live" ? [partition] : [];
+  });
+  return sortedNames(partitions);
+}
+
+/** `path`: of a metadata log. */
+export function hasMetadataFiles(disk: Disk, path: string): boolean {
+  return disk.isDirectory(path) && disk.list(path).some((name) =>
+    (name.endsWith(LOG_SUFFIX) || name.endsWith(SNAPSHOT_SUFFIX)) && disk.fileSize(`${path}/${name}`) > 0);
+}
+
+/** Throws DataDirectoryError if there are any: a new metadata log would know none of them. */
+export function refuseLost(dir: string, topics: readonly string[]): void {
+  if (topics.length > 0) throw lost(dir, topics, "no metadata log");
+}
+
+/**
+ * Before a metadata log is recovered, which cuts off what cannot be read: throws DataDirectoryError if topics
+ * that have a folder would go with that. Folders come after the topic is durable: no write was interrupted.
+ */
+export function refuseDamage(
+  disk: Disk,
+  directory: Pick<LogStorage, "dir" | "partitions" | "topicIdOnDisk">,
+  image: MetadataImage,
+): void {
+  const { dir } = directory;
+  const unknown = [...directory.partitions()].filter(({ partition, topic }) =>
+    image.topic(topic)?.partitions[partition] === undefined);
+  if (unknown.length === 0) return;
+  if (image.metadataVersion === 0) throw lost(dir, sortedNames(unknown), "its metadata log says nothing");
+  const known = topicsBeforeDamage(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
+  if (known === null) return;
+  const gone = unknown.filter(({ partition, topic }) => {
+    const id = directory.topicIdOnDisk(topic, partition);
+    return id !== null && !known.has(id);
+  });
+  if (gone.length > 0) throw lost(dir, sortedNames(gone), "its metadata log is damaged before it was made");
+}
+
+function lost(dir: string, [first, ...others]: readonly string[], why: string): DataDirectoryError {
+  const topics = others.length === 0 ? first : `${first} and ${others.length} more`;
+  const message = `${dir} has the topic ${topics}, but ${why}: ${LOST_METADATA_ADVICE}`;
+  return new DataDirectoryError("DAMAGED", message);
+}
+
+function sortedNames(partitions: Iterable<{ readonly topic: string }>): string[] {
+  return [...new Set(Array.from(partitions, ({ topic }) => topic))].sort();
+}

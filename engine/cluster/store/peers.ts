@@ -1,0 +1,73 @@
+import type { Call, Client } from "../client/client.ts";
+import { ConnectionLost } from "../client/connection_lost.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+
+export type ConnectPeer = (brokerId: number) => Promise<Client>;
+
+/**
+ * The other brokers of the cluster, for questions among themselves: one connection to each that was asked
+ * for each lane, made again when it is lost. Responses come in order, so requests that may wait for
+ * different partitions take different lanes.
+ *
+ * Owner: one Store. Errors: KafkaError with COORDINATOR_NOT_AVAILABLE when there is no answer.
+ */
+export class Peers {
+  readonly #connect: ConnectPeer;
+  readonly #clients = new Map<number, Map<string, Promise<Client>>>();
+  #isStopped = false;
+
+  constructor(connect: ConnectPeer) {
+    this.#connect = connect;
+  }
+
+  async call<Q extends Fields, S extends Fields>(
+    brokerId: number,
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+    lane = "",
+    version?: number,
+  ): Promise<ValueOfFields<S>> {
+    try {
+      const client = await this.#clientOf(brokerId, lane);
+      return await client.call(call, value, version);
+    } catch (error) {
+      if (!(error instanceof ConnectionLost)) throw error;
+      const text = `broker ${brokerId} does not answer: ${error.message}`;
+      throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text, error);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.hangUp(() => true);
+  }
+
+  /** What these were asked fails now, and can be asked of others. */
+  hangUp(isGone: (brokerId: number) => boolean): void {
+    for (const [brokerId, lanes] of this.#clients) {
+      if (!isGone(brokerId)) continue;
+      for (const connecting of lanes.values()) connecting.then((client) => client.close(), ignore);
+      this.#clients.delete(brokerId);
+    }
+  }
+
+  async #clientOf(brokerId: number, lane: string): Promise<Client> {
+    if (this.#isStopped) throw new ConnectionLost("this broker stops");
+    const lanes = this.#clients.get(brokerId) ?? new Map<string, Promise<Client>>();
+    const connecting = lanes.get(lane) ?? this.#connect(brokerId);
+    this.#clients.set(brokerId, lanes.set(lane, connecting));
+    try {
+      const client = await connecting;
+      if (!client.isLost) return client;
+    } catch (error) {
+      if (lanes.get(lane) === connecting) lanes.delete(lane);
+      throw error;
+    }
+    if (lanes.get(lane) === connecting) lanes.delete(lane);
+    return this.#clientOf(brokerId, lane);
+  }
+}
+
+function ignore(): void {}

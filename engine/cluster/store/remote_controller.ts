@@ -1,0 +1,380 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Client } from "../client/client.ts";
+import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { Heartbeat } from "../controller/broker_sessions.ts";
+import type { HeartbeatAnswer } from "../controller/controller.ts";
+import type { BrokerRegistration } from "../controller/registration.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { FeatureRange, MetadataImage } from "../metadata/image.ts";
+import type { ProducerIdBlock } from "../metadata/plan_producer_ids.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { ErrorCode, errorName } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { LeaderEpoch, MonotonicMs } from "../../core/model/offsets.ts";
+import { ControllerChannel } from "../quorum/controller_channel.ts";
+import type { QuorumLeader, ServerAddress } from "../quorum/quorum_leader.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
+import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
+import { envelopeRequest, envelopeResponse } from "../../core/wire/api/58_envelope.ts";
+import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
+import { brokerHeartbeatRequest, brokerHeartbeatResponse } from "../../core/wire/api/63_broker_heartbeat.ts";
+import {
+  allocateProducerIdsRequest,
+  allocateProducerIdsResponse,
+} from "../../core/wire/api/67_allocate_producer_ids.ts";
+import {
+  assignReplicasToDirsRequest,
+  assignReplicasToDirsResponse,
+} from "../../core/wire/api/73_assign_replicas_to_dirs.ts";
+import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
+import { decode, decodeFrom, encode } from "../../core/wire/codec.ts";
+import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
+import { Reader } from "../../core/wire/reader.ts";
+import type { InputOf } from "../../core/wire/schema.ts";
+import type { VersionRange } from "../../core/wire/version_range.ts";
+import { REQUEST_HEAP_BYTES_MAX } from "../../core/wire/wire_limits.ts";
+import type { ReplicaPlace } from "./directory_assignments.ts";
+import type { Validation } from "./store_metadata.ts";
+
+export interface RemoteControllerOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly nodeId: number;
+  readonly leader: QuorumLeader;
+  readonly connect: (address: ServerAddress) => Promise<Client>;
+  readonly settings: RemoteControllerSettings;
+  /** Resolves when the metadata that is followed here is as wanted. */
+  readonly until: (isWanted: (image: MetadataImage) => boolean) => Promise<void>;
+  readonly kraftVersion: () => number;
+  /** Log directories that cannot be used any more. */
+  readonly offlineDirectories: () => readonly Uuid[];
+  /** Told of proposals that the controller refused for their partition epoch. */
+  readonly onStale: (proposals: readonly IsrProposal[]) => void;
+}
+
+export interface RemoteControllerSettings {
+  /** initial.broker.registration.timeout.ms */
+  readonly registrationMsMax: number;
+  /** controller.socket.timeout.ms */
+  readonly answerMsMax: number;
+  /** broker.heartbeat.interval.ms */
+  readonly heartbeatMs: number;
+  /** broker.session.timeout.ms */
+  readonly sessionMs: number;
+}
+
+/** A heartbeat that takes longer is worth less than the next one. */
+const HEARTBEATS_WAITED = 2;
+/** How long the answer to a change waits until this node has heard of the change, too. */
+const FOLLOW_MS_MAX = 5_000;
+
+/** A request of a client, as it came, and who sent it. */
+export interface ForwardedRequest extends Omit<Requester, "clientId"> {
+  /** Header and body. */
+  readonly bytes: Uint8Array;
+}
+
+/** The client on whose behalf the controller is asked, in the terms of an Envelope. */
+export interface Requester {
+  readonly clientId: string | null;
+  readonly principal: Uint8Array;
+  readonly clientAddress: Uint8Array;
+}
+
+/**
+ * RemoteController: the active controller of the cluster, in another process, by Kafka's requests. It is the
+ * ControllerLink of a member.
+ *
+ * Owner: the connection to one cluster, which stops it. Errors: everything rejects with KafkaError, with
+ * REQUEST_TIMED_OUT when no controller answers.
+ */
+export class RemoteController {
+  readonly #options: RemoteControllerOptions;
+  /** Each kind has a connection of its own: see ControllerChannel. */
+  readonly #life: ControllerChannel;
+  readonly #partitions: ControllerChannel;
+  readonly #requests: ControllerChannel;
+  #registeringSince: MonotonicMs | null = null;
+  #brokerEpoch = -1;
+  #isStopped = false;
+  #isUnheard = false;
+
+  constructor(options: RemoteControllerOptions) {
+    this.#options = options;
+    const { settings } = options;
+    const channel = (answerMsMax: number, triesLastLeader = false): ControllerChannel =>
+      new ControllerChannel({ ...options, answerMsMax, triesLastLeader });
+    this.#life = channel(heartbeatTimeoutMs(settings), true);
+    this.#partitions = channel(settings.answerMsMax);
+    this.#requests = channel(settings.answerMsMax);
+  }
+
+  /** Of the last registration; -1 before. */
+  get kraftVersion(): number {
+    return this.#options.kraftVersion();
+  }
+
+  get brokerEpoch(): number {
+    return this.#brokerEpoch;
+  }
+
+  /** The versions of an API that both the controller and `own` have; null: none. */
+  commonVersions(apiKey: number, own: VersionRange): VersionRange | null {
+    const served = this.#life.lastVersions;
+    if (served === null) return own;
+    const theirs = served.get(apiKey);
+    if (theirs === undefined) return null;
+    const [first, last] = [Math.max(own.first, theirs.first), Math.min(own.last, theirs.last)];
+    return first <= last ? { first, last } : null;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const channel of [this.#life, this.#partitions, this.#requests]) channel.stop();
+  }
+
+  async registerBroker(registration: BrokerRegistration): Promise<number> {
+    const { clock, logger, settings } = this.#options;
+    if (this.#isStopped) throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "this broker stops");
+    const nowMs = clock.monotonicMs();
+    const isFirst = this.#registeringSince === null;
+    this.#registeringSince ??= nowMs;
+    const isLate = nowMs - this.#registeringSince > settings.registrationMsMax;
+    const { endpoints: listeners, previousEpoch: previousBrokerEpoch, ...rest } = registration;
+    let errorCode: number;
+    let reason = "";
+    try {
+      const answer = await this.#life.call(
+        { request: brokerRegistrationRequest, response: brokerRegistrationResponse },
+        { ...rest, listeners, previousBrokerEpoch },
+      );
+      errorCode = answer.errorCode;
+      this.#brokerEpoch = answer.brokerEpoch;
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error;
+      ({ errorCode, message: reason } = error);
+    }
+    if (errorCode === ErrorCode.NONE) {
+      this.#registeringSince = null;
+      return this.#brokerEpoch;
+    }
+    const { features } = registration;
+    if (errorCode === ErrorCode.UNSUPPORTED_VERSION) reason = await this.#strangeFeature(features);
+    const text = explainRegistration(errorCode, registration, reason);
+    if (isFirst && errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION) {
+      logger.info("waiting for the session of the last broker with this node.id to end");
+    } else if (isFirst) logger.warn(`${text}; trying on for ${settings.registrationMsMax / 1_000} s`);
+    // A code that the member does not take for a passing one.
+    throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : errorCode as ErrorCode, text);
+  }
+
+  /** Failures are told here: the member only tries again. */
+  async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
+    try {
+      const answer = await this.#beat(heartbeat);
+      if (this.#isUnheard) this.#options.logger.info("the controller hears this broker again");
+      this.#isUnheard = false;
+      return answer;
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error;
+      const fields = { reason: error.message };
+      if (!this.#isUnheard && !this.#isStopped) {
+        const text = "the controller does not hear this broker, and others may take over";
+        this.#options.logger.warn(text, fields);
+      }
+      this.#isUnheard = true;
+      throw error;
+    }
+  }
+
+  async #beat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
+    const answer = await this.#life.call(HEARTBEAT, {
+      brokerId: heartbeat.brokerId,
+      brokerEpoch: heartbeat.brokerEpoch,
+      currentMetadataOffset: heartbeat.metadataOffset,
+      wantFence: heartbeat.wantsFence,
+      wantShutDown: heartbeat.wantsShutdown,
+      impairedReplicas: heartbeat.impairedReplicas ?? [],
+      offlineLogDirs: this.#options.offlineDirectories(),
+    });
+    refuse(answer.errorCode, "the controller does not take the heartbeat");
+    return answer;
+  }
+
+  async alterPartitions(
+    brokerId: number,
+    brokerEpoch: number,
+    proposals: readonly IsrProposal[],
+  ): Promise<readonly IsrAnswer[]> {
+    const topics = Array.from(Map.groupBy(proposals, ({ topicId }) => topicId), ([topicId, parts]) => ({
+      topicId,
+      partitions: parts.map(({ newIsr, ...partition }) => ({ ...partition, newIsrWithEpochs: newIsr })),
+    }));
+    const answer = await this.#partitions.call(
+      { request: alterPartitionRequest, response: alterPartitionResponse },
+      { brokerId, brokerEpoch, topics },
+    );
+    refuse(answer.errorCode, "the controller does not take in-sync sets");
+    const answers = new Map(answer.topics.flatMap(({ partitions, topicId }) =>
+      partitions.map((partition) => [`${topicId} ${partition.partitionIndex}`, partition] as const)));
+    this.#options.onStale(proposals.filter(({ partitionIndex, topicId }) =>
+      answers.get(`${topicId} ${partitionIndex}`)?.errorCode === ErrorCode.INVALID_UPDATE_VERSION));
+    return proposals.map(({ partitionIndex, topicId }) => {
+      const partition = answers.get(`${topicId} ${partitionIndex}`);
+      const errorCode = (partition?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode;
+      if (partition === undefined || errorCode !== ErrorCode.NONE) return { errorCode, partition: null };
+      const { isr, leaderEpoch, leaderId: leader, partitionEpoch } = partition;
+      const state = { isr, leader, leaderEpoch: leaderEpoch as LeaderEpoch, partitionEpoch };
+      return { errorCode, partition: state };
+    });
+  }
+
+  /** All of these replicas lie in one directory. What is not there any more is passed over. */
+  async assignDirectory(id: Uuid, replicas: readonly ReplicaPlace[]): Promise<void> {
+    const topics = Array.from(Map.groupBy(replicas, ({ topicId }) => topicId), ([topicId, partitions]) =>
+      ({ topicId, partitions }));
+    const answer = await this.#partitions.call(ASSIGN_DIRECTORIES, {
+      brokerId: this.#options.nodeId,
+      brokerEpoch: this.#brokerEpoch,
+      directories: [{ id, topics }],
+    });
+    refuse(answer.errorCode, "the controller does not take log directories");
+  }
+
+  async allocateProducerIds(): Promise<ProducerIdBlock> {
+    const answer = await this.#partitions.call(
+      { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse },
+      { brokerId: this.#options.nodeId, brokerEpoch: this.#brokerEpoch },
+    );
+    refuse(answer.errorCode, "the controller gives no producer ids");
+    return { first: answer.producerIdStart, end: answer.producerIdStart + answer.producerIdLen };
+  }
+
+  /** Where a request says -1, the defaults of this broker count, as for Kafka's brokers. */
+  async createTopics(
+    requests: readonly TopicRequest[],
+    config: BrokerConfig,
+    { validateOnly }: Validation,
+    requester?: Requester,
+  ): Promise<readonly CreatedTopic[]> {
+    const topics = requests.map((topic) => topic.assignments.length > 0 ? topic : {
+      ...topic,
+      numPartitions: topic.numPartitions === -1 ? config.number("num.partitions") : topic.numPartitions,
+      replicationFactor: topic.replicationFactor === -1
+        ? config.number("default.replication.factor")
+        : topic.replicationFactor,
+    });
+    const { answerMsMax: timeoutMs } = this.#options.settings;
+    const wanted = { topics, timeoutMs, validateOnly };
+    const answer = requester === undefined
+      ? await this.#requests.call({ request: createTopicsRequest, response: createTopicsResponse }, wanted)
+      : await this.#createAs(requester, wanted);
+    const created = answer.topics.map((topic): CreatedTopic =>
+      ({ ...topic, errorCode: topic.errorCode as ErrorCode, configs: [] }));
+    if (!validateOnly) await this.#followed(created);
+    return created;
+  }
+
+  async #createAs(requester: Requester, wanted: InputOf<typeof createTopicsRequest>) {
+    const [api, version] = [findApi(createTopicsRequest.apiKey)!, ENVELOPED_CREATE_VERSION];
+    const { clientId } = requester;
+    const header = { requestApiKey: api.key, requestApiVersion: version, correlationId: 0, clientId };
+    const bytes = Buffer.concat([
+      encode(requestHeader, requestHeaderVersion(api, version), header),
+      encode(createTopicsRequest, version, wanted),
+    ]);
+    const answer = await this.forward({ ...requester, bytes });
+    const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
+    decodeFrom(responseHeader, responseHeaderVersion(api, version), reader);
+    return decode(createTopicsResponse, version, answer, reader.at, answer.length);
+  }
+
+  /** Who asked for a topic wants to find it here. */
+  async #followed(created: readonly CreatedTopic[]): Promise<void> {
+    const names = created.filter(({ errorCode }) =>
+      errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS).map(({ name }) => name);
+    await this.#soon((image) => names.every((name) => image.topic(name) !== undefined));
+  }
+
+  /** Of the cluster, which does not tell it when it refuses. */
+  async #strangeFeature(known: readonly FeatureRange[]): Promise<string> {
+    let features: MetadataImage["features"] = new Map();
+    await this.#soon((image) => {
+      ({ features } = image);
+      return features.size > 0;
+    });
+    return strangeFeature(features, known);
+  }
+
+  /** Resolves when the metadata that is here is as wanted, or after a while. */
+  async #soon(isWanted: (image: MetadataImage) => boolean): Promise<void> {
+    const { clock, until } = this.#options;
+    const here = until(isWanted);
+    const late = Promise.withResolvers<void>();
+    const cancel = clock.after(FOLLOW_MS_MAX, late.resolve);
+    await Promise.race([here, late.promise]);
+    cancel();
+  }
+
+  /** Resolves to the answer's header and body. */
+  async forward({ bytes, clientAddress, principal }: ForwardedRequest): Promise<Uint8Array> {
+    const answer = await this.#requests.call({ request: envelopeRequest, response: envelopeResponse }, {
+      requestData: bytes,
+      requestPrincipal: principal,
+      clientHostAddress: clientAddress,
+    });
+    refuse(answer.errorCode, "the controller does not take the request");
+    return answer.responseData ?? new Uint8Array();
+  }
+}
+
+/** Every KRaft controller has it, and refuses what is over a quota in it. */
+const ENVELOPED_CREATE_VERSION = 7;
+const ASSIGN_DIRECTORIES = { request: assignReplicasToDirsRequest, response: assignReplicasToDirsResponse };
+const HEARTBEAT = { request: brokerHeartbeatRequest, response: brokerHeartbeatResponse };
+
+/** Short enough that a lost heartbeat and its retry on a new connection both fit into the session. */
+function heartbeatTimeoutMs({ heartbeatMs, sessionMs }: RemoteControllerSettings): number {
+  return Math.min(heartbeatMs * HEARTBEATS_WAITED, Math.max(sessionMs - heartbeatMs, heartbeatMs) / 2);
+}
+
+function refuse(errorCode: number, text: string): void {
+  if (errorCode === ErrorCode.NONE) return;
+  throw new KafkaError(errorCode as ErrorCode, `${text} (${errorName(errorCode as ErrorCode)})`);
+}
+
+/** The first feature of a cluster whose level a broker does not know, for people. */
+export function strangeFeature(
+  features: ReadonlyMap<string, number>,
+  known: readonly FeatureRange[],
+): string {
+  for (const [name, level] of features) {
+    const range = known.find((each) => each.name === name);
+    const [min, max] = [range?.minSupportedVersion ?? 0, range?.maxSupportedVersion ?? 0];
+    if (level < min || level > max) return `${name} ${level}, where this release knows ${min} to ${max}`;
+  }
+  return "features that this release does not know";
+}
+
+function explainRegistration(
+  errorCode: number,
+  { brokerId, clusterId }: BrokerRegistration,
+  reason: string,
+): string {
+  switch (errorCode) {
+    case ErrorCode.DUPLICATE_BROKER_REGISTRATION:
+      return `node.id ${brokerId} is in use: stop the broker that has it, or choose another`;
+    case ErrorCode.INCONSISTENT_CLUSTER_ID:
+      return `the controllers belong to another cluster than the data directory, which is of ${clusterId}`;
+    case ErrorCode.UNSUPPORTED_VERSION:
+      return `the cluster has ${reason}: take a release that knows it, or change it with kafka-features`;
+    case ErrorCode.INVALID_REGISTRATION:
+      return `the controller refuses this broker: a data directory that was copied from another one, perhaps`;
+    case ErrorCode.REQUEST_TIMED_OUT:
+      return reason;
+    default:
+      return `the controller does not register this broker (${errorName(errorCode as ErrorCode)})`;
+  }
+}

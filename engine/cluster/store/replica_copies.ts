@@ -1,0 +1,54 @@
+import type { Log } from "../../storage/log/log.ts";
+import type { Copy, CopySource } from "../../storage/scrub/copy_stream.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { DEBUGGING_REPLICA_ID, fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import type { Peers } from "./peers.ts";
+
+const FETCH = { request: fetchRequest, response: fetchResponse };
+/** The first with topic ids; Apache Kafka has it since 3.1. */
+const FETCH_VERSION = 13;
+/** Large responses must not hold up transaction markers. */
+const LANE = "repair";
+const DAMAGE_CODES: ReadonlySet<unknown> =
+  new Set([ErrorCode.CORRUPT_MESSAGE, ErrorCode.KAFKA_STORAGE_ERROR]);
+
+/**
+ * The other replicas of a log, for its repair: the leader first, then the ISR. They are read as a consumer
+ * reads, which followers allow too, also Apache Kafka's, and which tells a leader nothing about this replica.
+ */
+export function replicaCopies(peers: Peers, image: MetadataImage, nodeId: number, log: Log): CopySource[] {
+  const state = image.topicById(log.topicId)?.partitions[log.partition];
+  if (state === undefined) return [];
+  return [...new Set([state.leader, ...state.isr, ...state.replicas])]
+    .filter((id) => id !== nodeId && image.brokers.get(id)?.fenced === false)
+    .map((id) => (offset: Offset, maxBytes: number) => fetchCopy(peers, id, log, offset, maxBytes));
+}
+
+async function fetchCopy(
+  peers: Peers,
+  brokerId: number,
+  { partition, topic, topicId }: Log,
+  fetchOffset: Offset,
+  maxBytes: number,
+): Promise<Copy> {
+  try {
+    const { responses } = await peers.call(brokerId, FETCH, {
+      replicaId: DEBUGGING_REPLICA_ID,
+      maxWaitMs: 0,
+      minBytes: 0,
+      maxBytes,
+      topics: [{ topic, topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: maxBytes }] }],
+      forgottenTopicsData: [],
+    }, LANE, FETCH_VERSION);
+    const { errorCode, records } = responses[0]?.partitions[0] ?? {};
+    if (DAMAGE_CODES.has(errorCode)) return "damaged";
+    const bytes = records as Uint8Array | null | undefined;
+    return errorCode === ErrorCode.NONE && bytes != null && bytes.length > 0 ? bytes : "unavailable";
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return "unavailable";
+  }
+}

@@ -1,0 +1,139 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Random } from "../../io/random.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { MemberDirectory } from "../../storage/directory/log_directories.ts";
+import type { LogDirectory } from "../../storage/directory/log_directory.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { directoryIdOf, formatFurther } from "../metadata/format.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import type { PlaceOf } from "../metadata/place_replicas.ts";
+import type { SeveralDirectories } from "../metadata/plan_broker.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import { hasMetadataFiles } from "./lost_metadata.ts";
+
+/** A data directory beside the first, which has the metadata log. */
+export interface DirectoryPlace {
+  readonly dir: string;
+  /** Its own, for a fault stops all that one disk object serves. */
+  readonly disk: Disk;
+}
+
+/** The data directories of a broker, as its cluster has to know them. */
+export interface BrokerDirectories {
+  /** Of those that may hold partitions: what the broker registers. */
+  readonly ids: readonly Uuid[];
+  readonly placeOf: PlaceOf;
+  /** Of those that take nothing any more. */
+  readonly failedIds: () => readonly Uuid[];
+  /** Whose faults `failedIds` tells of. */
+  readonly disks: readonly Disk[];
+}
+
+/** What `BrokerDirectories` says of one alone. */
+export function oneDirectory(id: Uuid, disk: Disk): BrokerDirectories {
+  return { ids: [id], placeOf: () => id, failedIds: () => (disk.fault === null ? [] : [id]), disks: [disk] };
+}
+
+export interface NodeIdentity {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly directoryId: Uuid;
+}
+
+/** Throws DataDirectoryError when the metadata log is not in the first directory, `dir`. Only looks. */
+export function refuseMisplaced(dir: string, others: readonly DirectoryPlace[]): void {
+  for (const other of others) {
+    if (!hasMetadataLog(other)) continue;
+    const advice = "name its directory first in log.dirs, or in metadata.log.dir";
+    throw new DataDirectoryError("FOREIGN", `the metadata log is in ${other.dir}, not in ${dir}: ${advice}`);
+  }
+}
+
+/** What cannot be read is left out (held_directories.ts). */
+function hasMetadataLog({ dir, disk }: DirectoryPlace): boolean {
+  try {
+    return hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
+  } catch (error) {
+    if (!(error instanceof DiskFault)) throw error;
+    return false;
+  }
+}
+
+/** Throws DataDirectoryError when the first directory is new and others are not: its disk is missing. */
+export function refuseNewFirst(first: LogDirectory, others: readonly MemberDirectory[]): void {
+  const known = others.find(({ directory }) => directory.meta !== null)?.directory;
+  if (first.meta !== null || known === undefined) return;
+  const why = `${first.dir} is new, but ${known.dir} has data of cluster ${known.meta!.clusterId}`;
+  const advice = "mount the disk with the metadata log, or name its directory first in log.dirs";
+  throw new DataDirectoryError("FOREIGN", `${why}: ${advice}`);
+}
+
+/**
+ * In a cluster nothing is formatted by a start: in the place of a disk that is not mounted it would have all
+ * its replicas copied. Throws DataDirectoryError.
+ */
+export function refuseNew(others: readonly MemberDirectory[]): void {
+  const unformatted = others.find(({ directory }) => directory.meta === null);
+  if (unformatted === undefined) return;
+  const advice = "mount its disk, or if it is a new one, run `millrace format` with --ignore-formatted";
+  throw new DataDirectoryError("FOREIGN", `${unformatted.directory.dir} is not formatted: ${advice}`);
+}
+
+/**
+ * Before anything is written: directories that the metadata knows and nobody has named. Throws
+ * DataDirectoryError when a new one may stand where such a disk is not mounted.
+ */
+export function missingDirectories(
+  image: MetadataImage,
+  { directoryId, nodeId }: NodeIdentity,
+  others: readonly MemberDirectory[],
+): Uuid[] {
+  const present = new Set([directoryId, ...others.map(({ directory }) => directory.meta?.directoryId)]);
+  const gone = (image.brokers.get(nodeId)?.logDirs ?? []).filter((id) => !present.has(id));
+  if (gone.length === 0) return [];
+  const needed = new Set<Uuid>();
+  for (const { partitions } of image.topics()) {
+    for (const { directories, replicas } of partitions) {
+      const id = directories[replicas.indexOf(nodeId)];
+      if (id !== undefined) needed.add(id);
+    }
+  }
+  const missing = gone.filter((id) => needed.has(id));
+  const unformatted = others.find(({ directory }) => directory.meta === null);
+  if (missing.length > 0 && unformatted !== undefined) {
+    const lost = `the directory with directory.id=${missing[0]} is missing`;
+    const why = `${unformatted.directory.dir} is empty, and ${lost}`;
+    const advice = "mount its disk, or if that is lost, run `millrace format` with --ignore-formatted";
+    throw new DataDirectoryError("FOREIGN", `${why}: ${advice}`);
+  }
+  return missing;
+}
+
+/** Formats those that are new, and tells the others their ids. */
+export function identifyDirectories(
+  directories: LogDirectories,
+  others: readonly MemberDirectory[],
+  identity: NodeIdentity,
+  missing: readonly Uuid[],
+  options: { readonly clock: Clock; readonly random: Random; readonly config: BrokerConfig },
+): SeveralDirectories {
+  const { clock, config, random } = options;
+  const ids = [identity.directoryId, ...others.map(({ directory, disk }) => {
+    const parts = { clock, random, disk, dir: directory.dir, ...identity };
+    directory.meta ??= formatFurther(parts);
+    return directoryIdOf(directory.meta, parts);
+  })];
+  const double = ids.findIndex((id, at) => ids.indexOf(id) !== at);
+  if (double > 0) {
+    const { dir } = others[double - 1]!.directory;
+    const why = `${dir} is a copy of another directory in log.dirs: both have directory.id=${ids[double]}`;
+    throw new DataDirectoryError("FOREIGN", `${why} in ${META_PROPERTIES_FILE}`);
+  }
+  directories.identify(ids, missing);
+  const placeOf: PlaceOf = (topic, partition, named) => directories.settle(topic, partition, named);
+  return { ids: [...ids.slice(config.isMetadataApart ? 1 : 0), ...missing], placeOf };
+}

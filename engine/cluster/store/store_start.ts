@@ -1,0 +1,136 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Random } from "../../io/random.ts";
+import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import type { LogDirectory } from "../../storage/directory/log_directory.ts";
+import { hasElr, minIsrRecords } from "../metadata/eligible_leaders.ts";
+import { directoryIdOf, firstRecords, formatDirectory } from "../metadata/format.ts";
+import type { MetadataImage, TopicImage } from "../metadata/image.ts";
+import { ImageDelta } from "../metadata/image_delta.ts";
+import type { MetadataLog } from "../metadata/metadata_log.ts";
+import { checkWhole, planStart } from "../metadata/plan_broker.ts";
+import type { SeveralDirectories } from "../metadata/plan_broker.ts";
+import { isMigratingFromZooKeeper } from "../metadata/preserved.ts";
+import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from "../metadata/record_versions.ts";
+import type { MetadataRecord } from "../metadata/records.ts";
+import { orphanedConfigRecords } from "../metadata/topic_configs.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import type { FlushMode } from "../../core/config/log_config.ts";
+import { registeredEndpoints } from "./store_settings.ts";
+
+export interface IdentityOptions {
+  readonly directory: LogDirectory;
+  readonly config: BrokerConfig;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Of the cluster that a new directory is for; absent: one of its own. */
+  readonly clusterId?: string;
+}
+
+export interface Identity {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly directoryId: Uuid;
+  /** With the node id that the directory has. */
+  readonly config: BrokerConfig;
+}
+
+/** Who this node is by its directory, which is formatted if it is new. */
+export function openIdentity(options: IdentityOptions): Identity {
+  const { clock, clusterId: wanted = null, config, directory, disk, random } = options;
+  const { dir } = directory;
+  const meta = directory.meta ??
+    formatDirectory({ disk, clock, random, dir, nodeId: config.nodeId, clusterId: wanted });
+  directory.meta = meta;
+  const [clusterId, nodeId] = [meta.clusterId!, meta.nodeId!];
+  const directoryId = directoryIdOf(meta, { clock, dir, disk, random });
+  const identified = config.isSet("node.id") || config.nodeId === nodeId
+    ? config
+    : config.withStatic("node.id", String(nodeId));
+  return { clusterId, nodeId, directoryId, config: identified };
+}
+
+export interface StartOptions {
+  readonly metadata: MetadataLog;
+  readonly directory: Pick<LogStorage, "dir" | "hasPartition" | "wasCleanlyClosed">;
+  readonly config: BrokerConfig;
+  readonly disk: Disk;
+  readonly incarnationId: Uuid;
+  readonly directoryId: Uuid;
+  readonly several: SeveralDirectories | null;
+  readonly flushModes: (image: MetadataImage) => (topic: TopicImage) => FlushMode;
+}
+
+/**
+ * The records of a start, given the offset of the first: what ends an unfinished transaction, the
+ * features of a new cluster, this broker's registration, and the partitions that it takes over.
+ */
+export function startRecords(options: StartOptions): (firstOffset: number) => MetadataRecord[] {
+  const { config, directory, directoryId, disk, incarnationId, metadata, several } = options;
+  const before: MetadataRecord[] = metadata.leftovers();
+  if (metadata.image.metadataVersion === 0) before.push(...firstRecords(disk, directory.dir));
+  let image = afterwards(metadata.image, before);
+  if (metadata.image.metadataVersion === 0 && hasElr(image)) {
+    before.push(...minIsrRecords(image, config));
+    image = afterwards(metadata.image, before);
+  }
+  const flushModeOf = options.flushModes(image);
+  const mustRaiseEpoch = (topic: TopicImage, index: number) =>
+    !directory.wasCleanlyClosed && flushModeOf(topic) === "os" && directory.hasPartition(topic.name, index);
+  return (firstOffset) => [
+    ...before,
+    ...planStart(image, {
+      nodeId: config.nodeId,
+      incarnationId,
+      brokerEpoch: firstOffset + before.length,
+      endpoints: registeredEndpoints(config),
+      rack: config.text("broker.rack"),
+      directoryId,
+      ...(several === null ? {} : { several }),
+    }, mustRaiseEpoch),
+    ...orphanedConfigRecords(image),
+  ];
+}
+
+/** The image once these records are in the log. */
+export function afterwards(image: MetadataImage, records: readonly MetadataRecord[]): MetadataImage {
+  const delta = new ImageDelta(image);
+  for (const record of records) delta.replay(record);
+  return delta.apply(image.position);
+}
+
+/** Throws DataDirectoryError unless this metadata is for a single node of this release or an older one. */
+export function checkServable(
+  dir: string,
+  image: MetadataImage,
+  identity: { readonly nodeId: number; readonly directoryId: Uuid | null },
+  hasOthers = false,
+): void {
+  checkWhole(image, identity.nodeId, identity.directoryId, hasOthers);
+  checkVersion(dir, image);
+}
+
+/** Throws DataDirectoryError for metadata of a release that is too new, or too old. */
+export function checkVersion(dir: string, image: MetadataImage): void {
+  const version = image.metadataVersion;
+  if (version === 0) return; // nothing has been written yet
+  if (version > METADATA_VERSION_LATEST) {
+    throw new DataDirectoryError(
+      "NEWER_FORMAT",
+      `${dir} has metadata.version ${version}, this release knows up to ${METADATA_VERSION_LATEST}`,
+    );
+  }
+  if (isMigratingFromZooKeeper(image)) {
+    const advice = "finish the migration with Apache Kafka's controllers first";
+    throw new DataDirectoryError("FOREIGN", `${dir} is being migrated from ZooKeeper: ${advice}`);
+  }
+  if (version < METADATA_VERSION_MIN) {
+    throw new DataDirectoryError(
+      "FOREIGN",
+      `${dir} has metadata.version ${version}; ${METADATA_VERSION_MIN} (Kafka 3.3) is the oldest supported`,
+    );
+  }
+}

@@ -1,0 +1,70 @@
+import { define } from "./broker_config_definition.ts";
+import type { BrokerConfigDefinition } from "./broker_config_definition.ts";
+import { atLeast, oneOf } from "./config_definition.ts";
+
+/**
+ * Broker configs of encryption and logins: `listener_security.ts` reads them for listeners that are not
+ * PLAINTEXT, and `cluster/client/peer_security.ts` for the way to other nodes. Each may be set for one listener alone, as listener.name.NAME.CONFIG, and those of logins for one
+ * mechanism of it, as listener.name.NAME.MECHANISM.CONFIG.
+ */
+const definitions = (): readonly BrokerConfigDefinition[] => [
+  define("connection.failed.authentication.delay.ms", "int", "100", "How long a connection stays open after its authentication failed.", { check: atLeast(0) }),
+  define("connections.max.reauth.ms", "long", "0", "The longest life of an authenticated session; 0 is without end."),
+  define("delegation.token.expiry.check.interval.ms", "long", "3600000", "How often expired delegation tokens are looked for.", { check: atLeast(1) }),
+  define("delegation.token.expiry.time.ms", "long", "86400000", "How long a delegation token is valid before it is renewed.", { check: atLeast(1) }),
+  define("delegation.token.max.lifetime.ms", "long", "604800000", "How long a delegation token may be renewed.", { check: atLeast(1) }),
+  define("delegation.token.secret.key", "password", null, "The key that signs delegation tokens; without it there are none."),
+  define("principal.builder.class", "class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", "The Java class that tells who a connection belongs to.", { update: "per-broker" }),
+  define("sasl.enabled.mechanisms", "list", "GSSAPI", "SASL mechanisms that are offered.", { update: "per-broker" }),
+  define("sasl.jaas.config", "password", null, "Login settings of SASL.", { update: "per-broker" }),
+  define("sasl.mechanism.controller.protocol", "string", "GSSAPI", "The SASL mechanism towards controllers."),
+  define("sasl.mechanism.inter.broker.protocol", "string", "GSSAPI", "The SASL mechanism among brokers.", { update: "per-broker" }),
+  define("sasl.oauthbearer.clock.skew.seconds", "int", "30", "How far the clock of an identity provider may be off."),
+  define("sasl.oauthbearer.expected.audience", "list", "", "Audiences of which a token must name one."),
+  define("sasl.oauthbearer.expected.issuer", "string", null, "The issuer that a token must name."),
+  define("sasl.oauthbearer.jwks.endpoint.refresh.ms", "long", "3600000", "How often the keys of an identity provider are fetched."),
+  define("sasl.oauthbearer.jwks.endpoint.url", "string", null, "Where the keys of an identity provider are."),
+  define("sasl.oauthbearer.jwt.validator.class", "class", "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator", "The Java class that checks tokens."),
+  define("sasl.oauthbearer.scope.claim.name", "string", "scope", "The claim that holds a token's scope."),
+  define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The claim that holds a token's subject."),
+  define("sasl.server.callback.handler.class", "class", null, "The Java class that answers a SASL server's questions."),
+  define("sasl.server.max.receive.size", "int", "524288", "The largest request before authentication is complete."),
+  define("ssl.cipher.suites", "list", "", "Cipher suites that TLS may use.", { update: "per-broker" }),
+  define("ssl.client.auth", "string", "none", "Whether clients show a certificate: required, requested or none.", { check: oneOf("required", "requested", "none"), update: "per-broker" }),
+  define("ssl.enabled.protocols", "list", "TLSv1.2,TLSv1.3", "TLS versions that may be used.", { update: "per-broker" }),
+  define("ssl.endpoint.identification.algorithm", "string", "https", "How a server's certificate is compared with its address.", { update: "per-broker" }),
+  define("ssl.engine.factory.class", "class", null, "The Java class that makes TLS engines.", { update: "per-broker" }),
+  define("ssl.key.password", "password", null, "The password of the private key.", { update: "per-broker" }),
+  define("ssl.keystore.certificate.chain", "password", null, "The certificate and its chain, as PEM text.", { update: "per-broker" }),
+  define("ssl.keystore.key", "password", null, "The private key, as PEM text.", { update: "per-broker" }),
+  define("ssl.keystore.location", "string", null, "The key store file.", { update: "per-broker" }),
+  define("ssl.keystore.password", "password", null, "The password of the key store.", { update: "per-broker" }),
+  define("ssl.keystore.type", "string", "JKS", "The format of the key store.", { update: "per-broker" }),
+  define("ssl.principal.mapping.rules", "string", "DEFAULT", "How names of certificates become short names."),
+  define("ssl.provider", "string", null, "The Java provider of TLS.", { update: "per-broker" }),
+  define("ssl.truststore.certificates", "password", null, "Certificates that are trusted, as PEM text.", { update: "per-broker" }),
+  define("ssl.truststore.location", "string", null, "The trust store file.", { update: "per-broker" }),
+  define("ssl.truststore.password", "password", null, "The password of the trust store.", { update: "per-broker" }),
+  define("ssl.truststore.type", "string", "JKS", "The format of the trust store.", { update: "per-broker" }),
+];
+
+let made: readonly BrokerConfigDefinition[] | null = null;
+let names: ReadonlySet<string> | null = null;
+
+export function securityConfigs(): readonly BrokerConfigDefinition[] {
+  return (made ??= definitions());
+}
+
+/** Also of one listener. */
+export function isSecurityConfig(name: string): boolean {
+  names ??= new Set(securityConfigs().map((definition) => definition.name));
+  return names.has(listenerSettingOf(name) ?? name);
+}
+
+const LISTENER_SETTING =
+  /^listener\.name\.[^.]+\.(?:(?:gssapi|oauthbearer|plain|scram-sha-256|scram-sha-512)\.)?(.+)$/;
+
+/** The config that a setting of one listener is about, or null: listener.name.x.ssl.key is about ssl.key. */
+export function listenerSettingOf(name: string): string | null {
+  return LISTENER_SETTING.exec(name)?.[1] ?? null;
+}

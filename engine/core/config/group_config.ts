@@ -1,0 +1,79 @@
+import type { NumberConfigName } from "./broker_config_table.ts";
+import type { ConfigDefinition, ConfigType, ConfigValue, ValueCheck } from "./config_definition.ts";
+import { atLeast, oneOf } from "./config_definition.ts";
+import { parseDuration } from "../model/time_text.ts";
+
+/** One config of a group; where the broker gives its default and the bounds of what may be set. */
+export interface GroupConfigDefinition<Name extends string = string, Type extends ConfigType = ConfigType>
+  extends ConfigDefinition {
+  readonly name: Name;
+  readonly type: Type;
+  /** The broker config that is in force where the group says nothing; null: the fallback is. */
+  readonly brokerDefault: NumberConfigName | null;
+  readonly minimum: NumberConfigName | null;
+  readonly maximum: NumberConfigName | null;
+}
+
+interface Bounds {
+  readonly brokerDefault: NumberConfigName;
+  readonly minimum?: NumberConfigName;
+  readonly maximum?: NumberConfigName;
+}
+
+function define<Name extends string, Type extends ConfigType>(
+  name: Name,
+  type: Type,
+  fallback: string,
+  check: ValueCheck | null,
+  documentation: string,
+  bounds: Bounds | null = null,
+): GroupConfigDefinition<Name, Type> {
+  const { brokerDefault = null, minimum = null, maximum = null } = bounds ?? {};
+  return { name, type, fallback, check, documentation, brokerDefault, minimum, maximum };
+}
+
+/** Of each kind a session lasts longer than the pause between two heartbeats. */
+export const GROUP_KINDS = ["consumer", "share", "streams"] as const;
+
+const DEFINITIONS = [
+  define("consumer.assignment.interval.ms", "int", "1000", atLeast(0), "The shortest time between two assignments of the group.", { brokerDefault: "group.consumer.assignment.interval.ms", minimum: "group.consumer.min.assignment.interval.ms", maximum: "group.consumer.max.assignment.interval.ms" }),
+  define("consumer.heartbeat.interval.ms", "int", "5000", atLeast(1), "How often members are told to send a heartbeat.", { brokerDefault: "group.consumer.heartbeat.interval.ms", minimum: "group.consumer.min.heartbeat.interval.ms", maximum: "group.consumer.max.heartbeat.interval.ms" }),
+  define("consumer.session.timeout.ms", "int", "45000", atLeast(1), "A member that is silent for this time is removed.", { brokerDefault: "group.consumer.session.timeout.ms", minimum: "group.consumer.min.session.timeout.ms", maximum: "group.consumer.max.session.timeout.ms" }),
+  define("share.assignment.interval.ms", "int", "1000", atLeast(0), "The shortest time between two assignments of the share group.", { brokerDefault: "group.share.assignment.interval.ms", minimum: "group.share.min.assignment.interval.ms", maximum: "group.share.max.assignment.interval.ms" }),
+  define("share.auto.offset.reset", "string", "latest", offsetReset, "Where a share partition without a start begins: \"earliest\", \"latest\", or \"by_duration:\" with an ISO 8601 duration before now."),
+  define("share.delivery.count.limit", "int", "5", atLeast(2), "How often a record is delivered before it is given up.", { brokerDefault: "group.share.delivery.count.limit", minimum: "group.share.min.delivery.count.limit", maximum: "group.share.max.delivery.count.limit" }),
+  define("share.heartbeat.interval.ms", "int", "5000", atLeast(1), "How often members of the share group are told to send a heartbeat.", { brokerDefault: "group.share.heartbeat.interval.ms", minimum: "group.share.min.heartbeat.interval.ms", maximum: "group.share.max.heartbeat.interval.ms" }),
+  define("share.isolation.level", "string", "read_uncommitted", oneOf("read_committed", "read_uncommitted"), "Whether records of open and aborted transactions are delivered."),
+  define("share.partition.max.record.locks", "int", "2000", atLeast(100), "Records of one partition that may be in flight.", { brokerDefault: "group.share.partition.max.record.locks", minimum: "group.share.min.partition.max.record.locks", maximum: "group.share.max.partition.max.record.locks" }),
+  define("share.record.lock.duration.ms", "int", "30000", atLeast(1000), "How long a record stays locked for the consumer that has it.", { brokerDefault: "group.share.record.lock.duration.ms", minimum: "group.share.min.record.lock.duration.ms", maximum: "group.share.max.record.lock.duration.ms" }),
+  define("share.renew.acknowledge.enable", "boolean", "true", null, "Allow consumers to renew the lock of a record."),
+  define("share.session.timeout.ms", "int", "45000", atLeast(1), "A member of the share group that is silent for this time is removed.", { brokerDefault: "group.share.session.timeout.ms", minimum: "group.share.min.session.timeout.ms", maximum: "group.share.max.session.timeout.ms" }),
+  define("streams.assignment.interval.ms", "int", "1000", atLeast(0), "The shortest time between two assignments of the streams group.", { brokerDefault: "group.streams.assignment.interval.ms", minimum: "group.streams.min.assignment.interval.ms", maximum: "group.streams.max.assignment.interval.ms" }),
+  define("streams.heartbeat.interval.ms", "int", "5000", atLeast(1), "How often members of the streams group are told to send a heartbeat.", { brokerDefault: "group.streams.heartbeat.interval.ms", minimum: "group.streams.min.heartbeat.interval.ms", maximum: "group.streams.max.heartbeat.interval.ms" }),
+  define("streams.initial.rebalance.delay.ms", "int", "3000", atLeast(0), "How long a new streams group waits for more members.", { brokerDefault: "group.streams.initial.rebalance.delay.ms" }),
+  define("streams.num.standby.replicas", "int", "0", atLeast(0), "Standby replicas of each stateful task.", { brokerDefault: "group.streams.num.standby.replicas", maximum: "group.streams.max.standby.replicas" }),
+  define("streams.session.timeout.ms", "int", "45000", atLeast(1), "A member of the streams group that is silent for this time is removed.", { brokerDefault: "group.streams.session.timeout.ms", minimum: "group.streams.min.session.timeout.ms", maximum: "group.streams.max.session.timeout.ms" }),
+] as const;
+
+type Definition = (typeof DEFINITIONS)[number];
+export type GroupNumberName = Extract<Definition, { type: "int" }>["name"];
+export type GroupTextName = Extract<Definition, { type: "string" }>["name"];
+export type GroupFlagName = Extract<Definition, { type: "boolean" }>["name"];
+
+/** The configs that a group of Kafka 4.3 can carry, by name, in alphabetical order. */
+export const GROUP_CONFIGS: ReadonlyMap<string, GroupConfigDefinition> = new Map(
+  DEFINITIONS.map((definition): [string, GroupConfigDefinition] => [definition.name, definition]),
+);
+
+const BY_DURATION = /^by_duration:/i;
+
+/** Of a `share.auto.offset.reset` that says how long ago; null: it names an end, or is none. */
+export function resetDurationMs(text: string): number | null {
+  return BY_DURATION.test(text) ? parseDuration(text.replace(BY_DURATION, "")) : null;
+}
+
+function offsetReset(value: ConfigValue): string | null {
+  const text = value as string;
+  if (text === "earliest" || text === "latest" || resetDurationMs(text) !== null) return null;
+  return "must be earliest, latest or by_duration:PnDTnHnMn.nS";
+}

@@ -1,0 +1,231 @@
+import { parseJaas } from "./jaas.ts";
+import type { JaasEntry } from "./jaas.ts";
+import type { JwtRules } from "../model/jwt.ts";
+import { parsePrincipalRules } from "./principal_rules.ts";
+import type { NameMapping } from "./principal_rules.ts";
+import { readTlsSettings } from "./tls_settings.ts";
+import type { SettingText, TlsSettings } from "./tls_settings.ts";
+
+/** Each at the place of its number in Kafka's records. */
+export const SECURITY_PROTOCOLS = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const;
+export type SecurityProtocol = (typeof SECURITY_PROTOCOLS)[number];
+
+/** How the clients of one listener are known, and what nobody else may read. Both null: not at all. */
+export interface ListenerSecurity {
+  readonly protocol: SecurityProtocol;
+  readonly tls: ListenerTls | null;
+  readonly sasl: ListenerSasl | null;
+}
+
+export interface ListenerTls {
+  readonly settings: TlsSettings;
+  readonly clientAuth: "none" | "requested" | "required";
+  /** From certificates to users. */
+  readonly mapping: NameMapping;
+}
+
+export interface ListenerSasl {
+  readonly mechanisms: readonly OfferedMechanism[];
+  /** A wrong password is answered after this, so that guessing takes its time. */
+  readonly failureDelayMs: number;
+  /** The largest request of somebody who has not logged in. */
+  readonly requestBytesMax: number;
+}
+
+export interface OfferedMechanism {
+  readonly name: (typeof OFFERED)[number];
+  readonly jaas: JaasEntry | null;
+  /** Exactly those of OAUTHBEARER have it. */
+  readonly tokens: TokenRules | null;
+  /** How long a login holds; 0: for as long as the connection. */
+  readonly sessionMsMax: number;
+}
+
+/** Which tokens are taken, and where the keys are that sign them. */
+export interface TokenRules extends JwtRules {
+  /** Null: tokens are not signed. */
+  readonly keysUrl: string | null;
+  readonly keysRefreshMs: number;
+  /** How the provider is reached: the `ssl.*` options of the JAAS line. */
+  readonly keysTls: TlsSettings;
+}
+
+/** Those of a password. */
+export const MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] as const;
+export type MechanismName = (typeof MECHANISMS)[number];
+const OAUTHBEARER = "OAUTHBEARER";
+const OFFERED = [...MECHANISMS, OAUTHBEARER] as const;
+
+/** A stranger's request has to be small whatever else is allowed: with TLS he then holds under 64 KiB. */
+const REQUEST_BYTES_MAX = 32 * 1024;
+const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule";
+const SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule";
+const PRINCIPAL_BUILDER = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
+
+export function isEncrypted(protocol: SecurityProtocol): boolean {
+  return protocol === "SSL" || protocol === "SASL_SSL";
+}
+
+export function hasLogin(protocol: SecurityProtocol): boolean {
+  return protocol === "SASL_PLAINTEXT" || protocol === "SASL_SSL";
+}
+
+/**
+ * What `ssl.*` and `sasl.*` say for the listener `name`, whose own settings, `listener.name.NAME.*`, win over
+ * those of all. Adds a line to `problems` for each thing that is wrong; what is returned then is of no use.
+ */
+export function readListenerSecurity(
+  name: string,
+  protocol: SecurityProtocol,
+  textOf: SettingText,
+  problems: string[],
+): ListenerSecurity {
+  const prefix = `listener.name.${name.toLowerCase()}.`;
+  const own = (setting: string) => textOf(prefix + setting) ?? textOf(setting);
+  const found: string[] = [];
+  const builder = own("principal.builder.class");
+  if (protocol !== "PLAINTEXT" && builder !== null && builder !== PRINCIPAL_BUILDER) {
+    found.push("principal.builder.class: Java classes cannot be loaded; leave it out");
+  }
+  const security = {
+    protocol,
+    tls: isEncrypted(protocol) ? readTls(protocol, prefix, textOf, found) : null,
+    sasl: hasLogin(protocol) ? readSasl(prefix, textOf, found) : null,
+  };
+  problems.push(...found.map((problem) => `listeners: ${name} asks for ${protocol}: ${problem}`));
+  return security;
+}
+
+function readTls(
+  protocol: SecurityProtocol,
+  prefix: string,
+  textOf: SettingText,
+  problems: string[],
+): ListenerTls {
+  const own = (setting: string) => textOf(prefix + setting) ?? textOf(setting);
+  const settings = readTlsSettings(own, problems);
+  if (settings.keystore === null) {
+    const text = "a file with its key and certificate, and ssl.keystore.type=PEM";
+    problems.push(`set ssl.keystore.location to ${text}`);
+  }
+  // Who logs in shows a certificate only where this very listener asks for it.
+  const ofAll = protocol === "SSL" ? textOf("ssl.client.auth") : null;
+  const clientAuth = (textOf(`${prefix}ssl.client.auth`) ?? ofAll ?? "none") as ListenerTls["clientAuth"];
+  if (clientAuth !== "none" && settings.truststore === null) {
+    const text = "name the authorities of your clients in ssl.truststore.location";
+    problems.push(`ssl.client.auth=${clientAuth}: ${text}`);
+  }
+  const mapping = parsePrincipalRules(own("ssl.principal.mapping.rules") ?? "DEFAULT");
+  if (typeof mapping !== "string") return { settings, clientAuth, mapping };
+  problems.push(`ssl.principal.mapping.rules: ${mapping}`);
+  return { settings, clientAuth, mapping: () => null };
+}
+
+function readSasl(prefix: string, textOf: SettingText, problems: string[]): ListenerSasl {
+  const own = (setting: string) => textOf(prefix + setting) ?? textOf(setting);
+  const names = listOf(own("sasl.enabled.mechanisms"));
+  const mechanisms: OfferedMechanism[] = [];
+  for (const name of new Set(names)) {
+    if (isMechanism(name)) mechanisms.push(readMechanism(name, prefix, textOf, problems));
+    else if (name === OAUTHBEARER) mechanisms.push(readTokens(prefix, textOf, problems));
+    else problems.push(`sasl.enabled.mechanisms: there is no ${name}; set some of ${OFFERED.join(", ")}`);
+  }
+  if (names.length === 0) problems.push(`sasl.enabled.mechanisms: set some of ${OFFERED.join(", ")}`);
+  return {
+    mechanisms,
+    failureDelayMs: Number(textOf("connection.failed.authentication.delay.ms") ?? 0),
+    requestBytesMax: Math.min(Number(own("sasl.server.max.receive.size") ?? Infinity), REQUEST_BYTES_MAX),
+  };
+}
+
+function isMechanism(name: string): name is MechanismName {
+  return (MECHANISMS as readonly string[]).includes(name);
+}
+
+function readMechanism(
+  name: MechanismName,
+  prefix: string,
+  textOf: SettingText,
+  problems: string[],
+): OfferedMechanism {
+  const ofMechanism = `${prefix}${name.toLowerCase()}.`;
+  const own = (setting: string) =>
+    textOf(ofMechanism + setting) ?? textOf(prefix + setting) ?? textOf(setting);
+  const key = `${ofMechanism}sasl.jaas.config`;
+  if (own("sasl.server.callback.handler.class") !== null) {
+    problems.push("sasl.server.callback.handler.class: Java classes cannot be loaded; leave it out");
+  }
+  const sessionMsMax = Number(own("connections.max.reauth.ms") ?? 0);
+  const text = textOf(key);
+  const jaas = text === null ? null : parseJaas(text);
+  if (typeof jaas === "string") problems.push(`${key}: ${jaas}`);
+  else {
+    const isPlain = name === "PLAIN";
+    const module = isPlain ? PLAIN_MODULE : SCRAM_MODULE;
+    const isUser = (option: string) => option.startsWith(USER_OPTION);
+    if (jaas !== null && jaas.module !== module) {
+      problems.push(`${key}: the login module of ${name} is ${module}`);
+    } else if (isPlain && ![...(jaas?.options.keys() ?? [])].some(isUser)) {
+      problems.push(`${key}: it names nobody who may log in: ${module} required user_NAME="PASSWORD";`);
+    }
+  }
+  return { name, jaas: typeof jaas === "string" ? null : jaas, tokens: null, sessionMsMax };
+}
+
+const TOKEN_HANDLER = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+const TOKEN_HANDLERS: ReadonlySet<string | null> = new Set([
+  TOKEN_HANDLER,
+  "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+]);
+const UNSIGNED_HANDLER = "org.apache.kafka.common.security.oauthbearer.internals.unsecured." +
+  "OAuthBearerUnsecuredValidatorCallbackHandler";
+const VALIDATORS = /^org\.apache\.kafka\.common\.security\.oauthbearer\.(Default|Broker)JwtValidator$/;
+
+/** Kafka's own default takes tokens that nobody has signed: here that has to be asked for by name. */
+function readTokens(prefix: string, textOf: SettingText, problems: string[]): OfferedMechanism {
+  const ofMechanism = `${prefix}oauthbearer.`;
+  const own = (setting: string) =>
+    textOf(ofMechanism + setting) ?? textOf(prefix + setting) ?? textOf(setting);
+  const handler = "sasl.server.callback.handler.class";
+  const isSigned = own(handler) !== UNSIGNED_HANDLER;
+  if (isSigned && !TOKEN_HANDLERS.has(own(handler))) {
+    problems.push(`${ofMechanism}${handler}: set it to ${TOKEN_HANDLER}: only signed tokens are taken`);
+  }
+  if (!VALIDATORS.test(own("sasl.oauthbearer.jwt.validator.class")!)) {
+    problems.push("sasl.oauthbearer.jwt.validator.class: Java classes cannot be loaded; leave it out");
+  }
+  const keysUrl = isSigned ? own("sasl.oauthbearer.jwks.endpoint.url") ?? "" : null;
+  if (keysUrl !== null && (!/^(https?|file):\/\/./.test(keysUrl) || !URL.canParse(keysUrl))) {
+    const text = "set it to where the keys of your identity provider are: https://..., or file:///...";
+    problems.push(`sasl.oauthbearer.jwks.endpoint.url: ${text}`);
+  }
+  const jaasKey = `${ofMechanism}sasl.jaas.config`;
+  const jaasText = textOf(jaasKey);
+  const jaas = jaasText === null ? null : parseJaas(jaasText);
+  if (typeof jaas === "string" && jaasText!.includes("ssl.")) problems.push(`${jaasKey}: ${jaas}`);
+  const optionOf = (name: string) => (typeof jaas === "string" ? null : jaas?.options.get(name) ?? null);
+  const tokens = {
+    keysUrl,
+    keysTls: readTlsSettings(optionOf, problems),
+    keysRefreshMs: Number(own("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
+    issuer: own("sasl.oauthbearer.expected.issuer"),
+    audiences: listOf(own("sasl.oauthbearer.expected.audience")),
+    subjectClaim: own("sasl.oauthbearer.sub.claim.name")!,
+    scopeClaim: own("sasl.oauthbearer.scope.claim.name")!,
+    clockSkewMs: Number(own("sasl.oauthbearer.clock.skew.seconds")) * 1000,
+  };
+  const sessionMsMax = Number(own("connections.max.reauth.ms") ?? 0);
+  return { name: OAUTHBEARER, jaas: null, tokens, sessionMsMax };
+}
+
+function listOf(text: string | null): string[] {
+  return (text ?? "").split(",").map((part) => part.trim()).filter((part) => part !== "");
+}
+
+const USER_OPTION = "user_";
+
+/** Users and passwords of a PLAIN listener. */
+export function plainUsers({ options }: JaasEntry): Map<string, string> {
+  const users = [...options].filter(([option]) => option.startsWith(USER_OPTION));
+  return new Map(users.map(([option, password]) => [option.slice(USER_OPTION.length), password]));
+}

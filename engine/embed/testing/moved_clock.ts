@@ -1,0 +1,43 @@
+import { pause } from "../../io/clock.ts";
+import type { Cancel } from "../../io/clock.ts";
+import { LeapingClock } from "../../io/leaping_clock.ts";
+import type { TimestampMs } from "../../core/model/offsets.ts";
+
+/** Turns of the event loop without any work, after which the brokers count as done. */
+const QUIET_TURNS = 10;
+/** Clients may keep them busy for ever. */
+const TURNS_MAX = 500;
+
+/** The clock of a test's brokers. Their work in slices goes through it, so it knows when that ends. */
+export class MovedClock extends LeapingClock {
+  readonly #shiftMs: number;
+  #slices = 0;
+
+  constructor(startMs: number | undefined) {
+    super();
+    this.#shiftMs = startMs === undefined ? 0 : startMs - super.wallMs();
+  }
+
+  override wallMs(): TimestampMs {
+    return super.wallMs() + this.#shiftMs as TimestampMs;
+  }
+
+  override after(delayMs: number, action: () => void): Cancel {
+    if (delayMs === 0) this.#slices++;
+    return super.after(delayMs, action);
+  }
+
+  override atEndOfTick(action: () => void): void {
+    this.#slices++;
+    super.atEndOfTick(action);
+  }
+
+  /** `isBusy` tells of work that does not go through the clock. */
+  async settled(isBusy: () => boolean): Promise<void> {
+    for (let [turn, quiet] = [0, 0]; turn < TURNS_MAX && quiet < QUIET_TURNS; turn++) {
+      const before = this.#slices;
+      await pause(1);
+      quiet = before === this.#slices && !isBusy() ? quiet + 1 : 0;
+    }
+  }
+}

@@ -1,0 +1,37 @@
+import type { Clock } from "../../io/clock.ts";
+import { endOfTick } from "../../io/turn.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+
+/** Decides how long the syncs of a test's brokers take. */
+export class SlowSyncs {
+  readonly #clock: Clock;
+  readonly #waiting = new Set<() => void>();
+  #delayMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isSlow(): boolean {
+    return this.#delayMs > 0;
+  }
+
+  delayBy(ms: number): void {
+    this.#delayMs = ms;
+    if (ms === 0) for (const end of this.#waiting) end();
+  }
+
+  /** The metadata stays fast: a test has to make topics and move leaders meanwhile. */
+  sync(path: string): Promise<void> {
+    if (this.#delayMs === 0 || path.includes(`/${METADATA_LOG_DIRECTORY}/`)) return endOfTick(this.#clock);
+    return new Promise((resolve) => {
+      const end = () => {
+        cancel();
+        this.#waiting.delete(end);
+        resolve();
+      };
+      const cancel = this.#clock.after(this.#delayMs, end);
+      this.#waiting.add(end);
+    });
+  }
+}

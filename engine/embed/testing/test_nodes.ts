@@ -1,0 +1,157 @@
+import { Broker } from "../../server/kafka/broker.ts";
+import { STOP_ANSWERS_MS_MAX } from "../../server/net/broker_limits.ts";
+import type { ServedApi } from "../../server/kafka/call.ts";
+import { configOf } from "../machine.ts";
+import type { Machine } from "../machine.ts";
+import type { ConfigValues } from "../options.ts";
+import { SystemClock, TIMER_MS_MAX } from "../../io/clock.ts";
+import { scratchDirectory, scratchDisk } from "../../io/system/disk_scratch.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import type { LeapingClock } from "../../io/leaping_clock.ts";
+import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
+import type { Listener } from "../../io/net.ts";
+import { SystemNet } from "../../io/bun/net_system.ts";
+import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
+import { formatDirectory } from "../../cluster/metadata/format.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { startController } from "../../node/lone_controller.ts";
+import { joinCluster } from "../../cluster/member/join_cluster.ts";
+import { Store } from "../../cluster/store/store.ts";
+import type { SlowSyncs } from "./slow_syncs.ts";
+
+export const HOST = "127.0.0.1";
+const CONTROLLER_ID = 100;
+
+/** Nothing waits longer than it has to, and a leap of the clock costs no client its connection. */
+const DEFAULTS: ConfigValues = {
+  "group.initial.rebalance.delay.ms": 0,
+  "offsets.topic.num.partitions": 1,
+  "transaction.state.log.num.partitions": 1,
+  "share.coordinator.state.topic.num.partitions": 1,
+  "log.initial.task.delay.ms": 0,
+  "log.retention.check.interval.ms": 1000,
+  "log.cleaner.backoff.ms": 1000,
+  "connections.max.idle.ms": Number.MAX_SAFE_INTEGER,
+  "log.message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
+};
+
+/** Leaders move when the test says so, and not when a debugger holds the process. */
+function clusterDefaults(count: number): ConfigValues {
+  return {
+    "default.replication.factor": count,
+    "offsets.topic.replication.factor": count,
+    "transaction.state.log.replication.factor": count,
+    "share.coordinator.state.topic.replication.factor": count,
+    "auto.leader.rebalance.enable": false,
+    "broker.heartbeat.interval.ms": 100,
+    "broker.session.timeout.ms": TIMER_MS_MAX,
+    "replica.lag.time.max.ms": Number.MAX_SAFE_INTEGER,
+    "replica.fetch.backoff.ms": 10,
+    "replica.fetch.wait.max.ms": 100,
+  };
+}
+
+const FIXED = /^((advertised\.)?listeners|(metadata\.)?log\.dirs?|(node|broker)\.id|process\.roles)$/;
+
+export interface NodesOptions {
+  readonly machine: Machine & { readonly clock: LeapingClock };
+  readonly apis: readonly ServedApi[];
+  readonly syncs: SlowSyncs;
+  readonly properties: ConfigValues;
+}
+
+/** One broker alone, or several with a controller, in this process and in a temporary folder. */
+export class TestNodes {
+  /** In the order of their ids. */
+  readonly brokers: Broker[] = [];
+  readonly #options: NodesOptions;
+  /** Undone from the last to the first. */
+  readonly #stops = new AsyncDisposableStack();
+
+  constructor(options: NodesOptions) {
+    this.#options = options;
+  }
+
+  /** Call `stop` also when this rejects. */
+  async start(count: number, port: number): Promise<void> {
+    const fixed = Object.keys(this.#options.properties).find((name) => FIXED.test(name));
+    if (fixed !== undefined) throw new UsageError(`${fixed}: a test broker sets it by itself: leave it out`);
+    if (count === 1) {
+      const held = this.#hold(port);
+      const parts = this.#partsOf(1, { listeners: `PLAINTEXT://${HOST}:${held.port}` });
+      return this.#serve(await Store.open(parts), held);
+    }
+    const ports = Array.from({ length: count }, (_, at) => this.#hold(at === 0 ? port : 0));
+    const ofController = this.#hold(0);
+    const shared = {
+      ...clusterDefaults(count),
+      "controller.listener.names": "CONTROLLER",
+      "controller.quorum.voters": `${CONTROLLER_ID}@${HOST}:${ofController.port}`,
+    };
+    const clusterId = this.#startController(ofController, shared);
+    const ready: Promise<void>[] = [];
+    for (const [at, held] of ports.entries()) {
+      const listeners = `PLAINTEXT://${HOST}:${held.port}`;
+      const parts = this.#partsOf(at + 1, { ...shared, "process.roles": "broker", listeners });
+      formatDirectory({ ...parts, clusterId });
+      const cancelled = new Promise<never>(() => {});
+      const { member, store } = await joinCluster({ ...parts, hostName: HOST, cancelled });
+      this.#serve(store, held);
+      this.#stops.defer(() => member.stop());
+      ready.push(member.ready());
+    }
+    await Promise.all(ready);
+  }
+
+  stop(): Promise<void> {
+    return this.#stops.disposeAsync();
+  }
+
+  /** On the real clock: after a leap it would take all brokers for dead. Returns the cluster's id. */
+  #startController(held: Listener, shared: ConfigValues): string {
+    const listeners = `CONTROLLER://${HOST}:${held.port}`;
+    const parts = this.#partsOf(CONTROLLER_ID, { ...shared, "process.roles": "controller", listeners });
+    formatDirectory({ ...parts, clusterId: null });
+    held.stop();
+    const controller = startController({ ...parts, clock: new SystemClock(), net: newNet() });
+    this.#stops.defer(async () => void await controller.stop());
+    return controller.clusterId;
+  }
+
+  #serve(store: Store, held: Listener): void {
+    this.#stops.defer(() => store.close());
+    const { apis, machine } = this.#options;
+    held.stop();
+    const broker = Broker.start(store, { ...machine, apis, net: newNet() });
+    this.#stops.defer(() => {
+      const stopped = broker.stop();
+      machine.clock.leap(STOP_ANSWERS_MS_MAX); // a client that was left open must not hold up the test
+      return stopped;
+    });
+    this.brokers.push(broker);
+  }
+
+  #partsOf(nodeId: number, own: ConfigValues) {
+    const { machine, properties, syncs } = this.#options;
+    const dir = this.#stops.use(scratchDirectory()).path;
+    const config = configOf({ dir }, { ...DEFAULTS, ...own, ...properties, "node.id": nodeId });
+    const disk = scratchDisk((path) => syncs.sync(path));
+    return { ...machine, nodeId, dir, config, disk, dialer: SYSTEM_DIALER };
+  }
+
+  /** A node has to know its port before it listens. Meanwhile no other test may take it. */
+  #hold(port: number): Listener {
+    try {
+      const held = newNet().listen({ host: HOST, port, buffers: SYSTEM_BUFFERS, accept: () => null });
+      this.#stops.defer(() => held.stop());
+      return held;
+    } catch (error) {
+      if (!(error instanceof NetError)) throw error;
+      throw new UsageError(`port ${port} cannot be had (${error.code}): leave it out`, { cause: error });
+    }
+  }
+}
+
+function newNet(): SystemNet {
+  return new SystemNet(systemDisk({ readOnly: true }).native);
+}

@@ -1,0 +1,222 @@
+import type * as Crypto from "node:crypto";
+import type * as Tls from "node:tls";
+import { expiryOf } from "../../core/model/certificate.ts";
+import type { CertificateExpiry } from "../../core/model/certificate.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { TlsSettings, TlsStore } from "../../core/config/tls_settings.ts";
+import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "../crypto/tls_stores.ts";
+import type { OwnKey } from "../crypto/tls_stores.ts";
+
+/** Keys, certificates and rules of one side, for Bun's `tls` option, whose types do not know it. */
+export type TlsContext = { readonly secureContext: unknown } | Bun.TLSOptions;
+
+export interface TlsIdentityOptions {
+  /** False for a listener that asks for no certificates. */
+  readonly checksPeers?: boolean;
+  /** Its stores stand in for those of the settings that cannot be loaded at first. */
+  readonly fallback?: TlsSettings;
+}
+
+/** The certificates that vouch for peers; "system": the well-known CAs. */
+type Trust = readonly string[] | "system" | "nobody";
+
+interface Loaded {
+  readonly own: OwnKey | null;
+  readonly trust: Trust;
+  readonly context: TlsContext;
+  /** Why a store of the settings is not the one in use. */
+  readonly problem: string | null;
+}
+
+/** The shortest time between two reads of the files. */
+const LOOK_MS_MIN = 1_000;
+
+/**
+ * TlsIdentity: the TLS context for new connections, rebuilt when the settings or their files change.
+ *
+ * The key store and the trust store are loaded independently: while one is unusable, its last good content
+ * stays in use and the other one still takes effect.
+ *
+ * Owner: a listener, or whoever connects. Errors: the constructor throws UsageError with one line that holds
+ * no secret. Later ones go to `onChanged`.
+ */
+export class TlsIdentity {
+  /** Called after each change of the settings or files; null: all of it is in use. */
+  onChanged: (problem: string | null) => void = () => {};
+  #settings: TlsSettings;
+  #checksPeers: boolean;
+  #loaded: Loaded;
+  #fingerprint: string;
+  #lookedAt = performance.now();
+  #certificate: Crypto.X509Certificate | null = null;
+
+  constructor(settings: TlsSettings, { checksPeers = true, fallback }: TlsIdentityOptions = {}) {
+    this.#settings = settings;
+    this.#checksPeers = checksPeers;
+    this.#fingerprint = fingerprintOf(settings, checksPeers);
+    this.#loaded = load(settings, checksPeers, {
+      own: (error) => {
+        if (fallback === undefined) throw error;
+        return ownKeyFor(fallback);
+      },
+      trust: (error) => {
+        if (fallback === undefined) throw error;
+        return fallback.truststore === null ? "nobody" : trustFor(fallback);
+      },
+    });
+  }
+
+  get context(): TlsContext {
+    return this.#current.context;
+  }
+
+  /** True: no certificate of a peer may be accepted, whatever TLS says of it. */
+  get trustsNobody(): boolean {
+    return this.#loaded.trust === "nobody";
+  }
+
+  get problem(): string | null {
+    return this.#current.problem;
+  }
+
+  /** Of the certificate that peers are shown. */
+  get expiry(): CertificateExpiry | null {
+    const { own } = this.#current;
+    return own === null ? null : expiryOf(own.chain[0]!);
+  }
+
+  /** The DNS names in the certificate. */
+  get hostNames(): string[] {
+    return Array.from(this.#parsed?.subjectAltName?.matchAll(/DNS:([^,]+)/g) ?? [], (match) => match[1]!);
+  }
+
+  /** Whether a peer that verifies host names accepts the certificate for this name or address. */
+  isValidFor(host: string): boolean {
+    const certificate = this.#parsed;
+    if (certificate === null || !/^[\w:][\w.:-]*$/.test(host)) return false;
+    try {
+      return certificate.checkIP(host) !== undefined;
+    } catch {
+      return certificate.checkHost(host) !== undefined; // it is no IP address
+    }
+  }
+
+  /** Takes effect at once. */
+  use(settings: TlsSettings, checksPeers = true): void {
+    this.#settings = settings;
+    this.#checksPeers = checksPeers;
+    this.#look();
+  }
+
+  get #parsed(): Crypto.X509Certificate | null {
+    const { own } = this.#loaded;
+    const { X509Certificate } = require("node:crypto") as typeof Crypto;
+    return (this.#certificate ??= own && new X509Certificate(own.chain[0]!));
+  }
+
+  get #current(): Loaded {
+    if (performance.now() - this.#lookedAt >= LOOK_MS_MIN) this.#look();
+    return this.#loaded;
+  }
+
+  #look(): void {
+    this.#lookedAt = performance.now();
+    const fingerprint = fingerprintOf(this.#settings, this.#checksPeers);
+    if (fingerprint === this.#fingerprint) return;
+    this.#fingerprint = fingerprint;
+    const before = this.#loaded;
+    const trust = before.trust === "system" ? "nobody" : before.trust;
+    try {
+      this.#loaded = load(this.#settings, this.#checksPeers, { own: () => before.own, trust: () => trust });
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      // The old context may have been built not to check peers.
+      this.#loaded = { ...before, trust: "nobody", problem: error.message };
+    }
+    this.#certificate = null;
+    this.onChanged(this.#loaded.problem);
+  }
+}
+
+/** By content: a file's times and size do not show a change of permissions, or of a folder above it. */
+function fingerprintOf(settings: TlsSettings, checksPeers: boolean): string {
+  const contentOf = (store: TlsStore | null) => {
+    try {
+      return store === null ? "" : Bun.hash(readStore(store, "ssl.keystore") ?? "").toString();
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      return error.message;
+    }
+  };
+  const contents = [contentOf(settings.keystore), contentOf(settings.truststore)];
+  return JSON.stringify([settings, checksPeers, contents]);
+}
+
+/** What is used in the place of a store that cannot be loaded. Each may throw. */
+interface Substitutes {
+  own(error: UsageError): OwnKey | null;
+  trust(error: UsageError): Trust;
+}
+
+function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitutes): Loaded {
+  const problems: string[] = [];
+  const attempt = <Result>(first: () => Result, otherwise: (error: UsageError) => Result): Result => {
+    try {
+      return first();
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      problems.push(error.message);
+      return otherwise(error);
+    }
+  };
+  const trust = attempt(() => trustFor(settings), (error) => substitutes.trust(error));
+  const make = checksPeers ? makeContext : makeShowingContext;
+  const withKey = (own: OwnKey | null) => ({ own, context: make(settings, own, trust) });
+  const made = attempt(() => withKey(ownKeyFor(settings)), (error) => withKey(substitutes.own(error)));
+  return { ...made, trust, problem: problems.length === 0 ? null : problems.join("; ") };
+}
+
+function ownKeyFor({ keyPassword, keystore }: TlsSettings): OwnKey | null {
+  return keystore === null ? null : ownKeyOf(keystore, readStore(keystore, "ssl.keystore"), keyPassword);
+}
+
+function trustFor({ truststore }: TlsSettings): Trust {
+  if (truststore === null) return "system";
+  return trustedCertificatesOf(truststore, readStore(truststore, "ssl.truststore"));
+}
+
+/**
+ * For a listener that only shows its certificate. Bun takes PEM as it is, and node:tls, which is most of
+ * what TLS adds to a start, is not loaded (bench/security.ts).
+ */
+function makeShowingContext(settings: TlsSettings, own: OwnKey | null, trust: Trust): TlsContext {
+  const isUsual = settings.ciphers.length === 0 && settings.versions.join() === "TLSv1.2,TLSv1.3";
+  if (!isUsual || own === null || own.passphrase !== undefined) return makeContext(settings, own, trust);
+  const cert = own.chain.join("\n");
+  // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
+  const tls = { key: own.key, cert, ca: cert };
+  try {
+    // Bun has no other way to try a key.
+    Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);
+    return tls;
+  } catch {
+    return makeContext(settings, own, trust); // which says what is wrong
+  }
+}
+
+function makeContext({ ciphers, versions }: TlsSettings, own: OwnKey | null, trust: Trust): TlsContext {
+  const { createSecureContext } = require("node:tls") as typeof Tls;
+  try {
+    const { context } = createSecureContext({
+      ...(own !== null && { key: own.key, cert: own.chain.join("\n"), passphrase: own.passphrase }),
+      // As in Java, every entry of a trust store is an anchor: also an issuing CA, or a peer's certificate.
+      ...(typeof trust !== "string" && { ca: [...trust], allowPartialTrustChain: true }),
+      minVersion: versions[0]!,
+      maxVersion: versions.at(-1)!,
+      ...(ciphers.length > 0 && { ciphers: ciphers.join(":") }),
+    });
+    return { secureContext: context };
+  } catch (error) {
+    throw new UsageError(`${own?.source ?? "ssl.truststore"}: ${tlsReason(error)}`, { cause: error });
+  }
+}

@@ -1,0 +1,83 @@
+import type * as Crypto from "node:crypto";
+import { pemBlock } from "../../core/model/certificate.ts";
+import { contentOf, elementAt, identifierOf, numberOf, partsOf } from "../../core/model/der.ts";
+import type { Element } from "../../core/model/der.ts";
+import { isJks, trustedOfJks } from "./jks.ts";
+
+/**
+ * The certificates that a trust store of Java holds, in PEM: JKS, or PKCS12 as every Java since 2021 and
+ * OpenSSL 3 write it. The checksums, which need the password, are not looked at: who can change the file can
+ * change its settings, too. Throws RangeError for anything else, and for a wrong password.
+ */
+export function trustedOf(store: Buffer, password: string): string[] {
+  const certificates = isJks(store) ? trustedOfJks(store) : certificatesOfPkcs12(store, password);
+  return certificates.map((der) => pemBlock("CERTIFICATE", Buffer.from(der).toString("base64")));
+}
+
+const DATA = "1.2.840.113549.1.7.1";
+const ENCRYPTED_DATA = "1.2.840.113549.1.7.6";
+const CERTIFICATE_BAG = "1.2.840.113549.1.12.10.1.3";
+const PBES2 = "1.2.840.113549.1.5.13";
+const PBKDF2 = "1.2.840.113549.1.5.12";
+const HASHES: Readonly<Record<string, string>> = {
+  "1.2.840.113549.2.7": "sha1",
+  "1.2.840.113549.2.9": "sha256",
+  "1.2.840.113549.2.10": "sha384",
+  "1.2.840.113549.2.11": "sha512",
+};
+const CIPHERS: Readonly<Record<string, readonly [name: string, keyBytes: number]>> = {
+  "2.16.840.1.101.3.4.1.2": ["aes-128-cbc", 16],
+  "2.16.840.1.101.3.4.1.22": ["aes-192-cbc", 24],
+  "2.16.840.1.101.3.4.1.42": ["aes-256-cbc", 32],
+};
+const ITERATIONS_MAX = 10_000_000;
+
+/** RFC 7292: safes in a safe, plain or encrypted, and in them bags of which some hold certificates. */
+function certificatesOfPkcs12(store: Uint8Array, password: string): Uint8Array[] {
+  const [, outer] = partsOf(elementAt(store, 0));
+  const [, wrapped] = partsOf(outer);
+  const safes = partsOf(elementAt(contentOf(partsOf(wrapped)[0]), 0));
+  return safes.flatMap((safe) => {
+    const [type, content] = partsOf(safe);
+    const [inner] = partsOf(content);
+    const kind = identifierOf(type);
+    if (kind === DATA) return certificatesOfBags(contentOf(inner));
+    if (kind !== ENCRYPTED_DATA) throw new RangeError("a safe of an unknown kind");
+    return certificatesOfBags(decrypted(partsOf(inner)[1], password));
+  });
+}
+
+function certificatesOfBags(bags: Uint8Array): Uint8Array[] {
+  return partsOf(elementAt(bags, 0)).flatMap((bag) => {
+    const [type, value] = partsOf(bag);
+    if (identifierOf(type) !== CERTIFICATE_BAG) return [];
+    const [, certificate] = partsOf(partsOf(value)[0]);
+    return [contentOf(partsOf(certificate)[0])];
+  });
+}
+
+function decrypted(encrypted: Element | undefined, password: string): Uint8Array {
+  const [, algorithm, content] = partsOf(encrypted);
+  const [scheme, parameters] = partsOf(algorithm);
+  if (identifierOf(scheme) !== PBES2) throw new RangeError("encrypted in an old way");
+  const [derivation, encryption] = partsOf(parameters);
+  const [derivedBy, derivedFrom] = partsOf(derivation);
+  const [salt, iterations, ...others] = partsOf(derivedFrom);
+  const [cipher, vector] = partsOf(encryption);
+  const hashed = others.find((other) => other.tag === 0x30);
+  const hash = hashed === undefined ? "sha1" : HASHES[identifierOf(partsOf(hashed)[0])];
+  const [name, keyBytes] = CIPHERS[identifierOf(cipher)] ?? [];
+  const count = numberOf(iterations);
+  const isKnown = identifierOf(derivedBy) === PBKDF2 && count <= ITERATIONS_MAX;
+  if (!isKnown || hash === undefined || name === undefined) {
+    throw new RangeError("encrypted in an unknown way");
+  }
+  const { createDecipheriv, pbkdf2Sync } = require("node:crypto") as typeof Crypto;
+  const key = pbkdf2Sync(password, contentOf(salt), count, keyBytes!, hash);
+  const decipher = createDecipheriv(name, key, contentOf(vector));
+  try {
+    return Buffer.concat([decipher.update(contentOf(content)), decipher.final()]);
+  } catch (error) {
+    throw new RangeError("the password does not fit, or none is given", { cause: error });
+  }
+}

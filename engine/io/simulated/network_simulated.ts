@@ -1,0 +1,572 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Clock } from "../clock.ts";
+import type { DiskFile } from "../disk.ts";
+import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "../net.ts";
+import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../net.ts";
+import type { Random } from "../random.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../bun/tcp.ts";
+import type { SimulatedTime } from "./time_simulated.ts";
+
+export interface NetworkSettings {
+  /** How long bytes are on their way, at least and at most. */
+  readonly latencyMsMin: number;
+  readonly latencyMsMax: number;
+  /** What a socket takes before it arrives. */
+  readonly capacityBytes: number;
+  /** One message in so many comes in two pieces; 0: none. */
+  readonly splitOneIn: number;
+}
+
+export const CALM_NETWORK: NetworkSettings = {
+  latencyMsMin: 0.2,
+  latencyMsMax: 0.6,
+  capacityBytes: 256 * 1024,
+  splitOneIn: 8,
+};
+
+/** How long a system tries to reach a host that says nothing. */
+const CONNECT_MS_MAX = 60_000;
+
+type Item = Uint8Array | "end" | "reset";
+
+type Timers = Pick<Clock, "after">;
+
+/** What is wrong with one host. */
+interface HostState {
+  isOff: boolean;
+  frozenUntilMs: number;
+  refusesUntilMs: number;
+  dropsSynsUntilMs: number;
+  /** Whom it does not reach. */
+  readonly cuts: Set<HostState>;
+}
+
+function isCut(from: HostState, to: HostState): boolean {
+  return from.isOff || to.isOff || from.cuts.has(to);
+}
+
+/**
+ * SimulatedNetwork: hosts, and what lies between them. Streams keep their order, different ones do not.
+ *
+ *   host a -- lane --> host b      each direction of a connection is a lane
+ *
+ * What goes wrong:
+ *  - `cut(a, b)`: nothing gets from a to b, while b may still reach a. As under TCP nothing is lost by
+ *    that: when it is mended all of it arrives, later, unless the connection was given up
+ *  - `resetConnections`: both ends hear of it, each in its time, and what was on its way is lost
+ *  - `kill(host)`: its system says goodbye for the process, and refuses who comes after
+ *  - `powerOff(host)`: nobody says anything; when it is back, it knows nothing of old connections
+ *  - `freeze(host)`: its system takes connections, and its process reads nothing
+ *  - `refuse(host)`: a firewall turns new connections away, as if nobody listened
+ *  - `dropSyns(host)`: new connections get no answer, while old ones go on
+ *  - `holdConnections`: old connections go silent, as when a NAT has lost them, while new ones work
+ */
+export class SimulatedNetwork {
+  readonly time: SimulatedTime;
+  readonly random: Random;
+  settings: NetworkSettings;
+  readonly #listeners = new Map<string, { readonly options: ListenOptions; readonly host: string }>();
+  readonly #hosts = new Map<string, HostState>();
+  readonly #connections = new Set<Connection>();
+  #nextPort = 40_000;
+  /** What hosts have sent each other, however it arrived. */
+  messages = 0;
+  /** How much longer these bytes of a client are on their way, and with them all behind them. */
+  delayOf: ((from: string, bytes: Uint8Array) => number) | null = null;
+  /** What a client has sent still arrives after it has reset the connection, as through a proxy. */
+  deliversAbandoned = false;
+  /** May change these bytes of a server, just before its client gets them. */
+  onAnswer: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
+
+  constructor(time: SimulatedTime, random: Random, settings = CALM_NETWORK) {
+    this.time = time;
+    this.random = random;
+    this.settings = settings;
+  }
+
+  /** The network as a process on this host sees it. Its tries to connect end with its `timers`. */
+  host(name: string, timers: Timers = this.time): Net & Dialer {
+    return {
+      connectionsMax: Infinity,
+      resolve: (host) => Promise.resolve([host]),
+      listen: (options) => this.#listen(name, options),
+      connect: (host, port, events) => this.#connect({ client: name, server: host, port, events }, timers),
+    };
+  }
+
+  stateOf(host: string): HostState {
+    let state = this.#hosts.get(host);
+    if (state !== undefined) return state;
+    state = { isOff: false, frozenUntilMs: 0, refusesUntilMs: 0, dropsSynsUntilMs: 0, cuts: new Set() };
+    this.#hosts.set(host, state);
+    return state;
+  }
+
+  isCut(from: string, to: string): boolean {
+    return isCut(this.stateOf(from), this.stateOf(to));
+  }
+
+  cut(from: string, to: string): void {
+    this.stateOf(from).cuts.add(this.stateOf(to));
+  }
+
+  mend(from: string, to: string): void {
+    this.stateOf(from).cuts.delete(this.stateOf(to));
+    this.#goOn();
+  }
+
+  mendAll(): void {
+    for (const { cuts } of this.#hosts.values()) cuts.clear();
+    this.#goOn();
+  }
+
+  freeze(host: string, ms: number): void {
+    this.stateOf(host).frozenUntilMs = this.time.nowMs + ms;
+    this.time.after(ms, () => this.#goOn());
+  }
+
+  refuse(host: string, ms: number): void {
+    this.stateOf(host).refusesUntilMs = this.time.nowMs + ms;
+  }
+
+  dropSyns(host: string, ms: number): void {
+    this.stateOf(host).dropsSynsUntilMs = this.time.nowMs + ms;
+  }
+
+  /** What these two hosts send on their present connections arrives after `ms`. */
+  holdConnections(one: string, other: string, ms: number): void {
+    for (const connection of this.#connections) if (connection.isBetween(one, other)) connection.hold(ms);
+  }
+
+  /** Of these two hosts. */
+  resetConnections(one: string, other: string): void {
+    for (const connection of [...this.#connections]) {
+      if (connection.isBetween(one, other)) connection.reset();
+    }
+  }
+
+  kill(host: string): void {
+    this.#forgetListeners(host);
+    for (const connection of [...this.#connections]) connection.leave(host);
+  }
+
+  powerOff(host: string): void {
+    this.#forgetListeners(host);
+    this.stateOf(host).isOff = true;
+    for (const connection of [...this.#connections]) connection.forget(host);
+  }
+
+  powerOn(host: string): void {
+    this.stateOf(host).isOff = false;
+    this.#goOn();
+  }
+
+  latencyMs(): number {
+    const { latencyMsMax, latencyMsMin } = this.settings;
+    const steps = 1000;
+    return latencyMsMin + (latencyMsMax - latencyMsMin) * this.random.below(steps) / steps;
+  }
+
+  closed(connection: Connection): void {
+    this.#connections.delete(connection);
+  }
+
+  #forgetListeners(host: string): void {
+    for (const [address, listener] of this.#listeners) {
+      if (listener.host === host) this.#listeners.delete(address);
+    }
+  }
+
+  #goOn(): void {
+    for (const connection of this.#connections) connection.goOn();
+  }
+
+  #listen(host: string, options: ListenOptions): Listener {
+    const port = options.port === 0 ? this.#nextPort++ : options.port;
+    const address = `${host}:${port}`;
+    if (this.#listeners.has(address)) throw new NetError("EADDRINUSE", `${address} is in use`);
+    const listener = { options, host };
+    this.#listeners.set(address, listener);
+    const stop = () => {
+      if (this.#listeners.get(address) === listener) this.#listeners.delete(address);
+    };
+    return { host: options.host, port, stop };
+  }
+
+  #connect(ends: Omit<Ends, "clientPort">, timers: Timers): Promise<TcpStream> {
+    const { client: from, events, port, server: to } = ends;
+    const { promise, reject, resolve } = Promise.withResolvers<TcpStream>();
+    const untilMs = this.time.nowMs + CONNECT_MS_MAX;
+    const arrive = (): void => {
+      if (this.time.nowMs >= untilMs) {
+        return reject(new NetError("ETIMEDOUT", `${to}:${port} does not answer`));
+      }
+      // A first packet that was lost is sent again after a second.
+      const isDropped = this.time.nowMs < this.stateOf(to).dropsSynsUntilMs;
+      if (isDropped || this.isCut(from, to) || this.isCut(to, from)) return void timers.after(1000, arrive);
+      const connection = this.#accept(from, to, port, events);
+      if (connection === null) reject(new NetError("ECONNREFUSED", `nobody listens on ${to}:${port}`));
+      else resolve(connection);
+    };
+    timers.after(this.latencyMs(), arrive);
+    return promise;
+  }
+
+  #accept(from: string, to: string, port: number, events: TcpEvents): TcpStream | null {
+    const listener = this.#listeners.get(`${to}:${port}`);
+    if (listener === undefined || this.time.nowMs < this.stateOf(to).refusesUntilMs) return null;
+    const ends = { client: from, server: to, port, clientPort: this.#nextPort++, events };
+    const connection = new Connection(this, ends);
+    this.#connections.add(connection);
+    connection.socket.handler = listener.options.accept(connection.socket);
+    if (connection.socket.handler === null) connection.socket.close();
+    return connection.stream;
+  }
+}
+
+interface Ends {
+  readonly client: string;
+  readonly server: string;
+  readonly port: number;
+  readonly clientPort: number;
+  readonly events: TcpEvents;
+}
+
+/** One direction of a connection. */
+class Lane {
+  readonly #network: SimulatedNetwork;
+  readonly #from: HostState;
+  readonly #to: HostState;
+  readonly #deliver: (item: Item) => void;
+  readonly #queue: Item[] = [];
+  #lastMs = 0;
+  /** Arrivals that a cut has stopped. */
+  #stopped = 0;
+  #isOver = false;
+  pendingBytes = 0;
+
+  constructor(network: SimulatedNetwork, from: string, to: string, deliver: (item: Item) => void) {
+    this.#network = network;
+    this.#from = network.stateOf(from);
+    this.#to = network.stateOf(to);
+    this.#deliver = deliver;
+  }
+
+  send(item: Item): void {
+    if (this.#isOver) return;
+    this.#network.messages++;
+    const { random, settings: { splitOneIn } } = this.#network;
+    const mayBeSplit = item instanceof Uint8Array && item.length > 1 && splitOneIn > 0;
+    if (mayBeSplit && random.below(splitOneIn) === 0) {
+      const at = 1 + random.below(item.length - 1);
+      this.#put(item.subarray(0, at));
+      this.#put(item.subarray(at));
+    } else this.#put(item);
+  }
+
+  /** What is sent from now on arrives no sooner. */
+  delay(ms: number): void {
+    this.#lastMs = Math.max(this.#lastMs, this.#network.time.nowMs + ms);
+  }
+
+  /** Nothing of it arrives any more. */
+  end(): void {
+    this.#isOver = true;
+    this.#queue.length = 0;
+    this.pendingBytes = 0;
+  }
+
+  /** Discards what has not arrived; the peer gets a reset in its place. */
+  abort(): void {
+    if (!this.#network.deliversAbandoned) {
+      this.#queue.fill("reset");
+      this.pendingBytes = 0;
+    }
+    this.send("reset");
+  }
+
+  goOn(): void {
+    const stopped = this.#stopped;
+    this.#stopped = 0;
+    for (let count = 0; count < stopped; count++) this.#plan();
+  }
+
+  #put(item: Item): void {
+    this.#queue.push(item);
+    if (item instanceof Uint8Array) this.pendingBytes += item.length;
+    this.#plan();
+  }
+
+  #plan(): void {
+    const { time } = this.#network;
+    // One at a time: two arrivals of one moment could be told in the wrong order.
+    this.#lastMs = Math.max(this.#lastMs, time.nowMs + this.#network.latencyMs());
+    time.after(this.#lastMs - time.nowMs, () => this.#arrive());
+  }
+
+  #arrive(): void {
+    if (this.#isOver) return;
+    if (isCut(this.#from, this.#to) || this.#network.time.nowMs < this.#to.frozenUntilMs) {
+      this.#stopped++;
+      return;
+    }
+    const item = this.#queue.shift()!;
+    if (item instanceof Uint8Array) this.pendingBytes -= item.length;
+    this.#deliver(item);
+  }
+}
+
+/** Both ends of a connection. */
+class Connection {
+  readonly socket: SimulatedServerSocket;
+  readonly stream: SimulatedStream;
+  readonly #network: SimulatedNetwork;
+  readonly #ends: Ends;
+  readonly #up: Lane;
+  readonly #down: Lane;
+
+  constructor(network: SimulatedNetwork, ends: Ends) {
+    this.#network = network;
+    this.#ends = ends;
+    const { client, events, server } = ends;
+    this.#up = new Lane(network, client, server, (item) => {
+      if (this.socket.isForgotten) this.#answerReset(this.#down, item);
+      else this.socket.received(item);
+    });
+    this.#down = new Lane(network, server, client, (item) => {
+      if (item instanceof Uint8Array) network.onAnswer?.(client, ends.port, item);
+      if (this.stream.isForgotten) this.#answerReset(this.#up, item);
+      else this.stream.received(item);
+      this.socket.hasRoom();
+    });
+    this.socket = new SimulatedServerSocket(this, this.#down, network.settings.capacityBytes, ends);
+    this.stream = new SimulatedStream(this, this.#up, events);
+  }
+
+  request(bytes: Uint8Array): void {
+    this.#up.delay(this.#network.delayOf?.(this.#ends.client, bytes) ?? 0);
+    this.#up.send(bytes);
+  }
+
+  hold(ms: number): void {
+    this.#up.delay(ms);
+    this.#down.delay(ms);
+  }
+
+  isBetween(one: string, other: string): boolean {
+    const { client, server } = this.#ends;
+    return client === one && server === other || client === other && server === one;
+  }
+
+  goOn(): void {
+    this.#up.goOn();
+    this.#down.goOn();
+  }
+
+  reset(): void {
+    this.#up.end();
+    this.#down.end();
+    const { time } = this.#network;
+    time.after(this.#network.latencyMs(), () => this.socket.lost());
+    time.after(this.#network.latencyMs(), () => this.stream.lost("ECONNRESET"));
+    this.over();
+  }
+
+  /** The process at this end is dead; its system tells the other one. */
+  leave(host: string): void {
+    this.forget(host);
+    if (this.#ends.client === host) this.#up.send("reset");
+    else if (this.#ends.server === host) this.#down.send("reset");
+  }
+
+  /** The machine at this end is dead: it says so when it is asked again, after it came back. */
+  forget(host: string): void {
+    if (this.#ends.client === host) this.stream.forget();
+    if (this.#ends.server === host) this.socket.forget();
+    this.over();
+  }
+
+  over(): void {
+    if (!this.socket.isOpen && !this.stream.isOpen) this.#network.closed(this);
+  }
+
+  #answerReset(lane: Lane, item: Item): void {
+    if (item !== "reset") lane.send("reset");
+  }
+}
+
+/** The end that connected. */
+class SimulatedStream implements TcpStream {
+  readonly #connection: Connection;
+  readonly #lane: Lane;
+  readonly #events: TcpEvents;
+  isOpen = true;
+  /** Its process is dead: nobody hears of anything. */
+  isForgotten = false;
+
+  constructor(connection: Connection, lane: Lane, events: TcpEvents) {
+    this.#connection = connection;
+    this.#lane = lane;
+    this.#events = events;
+  }
+
+  get pendingBytes(): number {
+    return 0; // its system has room for all
+  }
+
+  drained(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.isOpen && bytes.length > 0) this.#connection.request(bytes.slice());
+  }
+
+  close(): void {
+    if (!this.isOpen) return;
+    this.#lane.send("end");
+    this.#ended(null);
+  }
+
+  reset(): void {
+    if (!this.isOpen) return;
+    this.#lane.abort();
+    this.#ended(null);
+  }
+
+  received(item: Item): void {
+    if (!this.isOpen) return;
+    if (item instanceof Uint8Array) this.#events.onData(item);
+    else if (item === "end") this.close();
+    else this.lost("ECONNRESET");
+  }
+
+  lost(code: string): void {
+    if (this.isOpen) this.#ended(new NetError(code, "the connection was lost"));
+  }
+
+  forget(): void {
+    this.isOpen = false;
+    this.isForgotten = true;
+  }
+
+  #ended(error: Error | null): void {
+    this.isOpen = false;
+    this.#connection.over();
+    this.#events.onEnd(error);
+  }
+}
+
+/** The end that was connected to. */
+class SimulatedServerSocket implements Socket {
+  readonly localAddress: string;
+  readonly localPort: number;
+  readonly remoteAddress: string;
+  readonly remotePort: number;
+  readonly besideBytes = 0;
+  handler: SocketHandler | null = null;
+  readonly #connection: Connection;
+  readonly #lane: Lane;
+  readonly #capacityBytes: number;
+  readonly #received: Item[] = [];
+  isOpen = true;
+  /** Its process is dead: nobody hears of anything. */
+  isForgotten = false;
+  #isPaused = false;
+  #isFull = false;
+  #hasEnded = false;
+  #hasPeerEnded = false;
+
+  constructor(connection: Connection, lane: Lane, capacityBytes: number, ends: Ends) {
+    this.#connection = connection;
+    this.#lane = lane;
+    this.#capacityBytes = capacityBytes;
+    this.localAddress = ends.server;
+    this.localPort = ends.port;
+    this.remoteAddress = ends.client;
+    this.remotePort = ends.clientPort;
+  }
+
+  write(bytes: Uint8Array, start: number, end: number): number {
+    if (!this.isOpen || this.#hasEnded) return SOCKET_CLOSED;
+    assert(!this.#isFull, "a write before the socket had room again");
+    const taken = Math.max(0, Math.min(end - start, this.#capacityBytes - this.#lane.pendingBytes));
+    if (taken > 0) this.#lane.send(bytes.slice(start, start + taken));
+    this.#isFull = taken < end - start;
+    return taken;
+  }
+
+  sendFile(head: Uint8Array, headBytes: number, file: DiskFile, position: number, length: number): number {
+    const bytes = new Uint8Array(headBytes + length);
+    bytes.set(head.subarray(0, headBytes));
+    if (file.read(bytes, headBytes, length, position) < length) return FILE_TOO_SHORT;
+    return this.write(bytes, 0, bytes.length);
+  }
+
+  sendFileBeside(): null {
+    return null;
+  }
+
+  giveBack(): void {}
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#deliver();
+  }
+
+  end(): void {
+    if (!this.isOpen || this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#lane.send("end");
+    if (this.#hasPeerEnded) this.lost();
+  }
+
+  close(): void {
+    if (!this.isOpen) return;
+    if (!this.#hasEnded) this.#lane.send("end");
+    this.lost();
+  }
+
+  received(item: Item): void {
+    if (!this.isOpen) return;
+    if (item === "reset") return this.lost();
+    this.#received.push(item);
+    this.#deliver();
+  }
+
+  hasRoom(): void {
+    if (!this.#isFull || !this.isOpen) return;
+    this.#isFull = false;
+    this.handler?.onWritable();
+  }
+
+  lost(): void {
+    if (!this.isOpen) return;
+    this.isOpen = false;
+    this.#connection.over();
+    this.handler?.onClose();
+  }
+
+  forget(): void {
+    this.isOpen = false;
+    this.isForgotten = true;
+  }
+
+  #deliver(): void {
+    while (this.isOpen && !this.#isPaused && this.#received.length > 0) {
+      const item = this.#received.shift()!;
+      if (item instanceof Uint8Array) this.handler?.onData(item);
+      else this.#peerEnded();
+    }
+  }
+
+  #peerEnded(): void {
+    this.#hasPeerEnded = true;
+    if (this.#hasEnded) this.lost();
+    else this.handler?.onEnd();
+  }
+}

@@ -1,0 +1,445 @@
+import * as fs from "node:fs";
+import { dirname, join } from "node:path";
+import { EAGAIN, ENOSYS, errnoName } from "../../../native/errno.ts";
+import type { Native } from "../../../native/native.ts";
+import type { DiskFault } from "../../core/model/errors.ts";
+import { pause } from "../clock.ts";
+import { Durations } from "../../core/base/durations.ts";
+import type { Cancel } from "../clock.ts";
+import { NodeDirectReader } from "./direct_reader.ts";
+import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock } from "../disk.ts";
+import { WriteNumbers } from "./disk_descriptors.ts";
+import type { DescriptorPool } from "./disk_descriptors.ts";
+import { FaultLatch, SYNC_STAGE, codeOf } from "../disk_fault.ts";
+import { NodeDiskFile, Scratch, syncLater, unlinkIfThere, writeWhole } from "./disk_node_file.ts";
+import type { FileContext } from "./disk_node_file.ts";
+import { PendingSyncs } from "../pending_syncs.ts";
+
+export interface NodeDiskOptions {
+  readonly native: Native;
+  /** The pool of the process. */
+  readonly descriptors: DescriptorPool;
+  /** Opens nothing for writing; what would change anything throws EROFS. */
+  readonly readOnly: boolean;
+}
+
+/** The disk of this machine: data through the native shim, names through node:fs. See Disk. */
+export class NodeDisk implements Disk {
+  readonly native: Native;
+  readonly #descriptors: DescriptorPool;
+  readonly #readOnly: boolean;
+  readonly #latch: FaultLatch;
+  readonly syncTimes = new Durations();
+  readonly pendingSyncs = new PendingSyncs();
+  readonly #fileContext: FileContext;
+  #lock: NodeDiskLock | null = null;
+  /** Syncs of the file system that run. */
+  readonly #fileSystemSyncs = new Set<Promise<void>>();
+  #hasLostPages = false;
+  /** A directory in it is a link, perhaps into another file system: no sync of ours covers that. */
+  #mayBeSpread = false;
+
+  constructor(options: NodeDiskOptions) {
+    this.native = options.native;
+    this.#descriptors = options.descriptors;
+    this.#readOnly = options.readOnly;
+    this.#latch = new FaultLatch(options.readOnly);
+    this.#latch.onFault(() => this.#lock?.doubtPageCache());
+    this.#fileContext = {
+      ...options,
+      latch: this.#latch,
+      scratch: new Scratch(),
+      pace: { lastSyncMs: Infinity, times: this.syncTimes },
+      writes: new WriteNumbers(),
+      pendingSyncs: this.pendingSyncs,
+    };
+  }
+
+  get fault(): DiskFault | null {
+    return this.#latch.fault;
+  }
+
+  onFault(listener: (fault: DiskFault) => void): Cancel {
+    return this.#latch.onFault(listener);
+  }
+
+  report(fault: DiskFault): void {
+    this.#latch.report(fault);
+  }
+
+  list(dir: string): string[] {
+    return this.#latch.run("list", dir, () => this.#descriptors.withRoom(() => fs.readdirSync(dir))).sort();
+  }
+
+  listEntries(dir: string): DirectoryEntry[] {
+    const read = () => fs.readdirSync(dir, { withFileTypes: true });
+    const found = this.#latch.run("list", dir, () => this.#descriptors.withRoom(read));
+    return found.map((entry) => ({
+      name: entry.name,
+      isDirectory: entry.isSymbolicLink()
+        ? this.#isLinkedDirectory(join(dir, entry.name))
+        : entry.isDirectory(),
+    }));
+  }
+
+  #isLinkedDirectory(path: string): boolean {
+    if (!this.isDirectory(path)) return false;
+    this.#mayBeSpread = true;
+    return true;
+  }
+
+  exists(path: string): boolean {
+    return this.#stat(path) !== null;
+  }
+
+  isDirectory(path: string): boolean {
+    return this.#stat(path)?.isDirectory() ?? false;
+  }
+
+  isWritable(dir: string): boolean {
+    if (this.#readOnly) return false;
+    try {
+      fs.accessSync(dir, fs.constants.W_OK | fs.constants.X_OK);
+      return true;
+    } catch {
+      return false; // whatever the reason: no file could be made there
+    }
+  }
+
+  realPath(path: string): string {
+    if (!this.exists(path)) return path;
+    return this.#latch.run("resolve", path, () => fs.realpathSync(path));
+  }
+
+  makeDirectory(path: string): void {
+    this.#latch.guard("mkdir", path);
+    this.#latch.run("mkdir", path, () => {
+      try {
+        fs.mkdirSync(path);
+      } catch (error) {
+        if (codeOf(error) !== "EEXIST" || !this.isDirectory(path)) throw error;
+      }
+    });
+  }
+
+  remove(path: string): boolean {
+    this.#latch.guard("remove", path);
+    return this.#latch.run("remove", path, () => unlinkIfThere(path));
+  }
+
+  removeTree(path: string): void {
+    this.#latch.guard("remove", path);
+    this.#latch.run("remove", path, () => fs.rmSync(path, { recursive: true, force: true }));
+  }
+
+  async removeLater(path: string): Promise<void> {
+    this.#latch.guard("remove", path);
+    try {
+      await fs.promises.rm(path, { recursive: true, force: true });
+    } catch (error) {
+      throw this.#latch.capture("remove", path, error);
+    }
+  }
+
+  rename(from: string, to: string): void {
+    this.#latch.guard("rename", from);
+    this.#latch.run("rename", from, () => fs.renameSync(from, to));
+  }
+
+  syncDirectory(dir: string): void {
+    this.#latch.guard(SYNC_STAGE, dir);
+    const fd = this.#openDirectory(dir);
+    try {
+      const result = this.native.fsync(fd);
+      if (result < 0) this.#latch.failCode(SYNC_STAGE, dir, errnoName(result));
+    } finally {
+      fs.closeSync(fd);
+    }
+  }
+
+  async syncDirectoryLater(dir: string): Promise<void> {
+    this.#latch.guard(SYNC_STAGE, dir);
+    const fd = this.#openDirectory(dir);
+    try {
+      await this.pendingSyncs.during(syncLater(this.#latch, fd, dir));
+    } finally {
+      fs.closeSync(fd);
+    }
+  }
+
+  /**
+   * Through the lock's descriptor: the kernel tells it of every page lost since the lock was taken, be it of
+   * somebody else's file. So an error latches nothing: the syncs of our files find out whose it was.
+   *
+   * It tells of each loss once, to whichever sync ends first, and the page may be of a job that another or a
+   * later one is for. So none is believed that ran beside a sync that failed, or after it.
+   */
+  async syncFileSystem(): Promise<boolean> {
+    const path = this.#lock?.path ?? "";
+    this.#latch.guard(SYNC_STAGE, path);
+    const fd = this.#tellingDescriptor();
+    const sync = fd === null ? -1 : this.native.beginSyncfs(fd);
+    if (sync < 0) return false;
+    const { writes } = this.#fileContext;
+    const covered = writes.last;
+    const ended = this.pendingSyncs.during(this.#fileSystemSynced(sync));
+    this.#fileSystemSyncs.add(ended);
+    await ended;
+    this.#fileSystemSyncs.delete(ended);
+    await Promise.all(this.#fileSystemSyncs);
+    if (this.#latch.fault !== null) throw this.#latch.fault;
+    if (this.#hasLostPages) return false;
+    writes.synced = Math.max(writes.synced, covered);
+    return true;
+  }
+
+  syncFileSystemNow(): boolean {
+    this.#latch.guard(SYNC_STAGE, this.#lock?.path ?? "");
+    const fd = this.#tellingDescriptor();
+    if (fd === null || this.#fileSystemSyncs.size > 0) return false;
+    const result = this.native.syncfs(fd);
+    if (result < 0 && result !== -ENOSYS) this.#hasLostPages = true;
+    if (result === 0) this.#fileContext.writes.synced = this.#fileContext.writes.last;
+    return result === 0;
+  }
+
+  /** Is told of every page lost since it was opened. Null: there is none, or it was told of some. */
+  #tellingDescriptor(): number | null {
+    if (this.#lock === null || !this.#lock.isHeld || this.#hasLostPages || this.#mayBeSpread) return null;
+    return tellsOfLostPages() ? this.#lock.fd : null;
+  }
+
+  async #fileSystemSynced(sync: number): Promise<void> {
+    let result: number;
+    while ((result = this.native.endSyncfs(sync)) === -EAGAIN) await pause(SYNC_LOOK_MS);
+    if (result !== 0) this.#hasLostPages = true;
+  }
+
+  readAll(path: string): Uint8Array | null {
+    return this.#latch.run("read", path, () => {
+      try {
+        return this.#descriptors.withRoom(() => fs.readFileSync(path));
+      } catch (error) {
+        if (codeOf(error) !== "ENOENT") throw error;
+        return null;
+      }
+    });
+  }
+
+  replaceFile(path: string, bytes: Uint8Array): void {
+    this.#latch.guard("write", path);
+    const temporary = path + TEMPORARY_SUFFIX;
+    const fd = this.#createTemporary(temporary);
+    try {
+      this.#fill(fd, temporary, bytes);
+      const result = this.native.fsync(fd);
+      if (result < 0) this.#latch.failCode(SYNC_STAGE, temporary, errnoName(result));
+    } catch (error) {
+      removeQuietly(temporary);
+      throw error;
+    } finally {
+      fs.closeSync(fd);
+    }
+    this.rename(temporary, path);
+    this.syncDirectory(dirname(path));
+  }
+
+  async replaceFileLater(path: string, bytes: Uint8Array): Promise<void> {
+    this.#latch.guard("write", path);
+    const temporary = path + TEMPORARY_SUFFIX;
+    const fd = this.#createTemporary(temporary);
+    try {
+      this.#fill(fd, temporary, bytes);
+      await this.pendingSyncs.during(syncLater(this.#latch, fd, temporary));
+    } catch (error) {
+      removeQuietly(temporary);
+      throw error;
+    } finally {
+      fs.closeSync(fd);
+    }
+    this.rename(temporary, path);
+    await this.syncDirectoryLater(dirname(path));
+  }
+
+  fileSize(path: string): number {
+    return this.#stat(path)?.size ?? -1;
+  }
+
+  modifiedMs(path: string): number {
+    return this.#latch.run("stat", path, () => Math.floor(fs.statSync(path).mtimeMs));
+  }
+
+  setModifiedMs(path: string, ms: number): void {
+    this.#latch.guard("utimes", path);
+    this.#latch.run("utimes", path, () => fs.utimesSync(path, ms / 1000, ms / 1000));
+  }
+
+  freeBytes(dir: string): number {
+    return this.#latch.run("statfs", dir, () => {
+      const stat = fs.statfsSync(dir);
+      return stat.bavail * stat.bsize;
+    });
+  }
+
+  totalBytes(dir: string): number {
+    return this.#latch.run("statfs", dir, () => {
+      const stat = fs.statfsSync(dir);
+      return stat.blocks * stat.bsize;
+    });
+  }
+
+  file(path: string): DiskFile {
+    return new NodeDiskFile(path, this.#fileContext);
+  }
+
+  directReader(path: string): DirectReader {
+    return new NodeDirectReader(this.native, path);
+  }
+
+  lock(path: string): DiskLock | null {
+    this.#latch.guard("lock", path);
+    for (;;) {
+      const fd = this.#latch.run("lock", path, () =>
+        this.#descriptors.withRoom(() =>
+          fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o644),
+        ),
+      );
+      try {
+        if (!this.#latch.run("lock", path, () => this.native.lockFile(fd))) {
+          fs.closeSync(fd);
+          return null;
+        }
+        if (isSameFile(fd, path)) return (this.#lock = new NodeDiskLock(this.native, fd, path));
+      } catch (error) {
+        fs.closeSync(fd);
+        throw error;
+      }
+      // Its owner unlinked the file between our open and our lock: that lock holds nothing.
+      fs.closeSync(fd);
+    }
+  }
+
+  closeIdle(): void {
+    this.#descriptors.closeIdle();
+  }
+
+  #stat(path: string): fs.Stats | null {
+    return this.#latch.run(
+      "stat",
+      path,
+      () => fs.statSync(path, { throwIfNoEntry: false }) ?? null,
+    );
+  }
+
+  #openDirectory(dir: string): number {
+    return this.#latch.run("open", dir, () =>
+      this.#descriptors.withRoom(() => fs.openSync(dir, fs.constants.O_RDONLY)),
+    );
+  }
+
+  #createTemporary(path: string): number {
+    const flags = fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_TRUNC;
+    return this.#latch.run("create", path, () =>
+      this.#descriptors.withRoom(() => fs.openSync(path, flags, 0o644)),
+    );
+  }
+
+  #fill(fd: number, path: string, bytes: Uint8Array): void {
+    writeWhole(this.native, this.#latch, { fd, path, pieces: [bytes], position: 0 });
+  }
+}
+
+/** What Kafka calls the file that becomes a checkpoint. */
+export const TEMPORARY_SUFFIX = ".tmp";
+
+/** How often it is looked whether the sync of a file system is over: it takes tens of milliseconds. */
+const SYNC_LOOK_MS = 1;
+
+/** Since Linux 5.8 syncfs tells of pages that could not be written, and not only of its own errors. */
+const TELLING_KERNEL = [5, 8] as const;
+
+function tellsOfLostPages(): boolean {
+  const release = /^(\d+)\.(\d+)/.exec(fs.readFileSync("/proc/sys/kernel/osrelease", "latin1"));
+  const [major, minor] = [Number(release?.[1] ?? 0), Number(release?.[2] ?? 0)];
+  return major > TELLING_KERNEL[0] || (major === TELLING_KERNEL[0] && minor >= TELLING_KERNEL[1]);
+}
+
+/** Another one after each start of the machine. */
+const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
+
+/**
+ * The major number of a device: 0 for file systems without a block device of their own. What they were
+ * given may lie with a server or another process, which can go without this machine (Btrfs is taken for one).
+ */
+function majorOf(device: bigint): bigint {
+  return ((device >> 8n) & 0xfffn) | ((device >> 32n) & ~0xfffn);
+}
+
+class NodeDiskLock implements DiskLock {
+  readonly #native: Native;
+  #fd: number;
+  readonly path: string;
+
+  constructor(native: Native, fd: number, path: string) {
+    this.#native = native;
+    this.#fd = fd;
+    this.path = path;
+  }
+
+  get isHeld(): boolean {
+    return this.#fd >= 0;
+  }
+
+  get fd(): number {
+    return this.#fd;
+  }
+
+  /**
+   * The mount tells the device from a copy of it. Nothing ever writes to the file, so the time of its last
+   * change stays, unless it is copied over.
+   */
+  get pageCache(): string | null {
+    const mount = this.#native.mountId(this.#fd);
+    const { ctimeNs, dev, ino, mtimeNs } = fs.fstatSync(this.#fd, { bigint: true });
+    if (mount < 0 || majorOf(dev) === 0n) return null;
+    return `${fs.readFileSync(BOOT_ID_FILE, "latin1").trim()} ${mount} ${ino} ${ctimeNs} ${mtimeNs}`;
+  }
+
+  /** After a fault the page cache may hold what the device will never get. */
+  doubtPageCache(): void {
+    if (this.#fd < 0) return;
+    try {
+      fs.futimesSync(this.#fd, 0, 0);
+    } catch {
+      // Nothing can be written any more: a start of the machine comes before the next one of ours.
+    }
+  }
+
+  unlinkAndRelease(): void {
+    // While the lock is held, or the file of the next owner might be the one that goes.
+    removeQuietly(this.path);
+    this.release();
+  }
+
+  release(): void {
+    if (this.#fd < 0) return;
+    fs.closeSync(this.#fd); // the lock belongs to the open file: it goes with its only descriptor
+    this.#fd = -1;
+  }
+}
+
+/** Whether `fd` is (still) the file that `path` names. */
+function isSameFile(fd: number, path: string): boolean {
+  const held = fs.fstatSync(fd);
+  const named = fs.statSync(path, { throwIfNoEntry: false });
+  return named !== undefined && named.ino === held.ino && named.dev === held.dev;
+}
+
+/** For clearing up after an error that is already on its way: that one matters, not this one. */
+function removeQuietly(path: string): void {
+  try {
+    fs.unlinkSync(path);
+  } catch {
+    // The file stays; every reader of the directory ignores it.
+  }
+}

@@ -1,0 +1,106 @@
+/** What a data directory says of its node's place in a cluster, before it is opened. */
+import { resolve } from "node:path";
+import type { Uuid } from "../core/base/uuid.ts";
+import { SystemClock } from "../io/clock.ts";
+import { systemDisk } from "../io/system/disk_system.ts";
+import { SystemRandom } from "../io/random.ts";
+import { METADATA_LOG_DIRECTORY } from "../storage/log/directory_names.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../storage/directory/meta_properties.ts";
+import type { MetaProperties } from "../storage/directory/meta_properties.ts";
+import { formatDirectory, formatFurther } from "../cluster/metadata/format.ts";
+import { loadMetadata } from "../cluster/metadata/metadata_reader.ts";
+import type { BrokerConfig } from "../core/config/broker_config.ts";
+import { DataDirectoryError } from "../core/model/errors.ts";
+import { formatHostAndPort } from "../core/config/listener.ts";
+import { parseAddress } from "../core/config/member_config.ts";
+import type { HostAndPort } from "../core/config/member_config.ts";
+import { formatProperties, parseProperties } from "../core/config/properties.ts";
+import { votersInLog } from "../cluster/member/first_voters.ts";
+import { makeDirectories } from "../cluster/store/held_directories.ts";
+import { DEFAULT_DIRECTORY, SEAT_FILE } from "../cli/shell/listener_flags.ts";
+import type { Seat } from "./seat.ts";
+
+/** The first has the metadata log. */
+type Directories = readonly [string, ...string[]];
+
+export function directoriesOf({ dataDirectories }: BrokerConfig): Directories {
+  const [first = DEFAULT_DIRECTORY, ...others] = dataDirectories;
+  return [resolve(first), ...others.map((dir) => resolve(dir))];
+}
+
+interface Identity {
+  /** Null: a new cluster. */
+  readonly clusterId: string | null;
+  readonly nodeId: number;
+  /** Of the first directory. Absent: a new one. */
+  readonly directoryId?: Uuid;
+}
+
+/** Formats those that are not formatted. */
+export function takePlace([first, ...others]: Directories, identity: Identity): void {
+  const disk = systemDisk({ readOnly: false });
+  const parts = { disk, clock: new SystemClock(), random: new SystemRandom(), nodeId: identity.nodeId };
+  const make = (dir: string) => {
+    makeDirectories(disk, dir);
+    return { ...parts, dir };
+  };
+  const clusterId = (metaOf(first) ?? formatDirectory({ ...make(first), ...identity })).clusterId!;
+  for (const dir of others) if (metaOf(dir) === null) formatFurther({ ...make(dir), clusterId });
+}
+
+/** Null: it is not formatted. Throws DataDirectoryError. */
+export function metaOf(dir: string): MetaProperties | null {
+  const path = `${dir}/${META_PROPERTIES_FILE}`;
+  const bytes = systemDisk({ readOnly: true }).readAll(path);
+  if (bytes === null) return null;
+  const parsed = parseMetaProperties(bytes);
+  if (parsed.ok) return parsed.value;
+  throw new DataDirectoryError("DAMAGED", `${path} is damaged: put it back from a backup`);
+}
+
+export interface KnownCluster {
+  /** Nothing was ever written, and no voters were named when it was formatted. */
+  readonly isBlank: boolean;
+  /** The metadata names another broker or voter than this node. */
+  readonly hasOthers: boolean;
+  readonly controllers: readonly HostAndPort[];
+}
+
+/** As far as the metadata was followed in this formatted directory. */
+export function knownCluster(dir: string, nodeId: number): KnownCluster {
+  const disk = systemDisk({ readOnly: true });
+  const path = `${dir}/${METADATA_LOG_DIRECTORY}`;
+  if (!disk.exists(path)) return { isBlank: true, hasOthers: false, controllers: [] };
+  const { controls, endOffset, image } = loadMetadata(disk, path, null);
+  const voters = votersInLog(controls);
+  return {
+    isBlank: endOffset === 0 && voters.length === 0,
+    hasOthers: [...image.brokers.keys(), ...voters.map(({ key }) => key.id)].some((id) => id !== nodeId),
+    controllers: [...image.controllers.values()].flatMap(({ endpoints }) => endpoints.slice(0, 1)),
+  };
+}
+
+export function writeSeat(dir: string, { address, controllerPort, servers }: Seat): void {
+  const text = formatProperties([
+    ["address", formatHostAndPort(address.host, address.port)],
+    ["controller.port", String(controllerPort ?? "none")],
+    ["joined", servers.map(({ host, port }) => formatHostAndPort(host, port)).join(",")],
+  ]);
+  systemDisk({ readOnly: false }).replaceFile(`${dir}/${SEAT_FILE}`, new TextEncoder().encode(text));
+}
+
+/** Null: there is none. Throws DataDirectoryError. */
+export function readSeat(dir: string): Seat | null {
+  const path = `${dir}/${SEAT_FILE}`;
+  const bytes = systemDisk({ readOnly: true }).readAll(path);
+  if (bytes === null) return null;
+  const texts = parseProperties(new TextDecoder().decode(bytes));
+  const address = parseAddress(texts.get("address") ?? "");
+  const [port = "", joined] = [texts.get("controller.port"), texts.get("joined")];
+  if (address === null || joined === undefined || !/^(none|\d+)$/.test(port)) {
+    const advice = "delete it, and start with --controller-port and, unless this is the first node, --join";
+    throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
+  }
+  const servers = joined.split(",").flatMap((text) => parseAddress(text) ?? []);
+  return { address, controllerPort: port === "none" ? null : Number(port), servers };
+}

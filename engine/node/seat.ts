@@ -1,0 +1,118 @@
+/** The properties of a node of a cluster, worked out from those that it has when it is alone. */
+import { NetError, SYSTEM_BUFFERS, isAnyHost } from "../io/net.ts";
+import type { Net } from "../io/net.ts";
+import type { BrokerConfig } from "../core/config/broker_config.ts";
+import { isSecurityConfig } from "../core/config/broker_config_security.ts";
+import { UsageError } from "../core/model/errors.ts";
+import { PORT_MAX, formatHostAndPort, formatListener, isLoopback } from "../core/config/listener.ts";
+import type { Listener } from "../core/config/listener.ts";
+import { quorumPlace } from "../core/config/member_config.ts";
+import type { HostAndPort } from "../core/config/member_config.ts";
+
+/** What a node of a cluster that grows by `--join` has to remember from one start to the next. */
+export interface Seat {
+  /** Where other brokers reach it. */
+  readonly address: HostAndPort;
+  /** Null: it is a broker only. */
+  readonly controllerPort: number | null;
+  /** Controllers that it may ask; none for the node with which the cluster began. */
+  readonly servers: readonly HostAndPort[];
+}
+
+export type Properties = ReadonlyMap<string, string>;
+
+/** Makes a node open the controller's listener that its own properties describe. */
+export const OPENED: Properties = new Map([["controller.listener.enable", "true"]]);
+
+const CONTROLLER = "CONTROLLER";
+const PORTS_TRIED = 100;
+
+/** The listener by which other nodes come. */
+export function nodeListener(config: BrokerConfig): Listener {
+  const { listeners } = config.listeners;
+  const isChosen = config.isSet("inter.broker.listener.name") ||
+    config.isSet("security.inter.broker.protocol");
+  const chosen = isChosen ? quorumPlace(config).interBrokerListener : null;
+  return listeners.find(({ name }) => name === chosen) ?? listeners[0]!;
+}
+
+/** The host by which others know this node, if its properties say it. */
+export function namedHost(config: BrokerConfig): string | null {
+  const listener = nodeListener(config);
+  const { host } = config.listeners.advertised.get(listener.name) ?? listener;
+  return isAnyHost(host) ? null : host;
+}
+
+/** The default, this machine alone, gives way to the address that others know. */
+export function listeningHost(config: BrokerConfig, address: HostAndPort): string {
+  const { host, name } = nodeListener(config);
+  return isLoopback(host) && !config.listeners.advertised.has(name) ? address.host : host;
+}
+
+export function seatProperties(config: BrokerConfig, nodeId: number, seat: Seat): Properties {
+  const { address, controllerPort, servers } = seat;
+  const before = nodeListener(config);
+  const own = { ...before, port: address.port, host: listeningHost(config, address) };
+  const listeners = config.listeners.listeners.map((each) => (each === before ? own : each));
+  const advertised = listeners.flatMap((each) => config.listeners.advertised.get(each.name) ??
+    (isAnyHost(each.host) ? { ...each, host: address.host } : []));
+  const [described] = config.listeners.controllers;
+  const { host, name } = described ?? { host: own.host, name: CONTROLLER };
+  if (controllerPort !== null) {
+    listeners.push({ name, host, port: controllerPort });
+    advertised.push({ name, host: address.host, port: controllerPort });
+  }
+  const properties = new Map([
+    ...OPENED,
+    ...described === undefined ? controllerSecurity(config, own.name) : [],
+    ["controller.quorum.auto.grow.enable", "true"],
+    ["process.roles", controllerPort === null ? "broker" : "broker,controller"],
+    ["node.id", String(nodeId)],
+    ["controller.listener.names", name],
+    ["listeners", listeners.map(formatListener).join(",")],
+    servers.length === 0
+      ? ["controller.quorum.voters", `${nodeId}@${formatHostAndPort(address.host, controllerPort!)}`]
+      : bootstrapProperty(servers),
+  ]);
+  if (advertised.length > 0) properties.set("advertised.listeners", advertised.map(formatListener).join(","));
+  if (!config.isSet("security.inter.broker.protocol")) properties.set("inter.broker.listener.name", own.name);
+  return properties;
+}
+
+export function bootstrapProperty(servers: readonly HostAndPort[]): [name: string, value: string] {
+  const texts = new Set(servers.map(({ host, port }) => formatHostAndPort(host, port)));
+  return ["controller.quorum.bootstrap.servers", [...texts].join(",")];
+}
+
+/** The controller's listener lets in exactly those whom the listener `like` does. */
+function* controllerSecurity(config: BrokerConfig, like: string): Generator<[string, string]> {
+  const protocol = config.listeners.security.get(like)?.protocol;
+  if (protocol === undefined) return;
+  const map = "listener.security.protocol.map";
+  const others = config.effectiveText(map)!.split(",").filter((each) => !/^\s*CONTROLLER:/i.test(each));
+  yield [map, [...others, `${CONTROLLER}:${protocol}`].join(",")];
+  yield ["sasl.mechanism.controller.protocol", config.effectiveText("sasl.mechanism.inter.broker.protocol")!];
+  const prefix = `listener.name.${like.toLowerCase()}.`;
+  for (const name of config.setNames) {
+    if (!name.startsWith(prefix) || !isSecurityConfig(name)) continue;
+    yield [`listener.name.controller.${name.slice(prefix.length)}`, config.effectiveText(name)!];
+  }
+}
+
+/** The first free port above that for clients. */
+export function freeControllerPort(net: Net, { host, port }: HostAndPort, spared: readonly number[]): number {
+  for (let next = port + 1; next <= Math.min(PORT_MAX, port + PORTS_TRIED); next++) {
+    if (!spared.includes(next) && isFree(net, { host, port: next })) return next;
+  }
+  throw new UsageError(`no port above ${port} is free for the controller: name one with --controller-port`);
+}
+
+export function isFree(net: Net, { host, port }: HostAndPort): boolean {
+  try {
+    net.listen({ host, port, buffers: SYSTEM_BUFFERS, accept: () => null }).stop();
+    return true;
+  } catch (error) {
+    if (!(error instanceof NetError)) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,83 @@
+import type { Uuid } from "../../../core/base/uuid.ts";
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import type { StateRecord } from "../runtime/state_machine.ts";
+import {
+  legacyOffsetCommitValue,
+  offsetCommitKey,
+  offsetCommitValue,
+} from "../../../core/wire/records/group_records.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import { groupRecord } from "./group_records.ts";
+
+/** A place in a partition that a group has committed, and what was said with it. */
+export interface CommittedOffset {
+  readonly offset: number;
+  /** -1: not told. */
+  readonly leaderEpoch: number;
+  readonly metadata: string;
+  readonly commitTimestampMs: number;
+  /** When it expires, where a client of old asked for a retention of its own; -1 as a rule. */
+  readonly expireTimestampMs: number;
+  /** ZERO_UUID in records of old, and in commits of transactions. */
+  readonly topicId: Uuid;
+  /** Where its record stands in the log: which of two commits is the later one. */
+  readonly recordOffset: number;
+}
+
+/** Where records stand is for the log to say. */
+export type NewOffset = Omit<CommittedOffset, "recordOffset">;
+
+const VERSION_WITH_EXPIRY = 1;
+const VERSION = 4;
+export const NO_EXPIRY = -1;
+
+/** `offset` null: a tombstone. */
+export function offsetRecord(
+  group: string,
+  topic: string,
+  partition: number,
+  offset: NewOffset | null,
+): StateRecord {
+  const key = { group, topic, partition };
+  if (offset === null) return groupRecord(offsetCommitKey, key, offsetCommitValue, null);
+  const version = offset.expireTimestampMs === NO_EXPIRY ? VERSION : VERSION_WITH_EXPIRY;
+  return groupRecord(offsetCommitKey, key, offsetCommitValue, {
+    offset: offset.offset,
+    leaderEpoch: offset.leaderEpoch,
+    metadata: offset.metadata,
+    commitTimestamp: offset.commitTimestampMs,
+    expireTimestamp: offset.expireTimestampMs,
+    topicId: offset.topicId,
+  }, version);
+}
+
+export function offsetOfRecord(
+  value: ValueOf<typeof offsetCommitValue>,
+  recordOffset: number,
+): CommittedOffset {
+  return {
+    offset: value.offset,
+    leaderEpoch: value.leaderEpoch,
+    metadata: value.metadata,
+    commitTimestampMs: value.commitTimestamp,
+    expireTimestampMs: value.expireTimestamp,
+    topicId: value.topicId,
+    recordOffset,
+  };
+}
+
+/** As Kafka wrote them before 0.9. */
+export function offsetOfLegacyRecord(
+  value: ValueOf<typeof legacyOffsetCommitValue>,
+  recordOffset: number,
+): CommittedOffset {
+  return {
+    offset: value.offset,
+    leaderEpoch: -1,
+    metadata: value.metadata,
+    commitTimestampMs: value.commitTimestamp,
+    expireTimestampMs: NO_EXPIRY,
+    topicId: ZERO_UUID,
+    recordOffset,
+  };
+}

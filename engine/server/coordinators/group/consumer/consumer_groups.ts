@@ -1,0 +1,416 @@
+import { assert } from "../../../../core/base/assert.ts";
+import type { StateRecord } from "../../runtime/state_machine.ts";
+import { SLICE_MS, Turn } from "../../../../io/turn.ts";
+import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
+import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
+import { ErrorCode } from "../../../../core/model/error_code.ts";
+import { KafkaError } from "../../../../core/model/errors.ts";
+import { ClassicGroup } from "../classic/classic_group.ts";
+import type { ClassicGroups } from "../classic/classic_groups.ts";
+import type {
+  HeartbeatRequest as ClassicHeartbeatRequest,
+  JoinAnswer,
+  JoinRequest,
+  LeaveAnswer,
+  LeaveRequest,
+  SyncAnswer,
+  SyncRequest,
+} from "../classic/event.ts";
+import { ownProtocols } from "../classic/protocols.ts";
+import type { GroupContext } from "../group.ts";
+import type { ConsumerRecord } from "../group_records.ts";
+import { joinAnswer, planClassicHeartbeat, planJoin, planJoining, planSync } from "./classic_members.ts";
+import { ConsumerGroup } from "./consumer_group.ts";
+import { describeGroup } from "./describe.ts";
+import type { ConsumerDescription } from "./describe.ts";
+import { checkHeartbeat, holderOf, planHeartbeat, unknownMember } from "./heartbeat.ts";
+import type { HeartbeatAnswer, HeartbeatRequest } from "./heartbeat.ts";
+import { leaveAnswer, leavingMember, planRemoval, planStaticLeave } from "./leave.ts";
+import { JOIN_EPOCH, LEAVE_EPOCH, MemberState, STATIC_LEAVE_EPOCH } from "./member.ts";
+import type { ConsumerMember } from "./member.ts";
+import { isDowngrade, isDowngradeByReplacement, planDowngrade, planUpgrade } from "./migration.ts";
+import { refuse } from "./plan.ts";
+import type { Plan, PlanContext, TimerChange, TimerKind } from "./plan.ts";
+import { planRefresh } from "./progress.ts";
+import { RegexLookup } from "./regex.ts";
+import { applyRecord } from "./replay.ts";
+import { assignorsOf, rulesOf } from "./rules.ts";
+import { Upkeep } from "./upkeep.ts";
+
+/**
+ * ConsumerGroups: the groups of the KIP-848 protocol of one shard at work. A request is planned on its group,
+ * which changes nothing; the plan's records change it.
+ *
+ *   request, timer, patterns matched -> plan -> records -> replay -> timers
+ *                                                       -> (durable) -> answer
+ *
+ * Invariants:
+ *  K1  a group changes by the replay of records alone
+ *  K2  timers run only for members of groups in `groups`
+ *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
+ *
+ * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
+ */
+export class ConsumerGroups {
+  readonly #context: GroupContext;
+  readonly #classic: ClassicGroups;
+  readonly #upkeep = new Map<string, Upkeep>();
+  /** Of the last image with new topics. After a start any topic may be new. */
+  #newTopicsVersion = 0;
+  #isUnloaded = false;
+
+  constructor(context: GroupContext, classic: ClassicGroups) {
+    this.#context = context;
+    this.#classic = classic;
+  }
+
+  /** Timers that run, of all groups. */
+  get timerCount(): number {
+    let count = 0;
+    for (const upkeep of this.#upkeep.values()) count += upkeep.timerCount;
+    return count;
+  }
+
+  find(groupId: string): ConsumerGroup | null {
+    const group = this.#context.groups.get(groupId);
+    return group instanceof ConsumerGroup ? group : null;
+  }
+
+  /** ConsumerGroupHeartbeat: a member joins, is alive, changes, leaves. */
+  async heartbeat(request: HeartbeatRequest): Promise<HeartbeatAnswer> {
+    checkHeartbeat(request, assignorsOf(this.#context.config()));
+    const { groupId, memberEpoch } = request;
+    const leaves = memberEpoch === LEAVE_EPOCH || memberEpoch === STATIC_LEAVE_EPOCH;
+    if (leaves) return this.#leaveByHeartbeat(request);
+    const memberId = request.memberId === "" ? this.#context.random.uuid() : request.memberId;
+    const { group, records } = this.#groupFor(groupId, memberEpoch === JOIN_EPOCH);
+    const lookups: RegexLookup[] = [];
+    const context = this.#planContext(groupId, lookups, request.isSeen);
+    const plan = planHeartbeat(group, { ...request, memberId }, context, records);
+    const timers = records.length === 0 ? plan.timers : [...sessionTimers(group), ...plan.timers];
+    return this.#carryOut(groupId, { ...plan, timers }, lookups);
+  }
+
+  describe(group: ConsumerGroup): ConsumerDescription {
+    const [defaultAssignor] = assignorsOf(this.#context.config());
+    return describeGroup(group, defaultAssignor ?? "", this.#context.image());
+  }
+
+  // Members of the classic protocol in a group of this one: see classic_members.ts.
+
+  async join(group: ConsumerGroup, request: JoinRequest): Promise<JoinAnswer> {
+    const own = { ...request, protocols: ownProtocols(request.protocols) };
+    const { groupId } = group;
+    const lookups: RegexLookup[] = [];
+    const context = this.#planContext(groupId, lookups);
+    const replaced = group.staticMember(own.groupInstanceId);
+    const records: StateRecord[] = [];
+    const joining = planJoining(group, own, this.#context.random.uuid(), context, records);
+    const { member, updated } = joining;
+    if (member !== null && replaced !== null && isDowngradeByReplacement(group, replaced, context.rules)) {
+      await this.#downgrade(group, [], updated, "a classic member took the last other one's place");
+      return joinAnswer(ErrorCode.NONE, { ...updated, epoch: group.epoch }, own.protocols[0]!.name);
+    }
+    return this.#carryOut(groupId, planJoin(group, own, joining, context, records), lookups);
+  }
+
+  async sync(group: ConsumerGroup, request: SyncRequest): Promise<SyncAnswer> {
+    return this.#carryOut(group.groupId, planSync(group, request, this.#context.image()));
+  }
+
+  async classicHeartbeat(group: ConsumerGroup, request: ClassicHeartbeatRequest): Promise<ErrorCode> {
+    return this.#carryOut(group.groupId, planClassicHeartbeat(group, request));
+  }
+
+  /** LeaveGroup, of members of either protocol. */
+  async leave(group: ConsumerGroup, request: LeaveRequest): Promise<LeaveAnswer> {
+    const leaving = new Map<string, ConsumerMember>();
+    const members = request.members.map(({ groupInstanceId, memberId }) => {
+      const member = findLeaving(group, memberId, groupInstanceId);
+      if (typeof member === "number") return { memberId, groupInstanceId, errorCode: member };
+      leaving.set(member.memberId, member);
+      return { memberId, groupInstanceId, errorCode: ErrorCode.NONE };
+    });
+    await this.#remove(group, [...leaving.values()], "members left");
+    return { errorCode: ErrorCode.NONE, members };
+  }
+
+  // Storage
+
+  replay(record: ConsumerRecord): void {
+    const { groupId } = record.key;
+    const present = this.find(groupId);
+    if (record.value === null) {
+      if (present === null) return;
+      if (record.kind === "consumerMember") this.#upkeep.get(groupId)?.stopTimersOf(record.key.memberId);
+      if (record.kind === "consumerGroup") return this.#forget(groupId);
+    }
+    const group = present ?? new ConsumerGroup(groupId);
+    if (present === null) this.#context.groups.set(groupId, group);
+    applyRecord(group, record);
+  }
+
+  loaded(): void {
+    this.#newTopicsVersion = this.#context.image().position.offset;
+    this.#context.onImage((image, delta) => this.#onImage(image, delta));
+    for (const group of this.#context.groups.values()) {
+      if (!(group instanceof ConsumerGroup)) continue;
+      this.#apply(group.groupId, timersAfterLoad(group, this.#sessionMs(group)));
+    }
+  }
+
+  unloaded(): void {
+    this.#isUnloaded = true;
+    for (const upkeep of this.#upkeep.values()) upkeep.stop();
+    this.#upkeep.clear();
+  }
+
+  // Groups and members that go
+
+  async #leaveByHeartbeat(request: HeartbeatRequest): Promise<HeartbeatAnswer> {
+    const { groupId, memberEpoch, memberId } = request;
+    const { group } = this.#groupFor(groupId, false);
+    const member = leavingMember(group, request);
+    if (memberEpoch === STATIC_LEAVE_EPOCH && request.instanceId !== null) {
+      return this.#carryOut(groupId, planStaticLeave(group, member));
+    }
+    await this.#remove(group, [member], "a member left");
+    return leaveAnswer(memberId, memberEpoch);
+  }
+
+  async #remove(group: ConsumerGroup, members: readonly ConsumerMember[], reason: string): Promise<void> {
+    const { groupId } = group;
+    if (members.length === 0) return this.#write([]);
+    if (isDowngrade(group, members, this.#planContext(groupId, []).rules)) {
+      try {
+        return await this.#downgrade(group, members, null, reason);
+      } catch (error) {
+        if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR) throw error;
+        // No batch holds all of it as a classic one: it stays what it is, and members go all the same.
+        const fields = { group: groupId };
+        this.#context.logger.warn("a consumer group is too large to become a classic one", fields);
+      }
+    }
+    const still = members.filter(({ memberId }) => this.find(groupId)?.member(memberId) != null);
+    const { topics } = this.#planContext(groupId, []);
+    await this.#write(still.length === 0 ? [] : planRemoval(group, still, topics));
+  }
+
+  async #downgrade(
+    group: ConsumerGroup,
+    leaving: readonly ConsumerMember[],
+    replacement: ConsumerMember | null,
+    reason: string,
+  ): Promise<void> {
+    const { groupId } = group;
+    const written = this.#write(planDowngrade(group, leaving, replacement, this.#planContext(groupId, [])));
+    if (!this.#isUnloaded) this.#classic.rebalance(groupId, `the group's protocol changed: ${reason}`);
+    await written;
+    this.#context.logger.info("a consumer group became a classic one", { group: groupId, reason });
+  }
+
+  #forget(groupId: string): void {
+    this.#upkeep.get(groupId)?.stop();
+    this.#upkeep.delete(groupId);
+    this.#context.groups.delete(groupId);
+  }
+
+  /** The group, and the records that make it one of this protocol where it is not. GROUP_ID_NOT_FOUND. */
+  #groupFor(groupId: string, joins: boolean): { group: ConsumerGroup; records: readonly StateRecord[] } {
+    const present = this.#context.groups.get(groupId);
+    if (present instanceof ConsumerGroup) return { group: present, records: [] };
+    if (!joins) refuse(ErrorCode.GROUP_ID_NOT_FOUND, `Consumer group ${groupId} not found.`);
+    if (present === undefined) return { group: new ConsumerGroup(groupId), records: [] };
+    if (!(present instanceof ClassicGroup)) {
+      return refuse(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a consumer group.`);
+    }
+    if (present.isEmpty) return { group: new ConsumerGroup(groupId), records: present.tombstones() };
+    const upgrade = planUpgrade(present.state, this.#planContext(groupId, []));
+    this.#context.logger.info("a classic group became a consumer group", { group: groupId });
+    return upgrade;
+  }
+
+  // Plans
+
+  #planContext(
+    groupId: string,
+    lookups: RegexLookup[],
+    isSeen?: HeartbeatRequest["isSeen"],
+  ): PlanContext {
+    const upkeep = this.#upkeep.get(groupId);
+    const { clock } = this.#context;
+    const nowMs = clock.wallMs();
+    const topics = this.#context.image();
+    return {
+      nowMs,
+      topics,
+      rules: rulesOf(this.#context.config(), topics, groupId),
+      topicsMayHaveChanged: upkeep?.topicsMayHaveChanged ?? true,
+      newTopicsVersion: this.#newTopicsVersion,
+      resolve: (regexes) => {
+        if (upkeep?.isLookingUp === true) return null;
+        const lookup = new RegexLookup(regexes, topics, nowMs, isSeen);
+        if (lookup.advance(this.#untilSliceEnds())) return lookup.result();
+        lookups.push(lookup);
+        return null;
+      },
+    };
+  }
+
+  /** Writes, then runs timers, then answers when all is durable. */
+  async #carryOut<Answer>(
+    groupId: string,
+    plan: Plan<Answer>,
+    lookups: readonly RegexLookup[] = [],
+  ): Promise<Answer> {
+    const written = this.#write(plan.records);
+    if (this.find(groupId) !== null && !this.#isUnloaded) {
+      this.#apply(groupId, plan.timers);
+      if (plan.knowsTopics === true) this.#upkeepOf(groupId).topicsMayHaveChanged = false;
+      for (const lookup of lookups) this.#goOnWith(groupId, lookup);
+    }
+    await written;
+    return plan.answer;
+  }
+
+  /** What is written is replayed when this returns. */
+  async #write(records: readonly StateRecord[]): Promise<void> {
+    try {
+      await this.#context.write(records);
+    } catch (error) {
+      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
+    }
+  }
+
+  // Patterns
+
+  #untilSliceEnds(): () => boolean {
+    const turn = new Turn(this.#context.clock);
+    return () => turn.isOver;
+  }
+
+  #goOnWith(groupId: string, lookup: RegexLookup): void {
+    this.#upkeepOf(groupId).lookUp(lookup, () => {
+      const group = this.find(groupId);
+      assert(group !== null, "patterns of a group that is gone", groupId);
+      const context = this.#planContext(groupId, []);
+      this.#inBackground(groupId, this.#write(planRefresh(group, lookup.result(), context)));
+    });
+  }
+
+  // Timers
+
+  #upkeepOf(groupId: string): Upkeep {
+    const present = this.#upkeep.get(groupId);
+    if (present !== undefined) return present;
+    const { clock } = this.#context;
+    const upkeep = new Upkeep(
+      clock,
+      SLICE_MS,
+      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
+      (memberIds) => this.#fellSilent(groupId, memberIds),
+    );
+    this.#upkeep.set(groupId, upkeep);
+    return upkeep;
+  }
+
+  #apply(groupId: string, changes: readonly TimerChange[]): void {
+    for (const change of changes) this.#upkeepOf(groupId).apply(change);
+  }
+
+  /**
+   *   rebalance   it did not give up what it should, and is still at the same epoch: it goes
+   *   join, sync  it did not come as a member of the classic protocol must, and still is one: it goes
+   */
+  #passed(
+    groupId: string,
+    timer: Exclude<TimerKind, "session">,
+    memberId: string,
+    epoch: number | null,
+  ): void {
+    const group = this.find(groupId);
+    const member = group?.member(memberId) ?? null;
+    if (group === null || member === null) return;
+    if (timer === "rebalance" && member.epoch !== epoch) return;
+    if ((timer === "join" || timer === "sync") && member.classic === null) return;
+    this.#context.logger.info("a member is removed from its group: its time is up", {
+      group: groupId,
+      member: memberId,
+      timer,
+    });
+    this.#inBackground(groupId, this.#remove(group, [member], `the ${timer} time of a member was up`));
+  }
+
+  /** Their sessions ended: they go. */
+  #fellSilent(groupId: string, memberIds: readonly string[]): void {
+    const group = this.find(groupId);
+    const members = memberIds.map((memberId) => group?.member(memberId) ?? null)
+      .filter((member) => member !== null);
+    if (group === null || members.length === 0) return;
+    this.#context.logger.info("members are removed from their group: they are silent", {
+      group: groupId,
+      members: members.map(({ memberId }) => memberId).join(),
+    });
+    this.#inBackground(groupId, this.#remove(group, members, "members were silent"));
+  }
+
+  #sessionMs(group: ConsumerGroup): number {
+    return rulesOf(this.#context.config(), this.#context.image(), group.groupId).sessionTimeoutMs;
+  }
+
+  #inBackground(groupId: string, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      if (this.#isUnloaded) return; // told where it happened
+      this.#context.logger.error("a group could not be changed", { group: groupId, reason: error.message });
+    });
+  }
+
+  #onImage(image: MetadataImage, delta: ImageDelta): void {
+    const changed = [...delta.changedTopics].map((id) => image.topicById(id)!);
+    if (changed.some(({ id }) => delta.base.topicById(id) === undefined)) {
+      this.#newTopicsVersion = image.position.offset;
+    }
+    const names = [...changed, ...delta.deletedTopics.values()].map(({ name }) => name);
+    if (names.length === 0) return;
+    for (const [groupId, upkeep] of this.#upkeep) {
+      const group = this.find(groupId);
+      if (group === null) continue;
+      if (names.some((name) => group.isSubscribedTo(name))) upkeep.topicsMayHaveChanged = true;
+    }
+  }
+}
+
+/** Members of the classic protocol have the session that they asked for. */
+function sessionTimers(group: ConsumerGroup): TimerChange[] {
+  return [...group.members.values()].flatMap(({ classic, memberId }): TimerChange[] =>
+    classic === null ? [] : [{ kind: "start", timer: "session", memberId, delayMs: classic.sessionTimeoutMs }]
+  );
+}
+
+function timersAfterLoad(group: ConsumerGroup, sessionMs: number): TimerChange[] {
+  return [...group.members.values()].flatMap((member): TimerChange[] => {
+    const { classic, epoch, memberId, rebalanceTimeoutMs, state } = member;
+    const delayMs = classic?.sessionTimeoutMs ?? sessionMs;
+    const session: TimerChange = { kind: "start", timer: "session", memberId, delayMs };
+    if (state !== MemberState.UNREVOKED_PARTITIONS || classic !== null) return [session];
+    return [session, { kind: "start", timer: "rebalance", memberId, delayMs: rebalanceTimeoutMs, epoch }];
+  });
+}
+
+/** The administrator may name a static member by its instance id alone. */
+function findLeaving(
+  group: ConsumerGroup,
+  memberId: string,
+  instanceId: string | null,
+): ConsumerMember | ErrorCode {
+  try {
+    if (instanceId === null) return group.member(memberId) ?? unknownMember(group, memberId);
+    const holderId = memberId === "" ? group.staticMember(instanceId)?.memberId : memberId;
+    return holderOf(group, instanceId, holderId ?? "");
+  } catch (error) {
+    if (error instanceof KafkaError) return error.errorCode;
+    throw error;
+  }
+}

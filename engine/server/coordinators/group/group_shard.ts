@@ -1,0 +1,272 @@
+import type { Uuid } from "../../../core/base/uuid.ts";
+import type { Shard } from "../runtime/shard.ts";
+import type { RecordContext, StateMachine, StateRecord } from "../runtime/state_machine.ts";
+import { recordRuns } from "../runtime/state_batch.ts";
+import type { Cancel, Clock } from "../../../io/clock.ts";
+import type { Logger } from "../../../io/logger.ts";
+import type { Random } from "../../../io/random.ts";
+import { Turn } from "../../../io/turn.ts";
+import type { MetadataImage } from "../../../cluster/metadata/image.ts";
+import type { ImageDelta } from "../../../cluster/metadata/image_delta.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { Store } from "../../../cluster/store/store.ts";
+import { WireError } from "../../../core/wire/wire_error.ts";
+import { ClassicGroups } from "./classic/classic_groups.ts";
+import { offsetOfLegacyRecord, offsetOfRecord } from "./committed_offset.ts";
+import type { CommittedOffset } from "./committed_offset.ts";
+import { ConsumerGroups } from "./consumer/consumer_groups.ts";
+import type { Group, GroupContext } from "./group.ts";
+import { replayForLine } from "./group_lines.ts";
+import { isShareRecord, isStreamsRecord, parseGroupRecord } from "./group_records.ts";
+import { OffsetStore } from "./offset_store.ts";
+import { ShareGroups } from "./share/share_groups.ts";
+import type { ShareStates } from "./share/share_states.ts";
+import { StreamsGroups } from "./streams/streams_groups.ts";
+
+export interface GroupShardParts {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Absent: share groups are not served. */
+  readonly shareStates?: ShareStates;
+}
+
+/** A timer takes no more: beyond it, it would fire at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+/** Offsets between two looks at the clock; to write one that was planned takes longer than to plan it. */
+const PLANNED_PER_LOOK = 64;
+
+/**
+ * GroupShard: one partition of `__consumer_offsets` as groups and their offsets.
+ *
+ *   record types   0 1       -> OffsetStore (and a simple group, where there is none)
+ *                  2         -> ClassicGroups
+ *                  3 - 8 16  -> ConsumerGroups
+ *                  10 - 15   -> ShareGroups
+ *                  17 19 - 23 -> StreamsGroups
+ *                  others    -> left alone
+ *
+ * Invariants:
+ *  G1  one group id is one group, of one protocol at a time
+ *  G2  a group that has committed offsets exists
+ *  G3  nothing runs - no timer, no parked request - before `loaded` and after `unloaded`
+ *
+ * Owner: a Coordinator. Errors: none; a damaged record is told and left out.
+ */
+export class GroupShard implements StateMachine, GroupContext {
+  readonly groups = new Map<string, Group>();
+  readonly offsets = new OffsetStore();
+  readonly classic: ClassicGroups;
+  readonly consumer: ConsumerGroups;
+  readonly share: ShareGroups;
+  readonly streams: StreamsGroups;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly #store: Store;
+  readonly #shard: Shard<GroupShard>;
+  readonly #cancels = new Set<Cancel>();
+  #isRunning = false;
+  /** Behind the last record that was replayed. */
+  #endOffset = 0;
+
+  constructor(shard: Shard<GroupShard>, parts: GroupShardParts) {
+    this.#shard = shard;
+    this.#store = parts.store;
+    this.clock = parts.clock;
+    this.random = parts.random;
+    this.logger = parts.logger;
+    this.classic = new ClassicGroups(this);
+    this.consumer = new ConsumerGroups(this, this.classic);
+    this.share = new ShareGroups(this, parts.shareStates ?? null);
+    this.streams = new StreamsGroups(this, (topics) =>
+      parts.store.createTopics(topics, { validateOnly: false }));
+  }
+
+  // StateMachine
+
+  replay(record: StateRecord, { offset, producerId }: RecordContext): void {
+    this.#endOffset = offset + 1;
+    const parsed = this.#parse(record, offset);
+    if (parsed === null) return;
+    switch (parsed.kind) {
+      case "offset": {
+        const { key, value } = parsed;
+        return this.#replayOffset(key, value && offsetOfRecord(value, offset), producerId);
+      }
+      case "legacyOffset": {
+        const { key, value } = parsed;
+        return this.#replayOffset(key, value && offsetOfLegacyRecord(value, offset), producerId);
+      }
+      default: {
+        const replay = () => {
+          if (parsed.kind === "classicGroup") return this.classic.replay(parsed.key, parsed.value);
+          if (isShareRecord(parsed)) return this.share.replay(parsed);
+          return isStreamsRecord(parsed) ? this.streams.replay(parsed) : this.consumer.replay(parsed);
+        };
+        if (!this.#isRunning) return replay();
+        const line = replayForLine(this.groups, parsed, replay);
+        if (line !== null) this.logger.info(line);
+      }
+    }
+  }
+
+  endTransaction(producerId: number, _producerEpoch: number, committed: boolean): void {
+    this.offsets.endTransaction(producerId, committed);
+  }
+
+  loaded(): void {
+    this.#isRunning = true;
+    this.classic.loaded();
+    this.consumer.loaded();
+    this.share.loaded();
+    this.streams.loaded();
+    const isKnown = (topicId: Uuid): boolean => this.image().topicById(topicId) !== undefined;
+    this.#onDeletion(this.offsets.tombstonesOfUnknownTopics(isKnown));
+    this.onImage((_, delta) => {
+      if (delta.deletedTopics.size === 0) return;
+      this.#onDeletion(this.offsets.tombstonesOfTopics([...delta.deletedTopics.values()], this.#endOffset));
+    });
+    this.#scheduleExpiry();
+  }
+
+  unloaded(): void {
+    this.#isRunning = false;
+    for (const cancel of this.#cancels) cancel();
+    this.#cancels.clear();
+    this.classic.unloaded();
+    this.consumer.unloaded();
+    this.share.unloaded();
+    this.streams.unloaded();
+  }
+
+  #parse(record: StateRecord, offset: number): ReturnType<typeof parseGroupRecord> {
+    try {
+      return parseGroupRecord(record);
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      const fields = { partition: this.#shard.index, offset, reason: error.message };
+      this.logger.error("a record of the offsets topic is damaged and was left out", fields);
+      return null;
+    }
+  }
+
+  #replayOffset(
+    key: { readonly group: string; readonly topic: string; readonly partition: number },
+    offset: CommittedOffset | null,
+    producerId: number,
+  ): void {
+    const { group, partition, topic } = key;
+    if (offset === null) {
+      this.offsets.remove(group, topic, partition);
+      return;
+    }
+    if (!this.groups.has(group)) this.classic.ensureSimple(group); // G2
+    this.offsets.put(group, topic, partition, offset, producerId);
+  }
+
+  // GroupContext
+
+  config(): ReturnType<GroupContext["config"]> {
+    return this.#store.config;
+  }
+
+  image(): MetadataImage {
+    return this.#store.image;
+  }
+
+  write(records: readonly StateRecord[]): Promise<void> {
+    return this.#shard.write(records);
+  }
+
+  onImage(listener: (image: MetadataImage, delta: ImageDelta) => void): Cancel {
+    const stop = this.#store.onImage(listener);
+    const cancel = (): void => {
+      stop();
+      this.#cancels.delete(cancel);
+    };
+    this.#cancels.add(cancel);
+    return cancel;
+  }
+
+  /**
+   * For many records that need not be durable together: as few batches as their size allows, all appended
+   * and replayed when this returns. Resolves when all are durable.
+   */
+  async writeRuns(records: readonly StateRecord[]): Promise<void> {
+    await Promise.all([...recordRuns(records)].map((run) => this.#shard.write(run)));
+  }
+
+  // Upkeep
+
+  #onDeletion(tombstones: Iterable<StateRecord | null>): void {
+    this.#inBackground("offsets of deleted topics are still there", this.#writeInSlices(tombstones));
+  }
+
+  /** What is planned in a turn is written in that turn. */
+  async #writeInSlices(tombstones: Iterable<StateRecord | null>): Promise<void> {
+    let run: StateRecord[] = [];
+    const turn = new Turn(this.clock);
+    let looked = 0;
+    for (const tombstone of tombstones) {
+      if (tombstone !== null) run.push(tombstone);
+      if (++looked % PLANNED_PER_LOOK !== 0 || !turn.isOver) continue;
+      const written = this.writeRuns(run);
+      run = [];
+      await written;
+      await turn.next();
+      if (!this.#isRunning) return;
+    }
+    await this.writeRuns(run);
+  }
+
+  #scheduleExpiry(): void {
+    const intervalMs = this.config().number("offsets.retention.check.interval.ms");
+    const cancel = this.clock.after(Math.min(intervalMs, TIMER_MS_MAX), () => {
+      this.#cancels.delete(cancel);
+      this.#inBackground("expired offsets are still there", this.expire());
+      this.#scheduleExpiry();
+    });
+    this.#cancels.add(cancel);
+  }
+
+  /** Deletes what has expired: offsets, and groups that are empty and hold none any more. In slices. */
+  async expire(): Promise<void> {
+    const retentionMs = this.config().number("offsets.retention.minutes") * 60_000;
+    let tombstones: StateRecord[] = [];
+    const turn = new Turn(this.clock);
+    for (const groupId of [...this.groups.keys()]) {
+      const group = this.groups.get(groupId);
+      if (group === undefined) continue;
+      const expiry = this.offsets.expire(group, this.clock.wallMs(), retentionMs);
+      if (expiry.tombstones.length > 0) {
+        const fields = { group: groupId, count: expiry.tombstones.length };
+        this.logger.info("committed offsets expired: offsets.retention.minutes have passed", fields);
+      }
+      // One by one: a group may have more than a call takes arguments.
+      for (const tombstone of expiry.tombstones) tombstones.push(tombstone);
+      // A share group keeps its place elsewhere, and for ever.
+      if (expiry.isEverythingGone && group.isEmpty && group.type !== "share") {
+        for (const tombstone of group.tombstones()) tombstones.push(tombstone);
+      }
+      if (!turn.isOver) continue;
+      // What was planned is carried out before anything else can happen to those groups.
+      const written = this.writeRuns(tombstones);
+      tombstones = [];
+      await written;
+      await turn.next();
+      if (!this.#isRunning) return;
+    }
+    await this.writeRuns(tombstones);
+  }
+
+  #inBackground(failure: string, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      if (error.errorCode === ErrorCode.NOT_COORDINATOR) return; // unloaded: told where it happened
+      this.logger.error(failure, { partition: this.#shard.index, reason: error.message });
+    });
+  }
+}

@@ -1,0 +1,116 @@
+import type { Uuid } from "../../../core/base/uuid.ts";
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import type { StateRecord } from "../runtime/state_machine.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import type { NewOffset } from "./committed_offset.ts";
+import { NO_EXPIRY, offsetRecord } from "./committed_offset.ts";
+import type { Group, OffsetCommitClaim, PartitionJudge } from "./group.ts";
+
+export interface OffsetToCommit {
+  readonly partition: number;
+  readonly offset: number;
+  /** -1: not told. */
+  readonly leaderEpoch: number;
+  readonly metadata: string | null;
+}
+
+export interface TopicToCommit {
+  readonly name: string;
+  /** ZERO_UUID: not known. */
+  readonly id: Uuid;
+  readonly partitions: readonly OffsetToCommit[];
+}
+
+/** Offsets of one group, of partitions that exist. */
+export interface OffsetCommit extends OffsetCommitClaim {
+  readonly groupId: string;
+  /** How long they are to be kept, where a client of old asks for that; -1: as the broker is configured. */
+  readonly retentionMs: number;
+  readonly topics: readonly TopicToCommit[];
+}
+
+export interface CommitRules {
+  readonly nowMs: number;
+  /** offset.metadata.max.bytes; counted in UTF-16 units, as Kafka does. */
+  readonly metadataLengthMax: number;
+}
+
+/** What to write, and what to answer once that is durable: by topic, then by partition, as asked. */
+export interface CommitPlan {
+  readonly records: readonly StateRecord[];
+  readonly errorCodes: readonly (readonly ErrorCode[])[];
+}
+
+/** Since this version a group that does not exist is called so; before it was a wrong generation. */
+const GROUP_ID_NOT_FOUND_SINCE_VERSION = 9;
+
+/**
+ * OffsetCommit and TxnOffsetCommit. A code refuses the whole commit. Cases:
+ *
+ *  A  no group, and no claim to membership: a simple group begins with its first offset
+ *  B  no group, but a generation or epoch: ILLEGAL_GENERATION, or GROUP_ID_NOT_FOUND from version 9 on
+ *  C  the group refuses: its code; a stale epoch within a transaction is ILLEGAL_GENERATION
+ *  D  the group judges each partition: the first refusal refuses all
+ *  E  metadata that is too long: OFFSET_METADATA_TOO_LARGE for that partition alone, unjudged
+ *  F  within a transaction, partitions to judge of a topic that does not exist: ILLEGAL_GENERATION
+ */
+export function planOffsetCommit(
+  group: Group | undefined,
+  commit: OffsetCommit,
+  rules: CommitRules,
+): CommitPlan | ErrorCode {
+  const verdict = judge(group, commit);
+  if (typeof verdict === "number" && verdict !== ErrorCode.NONE) return verdict;
+  const judgeOfPartition = typeof verdict === "number" ? null : verdict;
+  const records: StateRecord[] = [];
+  const errorCodes: ErrorCode[][] = [];
+  for (const topic of commit.topics) {
+    const ofTopic: ErrorCode[] = [];
+    errorCodes.push(ofTopic);
+    const isUnknown = commit.isTransactional && topic.id === ZERO_UUID;
+    if (isUnknown && judgeOfPartition !== null) return ErrorCode.ILLEGAL_GENERATION; // F
+    for (const wanted of topic.partitions) {
+      if (wanted.metadata !== null && wanted.metadata.length > rules.metadataLengthMax) {
+        ofTopic.push(ErrorCode.OFFSET_METADATA_TOO_LARGE); // E
+        continue;
+      }
+      const refusal = judgeOfPartition?.(topic.id, wanted.partition, topic.name) ?? ErrorCode.NONE;
+      if (refusal !== ErrorCode.NONE) return withinTransaction(refusal, commit); // D
+      const offset = newOffset(topic, wanted, commit, rules.nowMs);
+      records.push(offsetRecord(commit.groupId, topic.name, wanted.partition, offset));
+      ofTopic.push(ErrorCode.NONE);
+    }
+  }
+  return { records, errorCodes };
+}
+
+function judge(group: Group | undefined, commit: OffsetCommit): ErrorCode | PartitionJudge {
+  if (group === undefined) {
+    if (commit.epoch < 0) return ErrorCode.NONE; // A
+    const isTold = !commit.isTransactional && commit.apiVersion >= GROUP_ID_NOT_FOUND_SINCE_VERSION;
+    return isTold ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION; // B
+  }
+  const verdict = group.judgeOffsetCommit(commit);
+  return typeof verdict === "number" ? withinTransaction(verdict, commit) : verdict; // C
+}
+
+function withinTransaction(errorCode: ErrorCode, commit: OffsetCommit): ErrorCode {
+  const isStale = errorCode === ErrorCode.STALE_MEMBER_EPOCH && commit.isTransactional;
+  return isStale ? ErrorCode.ILLEGAL_GENERATION : errorCode;
+}
+
+function newOffset(
+  topic: TopicToCommit,
+  wanted: OffsetToCommit,
+  commit: OffsetCommit,
+  nowMs: number,
+): NewOffset {
+  return {
+    offset: wanted.offset,
+    leaderEpoch: wanted.leaderEpoch,
+    metadata: wanted.metadata ?? "",
+    commitTimestampMs: nowMs,
+    expireTimestampMs: commit.retentionMs === -1 ? NO_EXPIRY : nowMs + commit.retentionMs,
+    topicId: commit.isTransactional ? ZERO_UUID : topic.id,
+  };
+}

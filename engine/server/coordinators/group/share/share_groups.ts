@@ -1,0 +1,387 @@
+import type { Uuid } from "../../../../core/base/uuid.ts";
+import type { StateRecord } from "../../runtime/state_machine.ts";
+import { endOfTick } from "../../../../io/turn.ts";
+import { groupConfig } from "../../../../cluster/metadata/group_configs.ts";
+import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
+import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
+import { ErrorCode } from "../../../../core/model/error_code.ts";
+import { KafkaError } from "../../../../core/model/errors.ts";
+import type { Offset } from "../../../../core/model/offsets.ts";
+import { Deadlines } from "../classic/deadlines.ts";
+import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
+import { refuse } from "../consumer/plan.ts";
+import type { GroupContext } from "../group.ts";
+import type { ShareGroupRecord } from "../group_records.ts";
+import { ShareGroup } from "./share_group.ts";
+import { checkShareHeartbeat, planShareHeartbeat, planShareLeave, unknownMember } from "./share_heartbeat.ts";
+import type { ShareHeartbeatAnswer, ShareHeartbeatRequest, ShareRules } from "./share_heartbeat.ts";
+import type { ShareMember } from "./share_member.ts";
+import type { NamedPartitions, PartitionStates } from "./share_records.ts";
+import { statesRecord } from "./share_records.ts";
+import { applyShareRecord } from "./share_replay.ts";
+import { difference, keysOf, mentions, union, withoutTopics } from "./share_states.ts";
+import type { NamedTopics, ShareStates, StateKey, StateRefusal } from "./share_states.ts";
+
+/** "Where the first reader begins is for the group's configs to say." */
+const NO_START = -1 as Offset;
+
+/**
+ * A member whose assignment cannot be complete yet is to come again so soon: states of partitions are being
+ * begun, or the last assignment is too recent. Kafka lets it wait for a heartbeat's interval. Not at once, so
+ * that members which start together have joined by then, and share from the beginning.
+ */
+const UNFINISHED_INTERVAL_MS = 1000;
+/** States that are taken up in one turn: some tens of microseconds each. */
+const STATES_PER_TURN = 64;
+const NOT_BEGUN: StateRefusal = {
+  errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  message: "The group does not want it any more.",
+};
+
+/**
+ * ShareGroups: the share groups of one shard at work.
+ *
+ *   heartbeat -> plan -> records -> replay -> (durable) -> answer
+ *             `-> states of partitions that have none are begun -> stored that they are
+ *
+ * A partition is assigned once its state is stored, with a later heartbeat: whoever reads it finds one.
+ *
+ * Invariants:
+ *  K1  a group changes by the replay of records alone
+ *  K2  timers run only for members of groups in `groups`
+ *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
+ *
+ * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
+ */
+export class ShareGroups {
+  readonly #context: GroupContext;
+  readonly #states: ShareStates | null;
+  readonly #sessions = new Map<string, Deadlines<string>>();
+  /** Groups whose topics or states may have changed since their epoch was decided on. */
+  readonly #stale = new Set<string>();
+  /** Groups with states that are being begun. */
+  readonly #beginning = new Set<string>();
+  #isUnloaded = false;
+
+  /** `states` null: share groups are not served. */
+  constructor(context: GroupContext, states: ShareStates | null) {
+    this.#context = context;
+    this.#states = states;
+  }
+
+  get timerCount(): number {
+    let count = 0;
+    for (const deadlines of this.#sessions.values()) count += deadlines.size;
+    return count;
+  }
+
+  find(groupId: string): ShareGroup | null {
+    const group = this.#context.groups.get(groupId);
+    return group instanceof ShareGroup ? group : null;
+  }
+
+  /** GROUP_ID_NOT_FOUND, also for a group of another protocol. */
+  get(groupId: string): ShareGroup {
+    const group = this.find(groupId);
+    if (group !== null) return group;
+    const isThere = this.#context.groups.has(groupId);
+    const message = isThere ? `Group ${groupId} is not a share group.` : `Share group ${groupId} not found.`;
+    return refuse(ErrorCode.GROUP_ID_NOT_FOUND, message);
+  }
+
+  // Members
+
+  /** ShareGroupHeartbeat: a member joins, is alive, changes, leaves. */
+  async heartbeat(request: ShareHeartbeatRequest): Promise<ShareHeartbeatAnswer> {
+    checkShareHeartbeat(request);
+    const { groupId, memberEpoch, memberId } = request;
+    if (memberEpoch === LEAVE_EPOCH) return this.#leave(groupId, memberId);
+    const group = this.#groupFor(request);
+    const rules = this.#rulesOf(groupId);
+    const mayHaveChanged = this.#stale.has(groupId);
+    const { initialized } = group.states;
+    const { answer, records } = planShareHeartbeat(group, request, {
+      nowMs: this.#context.clock.wallMs(),
+      topics: this.#context.image(),
+      rules,
+      mayHaveChanged,
+    });
+    this.#stale.delete(groupId);
+    const written = this.#write(records);
+    if (this.find(groupId) !== null && !this.#isUnloaded) {
+      this.#sessionsOf(groupId).start(memberId, rules.sessionTimeoutMs);
+    }
+    await written;
+    const now = this.find(groupId);
+    if (now === null || this.#isUnloaded) return answer;
+    // What was begun since the answer was planned is not in it yet.
+    const known = now.states.initialized;
+    const isOutdated = known !== initialized && difference(known, initialized).size > 0;
+    const isUnfinished = this.#begin(now, mayHaveChanged) || isOutdated || now.epoch > now.targetEpoch;
+    const heartbeatIntervalMs = isUnfinished
+      ? Math.min(answer.heartbeatIntervalMs, UNFINISHED_INTERVAL_MS)
+      : answer.heartbeatIntervalMs;
+    return { ...answer, heartbeatIntervalMs };
+  }
+
+  async #leave(groupId: string, memberId: string): Promise<ShareHeartbeatAnswer> {
+    const group = this.get(groupId);
+    const member = group.member(memberId) ?? unknownMember(group, memberId);
+    await this.#remove(group, member);
+    return { memberId, memberEpoch: LEAVE_EPOCH, heartbeatIntervalMs: 0, assignment: null };
+  }
+
+  #remove(group: ShareGroup, member: ShareMember): Promise<void> {
+    return this.#write(planShareLeave(group, member, this.#context.image()));
+  }
+
+  #groupFor({ groupId, memberEpoch }: ShareHeartbeatRequest): ShareGroup {
+    const isNew = memberEpoch === JOIN_EPOCH && !this.#context.groups.has(groupId);
+    return isNew ? new ShareGroup(groupId) : this.get(groupId);
+  }
+
+  // States of partitions
+
+  /** Begins the states of partitions that the group is to read and that have none. True: there are such. */
+  #begin(group: ShareGroup, mayHaveChanged: boolean): boolean {
+    const { groupId } = group;
+    const isBeginning = this.#beginning.has(groupId);
+    if (!isBeginning && !mayHaveChanged && !this.#stale.has(groupId)) return false;
+    const missing = difference(this.#partitionsOf([...group.nameCounts.keys()]), group.states.initialized);
+    if (missing.size === 0) return false;
+    if (isBeginning) {
+      // Some of them may be newer than what is being begun: the next heartbeat looks again.
+      this.#stale.add(groupId);
+      return true;
+    }
+    this.#beginning.add(groupId);
+    const begun = this.#initialize(group, missing).finally(() => this.#beginning.delete(groupId));
+    this.#inBackground(groupId, begun);
+    return true;
+  }
+
+  async #initialize(group: ShareGroup, missing: NamedTopics): Promise<void> {
+    const starts = keysOf(group.groupId, missing).map((key) => ({ key, startOffset: NO_START }));
+    const refusals = await this.initialize(group, missing, starts);
+    const refused = refusals.find((refusal) => refusal !== null);
+    if (refused === undefined || refused === null) return;
+    this.#context.logger.error("states of share partitions could not be begun; to be tried again", {
+      group: group.groupId,
+      reason: refused.message ?? String(refused.errorCode),
+    });
+  }
+
+  /**
+   * Stores what is to be begun, begins it, stores that it was. What was refused, in the order of `starts`.
+   * The group is there afterwards.
+   */
+  async initialize(
+    { epoch, groupId, states }: ShareGroup,
+    topics: NamedTopics,
+    starts: readonly { readonly key: StateKey; readonly startOffset: Offset }[],
+  ): Promise<readonly (StateRefusal | null)[]> {
+    const deleting = withoutTopics(states.deleting, topics);
+    const initializing = union(states.initializing, topics);
+    await this.#write([statesRecord(groupId, { ...states, deleting, initializing })]);
+    const refusals = await this.#inAll(starts, async ({ key, startOffset }, to) => {
+      // The topic, or the group, may have gone meanwhile: nobody would delete what begins now.
+      const isWanted = this.find(groupId)?.states.initializing.has(key.topicId) === true;
+      return isWanted ? to.initialize(key, epoch, startOffset) : NOT_BEGUN;
+    });
+    const begun = starts.filter((_, index) => refusals[index] === null).map(({ key }) => key);
+    const now = this.get(groupId).states;
+    await this.#write([statesRecord(groupId, {
+      ...now,
+      initializing: difference(now.initializing, topics),
+      initialized: union(now.initialized, namedTopics(begun, topics)),
+    })]);
+    return refusals;
+  }
+
+  /**
+   * Deletes states, after it was stored that they go. The topics of which all went are forgotten; what was
+   * refused, by topic id.
+   */
+  async deleteStates(group: ShareGroup, topics: NamedTopics): Promise<ReadonlyMap<Uuid, StateRefusal>> {
+    const { groupId, states } = group;
+    const names = new Map([...topics].map(([topicId, { name }]) => [topicId, name]));
+    await this.#write([statesRecord(groupId, {
+      initializing: withoutTopics(states.initializing, topics),
+      initialized: withoutTopics(states.initialized, topics),
+      deleting: new Map([...states.deleting, ...names]),
+    })]);
+    const keys = keysOf(groupId, topics);
+    const refusals = await this.#inAll(keys, (key, from) => from.delete(key));
+    const refused = new Map<Uuid, StateRefusal>();
+    keys.forEach(({ topicId }, index) => {
+      const refusal = refusals[index]!;
+      const isDone = refusal === null || refusal.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+      if (!isDone) refused.set(topicId, refusal);
+    });
+    const now = this.find(groupId)?.states;
+    if (now === undefined) return refused;
+    const gone = new Set([...topics.keys()].filter((topicId) => !refused.has(topicId)));
+    await this.#write([statesRecord(groupId, { ...now, deleting: withoutTopics(now.deleting, gone) })]);
+    return refused;
+  }
+
+  /** Everything of the group that is stored, whatever became of it: what a deletion has to delete. */
+  topicsWithStates({ states }: ShareGroup): NamedTopics {
+    const again = [...states.deleting.values()];
+    return union(union(states.initializing, states.initialized), this.#partitionsOf(again));
+  }
+
+  async #inAll<Item>(
+    items: readonly Item[],
+    work: (item: Item, states: ShareStates) => Promise<StateRefusal | null>,
+  ): Promise<readonly (StateRefusal | null)[]> {
+    const states = this.#states;
+    if (states === null) return refuse(ErrorCode.COORDINATOR_NOT_AVAILABLE, "Share groups are not served.");
+    try {
+      await states.ensureTopic();
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error;
+      return items.map(() => ({ errorCode: error.errorCode, message: error.message }));
+    }
+    const refusals: Promise<StateRefusal | null>[] = [];
+    for (const item of items) {
+      refusals.push(work(item, states));
+      if (refusals.length % STATES_PER_TURN !== 0) continue;
+      await endOfTick(this.#context.clock);
+    }
+    return Promise.all(refusals);
+  }
+
+  /** All partitions of those topics that exist. */
+  #partitionsOf(names: readonly string[]): NamedTopics {
+    const found = new Map<Uuid, NamedPartitions>();
+    for (const name of names) {
+      const topic = this.#context.image().topic(name);
+      if (topic !== undefined) found.set(topic.id, { name, partitions: new Set(topic.partitions.keys()) });
+    }
+    return found;
+  }
+
+  // Storage
+
+  replay(record: ShareGroupRecord): void {
+    const { groupId } = record.key;
+    const present = this.find(groupId);
+    if (record.value === null) {
+      if (present === null) return;
+      if (record.kind === "shareMember") this.#sessions.get(groupId)?.stop(record.key.memberId);
+      if (record.kind === "shareGroup") return this.#forget(groupId);
+    }
+    const group = present ?? new ShareGroup(groupId);
+    if (present === null) this.#context.groups.set(groupId, group);
+    applyShareRecord(group, record);
+    this.#stale.add(groupId);
+  }
+
+  loaded(): void {
+    this.#context.onImage((image, delta) => this.#onImage(image, delta));
+    const isGone = { has: (topicId: Uuid) => this.#context.image().topicById(topicId) === undefined };
+    for (const group of [...this.#context.groups.values()]) {
+      if (!(group instanceof ShareGroup)) continue;
+      const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
+      const sessions = this.#sessionsOf(group.groupId);
+      for (const memberId of group.members.keys()) sessions.start(memberId, sessionTimeoutMs);
+      this.#forgetTopics(group, isGone);
+    }
+  }
+
+  unloaded(): void {
+    this.#isUnloaded = true;
+    for (const deadlines of this.#sessions.values()) deadlines.stopAll();
+    this.#sessions.clear();
+  }
+
+  #forget(groupId: string): void {
+    this.#sessions.get(groupId)?.stopAll();
+    this.#sessions.delete(groupId);
+    this.#stale.delete(groupId);
+    this.#context.groups.delete(groupId);
+  }
+
+  /** What is written is replayed when this returns. */
+  async #write(records: readonly StateRecord[]): Promise<void> {
+    try {
+      await this.#context.write(records);
+    } catch (error) {
+      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
+    }
+  }
+
+  // What happens by itself
+
+  #sessionsOf(groupId: string): Deadlines<string> {
+    const present = this.#sessions.get(groupId);
+    if (present !== undefined) return present;
+    const { clock } = this.#context;
+    const deadlines = new Deadlines<string>(clock, (memberId) => this.#passed(groupId, memberId));
+    this.#sessions.set(groupId, deadlines);
+    return deadlines;
+  }
+
+  #passed(groupId: string, memberId: string): void {
+    const group = this.find(groupId);
+    const member = group?.member(memberId) ?? null;
+    if (group === null || member === null) return;
+    const fields = { group: groupId, member: memberId };
+    this.#context.logger.info("a member is removed from its share group: it is silent", fields);
+    this.#inBackground(groupId, this.#remove(group, member));
+  }
+
+  #onImage(image: MetadataImage, { changedTopics, deletedTopics }: ImageDelta): void {
+    const names = [...changedTopics].map((id) => image.topicById(id)!.name);
+    for (const { name } of deletedTopics.values()) names.push(name);
+    if (names.length === 0) return;
+    for (const group of [...this.#context.groups.values()]) {
+      if (!(group instanceof ShareGroup)) continue;
+      if (names.some((name) => group.isSubscribedTo(name))) this.#stale.add(group.groupId);
+      if (deletedTopics.size > 0) this.#forgetTopics(group, deletedTopics);
+    }
+  }
+
+  /** Topics that were deleted: the share coordinator deletes their states. */
+  #forgetTopics({ groupId, states }: ShareGroup, gone: { has(topicId: Uuid): boolean }): void {
+    if (!mentions(states, gone)) return;
+    const left: PartitionStates = {
+      initializing: withoutTopics(states.initializing, gone),
+      initialized: withoutTopics(states.initialized, gone),
+      deleting: withoutTopics(states.deleting, gone),
+    };
+    this.#inBackground(groupId, this.#write([statesRecord(groupId, left)]));
+  }
+
+  #inBackground(groupId: string, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      if (this.#isUnloaded) return; // told where it happened
+      const fields = { group: groupId, reason: error.message };
+      this.#context.logger.error("a share group could not be changed", fields);
+    });
+  }
+
+  #rulesOf(groupId: string): ShareRules {
+    const config = this.#context.config();
+    const own = groupConfig(this.#context.image(), config, groupId);
+    return {
+      membersMax: config.number("group.share.max.size"),
+      sessionTimeoutMs: own.number("share.session.timeout.ms"),
+      heartbeatIntervalMs: own.number("share.heartbeat.interval.ms"),
+      assignmentIntervalMs: own.number("share.assignment.interval.ms"),
+    };
+  }
+}
+
+function namedTopics(keys: readonly StateKey[], names: NamedTopics): NamedTopics {
+  const topics = new Map<Uuid, { name: string; partitions: Set<number> }>();
+  for (const { partition, topicId } of keys) {
+    const topic = topics.get(topicId) ?? { name: names.get(topicId)!.name, partitions: new Set<number>() };
+    topic.partitions.add(partition);
+    topics.set(topicId, topic);
+  }
+  return topics;
+}

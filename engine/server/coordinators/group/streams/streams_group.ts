@@ -1,0 +1,272 @@
+import type { StateRecord } from "../../runtime/state_machine.ts";
+import { ErrorCode } from "../../../../core/model/error_code.ts";
+import { LEAVE_EPOCH } from "../consumer/member.ts";
+import { hasPartition } from "../consumer/partitions.ts";
+import type { Group, OffsetCommitClaim, PartitionJudge } from "../group.ts";
+import type { GroupRecordValue } from "../group_records.ts";
+import { isReconciled, newStreamsMember } from "./streams_member.ts";
+import type { StreamsMember } from "./streams_member.ts";
+import { groupTombstones } from "./streams_records.ts";
+import { NO_TASKS, TASK_KINDS } from "./tasks.ts";
+import type { OwnedTasks, TaskKind, TasksByKind } from "./tasks.ts";
+import { inputsOf } from "./topology.ts";
+import type { Topology } from "./topology.ts";
+
+/** Of a group that no record describes yet, and of its target assignment. */
+const FIRST_EPOCH = 1;
+/** The target assignment is deleted; the rest of the group follows. */
+const NO_TARGET = { assignmentEpoch: -1, assignmentTimestamp: 0 };
+const NOT_VALIDATED = -1;
+/** Members learn of epochs, so they must use a version that can tell STALE_MEMBER_EPOCH. */
+const COMMIT_VERSION_MIN = 9;
+
+/**
+ * StreamsGroup: the members of one Kafka Streams application (KIP-1071). It changes by the replay of records
+ * alone; requests are planned on it and change nothing.
+ *
+ *   epoch                    goes up when members, topics or what assignments are made with change
+ *   validatedTopologyEpoch   the topology whose internal topics were all there when that was decided
+ *   targetEpoch              the epoch whose target assignment is there      <= epoch
+ *   member.epoch             the epoch whose target the member is moving to  <= targetEpoch
+ *
+ *   Empty        no members
+ *   NotReady     topics of the topology are missing, or wrong
+ *   Assigning    epoch > targetEpoch
+ *   Reconciling  some member is not STABLE at targetEpoch
+ *   Stable       otherwise
+ *
+ * Owner: a StreamsGroups. Errors: none; records that name what is not there are ignored.
+ */
+export class StreamsGroup implements Group {
+  readonly type = "streams";
+  readonly protocolType = "streams";
+  readonly groupId: string;
+  readonly #members = new Map<string, StreamsMember>();
+  readonly #targets = new Map<string, TasksByKind>();
+  /** By subtopology and partition: ids of members that own the task, in whatever kind. */
+  readonly #owners = new Map<string, Map<number, Set<string>>>();
+  #epoch = FIRST_EPOCH;
+  #metadataHash = 0;
+  #validatedTopologyEpoch = NOT_VALIDATED;
+  #assignmentConfigs: ReadonlyMap<string, string> = new Map();
+  #target = { assignmentEpoch: FIRST_EPOCH, assignmentTimestamp: 0 };
+  #topology: Topology | null = null;
+  /** By topic, the subtopology that reads it. */
+  #readers = new Map<string, string>();
+
+  constructor(groupId: string) {
+    this.groupId = groupId;
+  }
+
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  /** See hashNumber. */
+  get metadataHash(): number {
+    return this.#metadataHash;
+  }
+
+  get validatedTopologyEpoch(): number {
+    return this.#validatedTopologyEpoch;
+  }
+
+  get assignmentConfigs(): ReadonlyMap<string, string> {
+    return this.#assignmentConfigs;
+  }
+
+  get targetEpoch(): number {
+    return this.#target.assignmentEpoch;
+  }
+
+  /** When the target assignment was made; 0 where that is not known. */
+  get targetTimestampMs(): number {
+    return this.#target.assignmentTimestamp;
+  }
+
+  get topology(): Topology | null {
+    return this.#topology;
+  }
+
+  get members(): ReadonlyMap<string, StreamsMember> {
+    return this.#members;
+  }
+
+  get targets(): ReadonlyMap<string, TasksByKind> {
+    return this.#targets;
+  }
+
+  get memberCount(): number {
+    return this.#members.size;
+  }
+
+  get isEmpty(): boolean {
+    return this.#members.size === 0;
+  }
+
+  get stateName(): string {
+    if (this.isEmpty) return "Empty";
+    if (this.#topology?.epoch !== this.#validatedTopologyEpoch) return "NotReady";
+    if (this.#epoch > this.targetEpoch) return "Assigning";
+    for (const member of this.#members.values()) {
+      if (!isReconciled(member, this.targetEpoch)) return "Reconciling";
+    }
+    return "Stable";
+  }
+
+  member(memberId: string): StreamsMember | null {
+    return this.#members.get(memberId) ?? null;
+  }
+
+  targetOf(memberId: string): TasksByKind {
+    return this.#targets.get(memberId) ?? NO_TASKS;
+  }
+
+  /**
+   * Whether the member may have the task: nobody else processes it, and no other thread of its process has
+   * it, because both would use one directory.
+   */
+  isFree(member: StreamsMember, kind: TaskKind, subtopologyId: string, partition: number): boolean {
+    for (const ownerId of this.#owners.get(subtopologyId)?.get(partition) ?? []) {
+      if (ownerId === member.memberId) continue;
+      const owner = this.#members.get(ownerId)!;
+      if (owner.processId === member.processId) return false;
+      const isActive = [owner.assigned, owner.revoking].some(({ active }) =>
+        hasPartition(active, subtopologyId, partition));
+      if (kind === "active" && isActive) return false;
+    }
+    return true;
+  }
+
+  isSubscribedTo(topic: string): boolean {
+    return !this.isEmpty && this.#readers.has(topic);
+  }
+
+  /**
+   *   who commits                                     answer
+   *   a  nobody in particular, to an empty group      NONE
+   *   b  a transaction that names nobody              NONE
+   *   c  nobody that is a member                      UNKNOWN_MEMBER_ID
+   *   d  a member, in a version too old for it        UNSUPPORTED_VERSION
+   *   e  a member at its epoch                        NONE
+   *   f  a member at a later epoch than it has        STALE_MEMBER_EPOCH
+   *   g  a member at an older epoch                   each partition whose task it was given by then
+   */
+  judgeOffsetCommit(claim: OffsetCommitClaim): ErrorCode | PartitionJudge {
+    const { apiVersion, epoch, groupInstanceId, isTransactional, memberId } = claim;
+    if (epoch < 0 && this.isEmpty) return ErrorCode.NONE; // a
+    const namesNobody = epoch === -1 && memberId === "" && groupInstanceId === null;
+    if (isTransactional && namesNobody) return ErrorCode.NONE; // b
+    const member = this.member(memberId);
+    if (member === null) return ErrorCode.UNKNOWN_MEMBER_ID; // c
+    if (!isTransactional && apiVersion < COMMIT_VERSION_MIN) return ErrorCode.UNSUPPORTED_VERSION; // d
+    if (epoch === member.epoch) return ErrorCode.NONE; // e
+    if (epoch > member.epoch) return ErrorCode.STALE_MEMBER_EPOCH; // f
+    return (_, partition, topic) => { // g
+      const reader = this.#readers.get(topic);
+      const since = [member.assigned, member.revoking]
+        .map(({ active }) => reader === undefined ? undefined : active.get(reader)?.get(partition))
+        .find((one) => one !== undefined);
+      return since !== undefined && since <= epoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH;
+    };
+  }
+
+  judgeOffsetFetch(memberId: string | null, memberEpoch: number): ErrorCode {
+    if (memberId === null && memberEpoch < 0) return ErrorCode.NONE;
+    const member = memberId === null ? null : this.member(memberId);
+    if (member === null) return ErrorCode.UNKNOWN_MEMBER_ID;
+    return memberEpoch === member.epoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH;
+  }
+
+  judgeOffsetDelete(): ErrorCode {
+    return ErrorCode.NONE;
+  }
+
+  judgeDelete(): ErrorCode {
+    return this.isEmpty ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP;
+  }
+
+  offsetExpiryStartMs(commitTimestampMs: number): number {
+    return commitTimestampMs;
+  }
+
+  tombstones(): StateRecord[] {
+    return groupTombstones(this.groupId, this.#members.keys());
+  }
+
+  // What follows is for the replay of records.
+
+  setEpoch(value: GroupRecordValue<"streamsGroup">): void {
+    this.#epoch = value.epoch;
+    this.#metadataHash = value.metadataHash;
+    this.#validatedTopologyEpoch = value.validatedTopologyEpoch;
+    const configs = value.lastAssignmentConfigs ?? [];
+    this.#assignmentConfigs = new Map(configs.map(({ key, value: text }) => [key, text]));
+  }
+
+  setTopology(topology: Topology | null): void {
+    this.#topology = topology;
+    this.#readers = new Map((topology?.subtopologies ?? []).flatMap((subtopology) =>
+      inputsOf(subtopology).map((topic): [string, string] => [topic, subtopology.subtopologyId])));
+  }
+
+  setTargetEpoch(value: GroupRecordValue<"streamsTarget"> | null): void {
+    this.#target = value ?? NO_TARGET;
+  }
+
+  setTarget(memberId: string, target: TasksByKind | null): void {
+    if (target === null) this.#targets.delete(memberId);
+    else this.#targets.set(memberId, target);
+  }
+
+  /** The member's description stays, the rest of it goes. */
+  clearAssignment(memberId: string): void {
+    const member = this.member(memberId);
+    if (member === null) return;
+    const { assigned, revoking, state } = newStreamsMember(memberId);
+    this.putMember({ ...member, epoch: LEAVE_EPOCH, previousEpoch: LEAVE_EPOCH, state, assigned, revoking });
+  }
+
+  putMember(member: StreamsMember): void {
+    this.#disown(member.memberId);
+    this.#members.set(member.memberId, member);
+    this.#own(member);
+  }
+
+  removeMember(memberId: string): void {
+    this.#disown(memberId);
+    this.#members.delete(memberId);
+  }
+
+  #own({ assigned, memberId, revoking }: StreamsMember): void {
+    for (const [subtopologyId, partition] of tasksIn(assigned, revoking)) {
+      let owners = this.#owners.get(subtopologyId);
+      if (owners === undefined) this.#owners.set(subtopologyId, owners = new Map());
+      const present = owners.get(partition);
+      if (present === undefined) owners.set(partition, new Set([memberId]));
+      else present.add(memberId);
+    }
+  }
+
+  #disown(memberId: string): void {
+    const member = this.member(memberId);
+    if (member === null) return;
+    for (const [subtopologyId, partition] of tasksIn(member.assigned, member.revoking)) {
+      const owners = this.#owners.get(subtopologyId);
+      const present = owners?.get(partition);
+      present?.delete(memberId);
+      if (present?.size === 0) owners!.delete(partition);
+      if (owners?.size === 0) this.#owners.delete(subtopologyId);
+    }
+  }
+}
+
+function* tasksIn(...parts: readonly OwnedTasks[]): Iterable<[subtopologyId: string, partition: number]> {
+  for (const owned of parts) {
+    for (const kind of TASK_KINDS) {
+      for (const [subtopologyId, epochs] of owned[kind]) {
+        for (const partition of epochs.keys()) yield [subtopologyId, partition];
+      }
+    }
+  }
+}

@@ -1,0 +1,375 @@
+import type { StateRecord } from "../../runtime/state_machine.ts";
+import type { Cancel } from "../../../../io/clock.ts";
+import { SLICE_MS } from "../../../../io/turn.ts";
+import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
+import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
+import { ErrorCode } from "../../../../core/model/error_code.ts";
+import { KafkaError } from "../../../../core/model/errors.ts";
+import { ClassicGroup } from "../classic/classic_group.ts";
+import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
+import { refuse } from "../consumer/plan.ts";
+import type { TimerKind } from "../consumer/plan.ts";
+import { Upkeep } from "../consumer/upkeep.ts";
+import type { GroupContext } from "../group.ts";
+import type { StreamsGroupRecord } from "../group_records.ts";
+import { Status, configuredTopology } from "./configure.ts";
+import type { ConfiguredTopology, StatusAnswer } from "./configure.ts";
+import { endpointPartitions } from "./endpoints.ts";
+import type { EndpointPartitions } from "./endpoints.ts";
+import { InternalTopics } from "./internal_topics.ts";
+import type { CreateTopics } from "./internal_topics.ts";
+import { describeStreamsGroup } from "./streams_describe.ts";
+import type { StreamsDescription } from "./streams_describe.ts";
+import { StreamsGroup } from "./streams_group.ts";
+import {
+  checkStreamsHeartbeat,
+  planStreamsHeartbeat,
+  planStreamsRemoval,
+  unknownStreamsMember,
+} from "./streams_heartbeat.ts";
+import type { PlannedHeartbeat, StreamsHeartbeatRequest } from "./streams_heartbeat.ts";
+import { MemberState } from "./streams_member.ts";
+import type { StreamsMember } from "./streams_member.ts";
+import { applyStreamsRecord } from "./streams_replay.ts";
+import { streamsRulesOf } from "./streams_rules.ts";
+import type { StreamsRules } from "./streams_rules.ts";
+import { planStreamsTarget } from "./streams_target.ts";
+import type { OwnedTasks } from "./tasks.ts";
+import { topicsOf } from "./topology.ts";
+
+export interface StreamsHeartbeatAnswer {
+  readonly memberId: string;
+  readonly memberEpoch: number;
+  readonly heartbeatIntervalMs: number;
+  readonly statuses: readonly StatusAnswer[];
+  /** Null: what it was told last is still right. */
+  readonly tasks: OwnedTasks | null;
+  readonly endpointEpoch: number;
+  /** Null: it knows them. */
+  readonly endpoints: readonly EndpointPartitions[] | null;
+}
+
+/** What belongs to a group and is not stored. */
+interface Passing {
+  readonly upkeep: Upkeep;
+  /** Null: topics may have changed since. */
+  configured: ConfiguredTopology | null;
+  /** Runs while the group waits for more members before its first assignment. */
+  cancelDelay: Cancel | null;
+  /** Who asked the whole application to end. */
+  shutDownBy: string | null;
+  endpointEpoch: number;
+}
+
+/** Topics that could not be created are tried again after so many heartbeats. */
+const HEARTBEATS_BEFORE_RETRY = 2;
+
+/**
+ * StreamsGroups: the groups of Kafka Streams applications of one shard at work (KIP-1071).
+ *
+ *   heartbeat -> plan -> records -> replay -> (durable) -> answer
+ *             `-> internal topics that are missing are created
+ *
+ * Invariants:
+ *  K1  a group changes by the replay of records alone
+ *  K2  timers run only for groups in `groups`
+ *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
+ *
+ * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
+ */
+export class StreamsGroups {
+  readonly #context: GroupContext;
+  readonly #internalTopics: InternalTopics;
+  readonly #passing = new Map<string, Passing>();
+  #isUnloaded = false;
+
+  constructor(context: GroupContext, createTopics: CreateTopics) {
+    this.#context = context;
+    this.#internalTopics = new InternalTopics(createTopics, context.clock, context.logger);
+  }
+
+  /** Timers that run, of all groups. */
+  get timerCount(): number {
+    let count = 0;
+    for (const { cancelDelay, upkeep } of this.#passing.values()) {
+      count += upkeep.timerCount + (cancelDelay === null ? 0 : 1);
+    }
+    return count;
+  }
+
+  find(groupId: string): StreamsGroup | null {
+    const group = this.#context.groups.get(groupId);
+    return group instanceof StreamsGroup ? group : null;
+  }
+
+  /** GROUP_ID_NOT_FOUND, also for a group of another protocol. */
+  get(groupId: string): StreamsGroup {
+    const group = this.find(groupId);
+    if (group !== null) return group;
+    const isThere = this.#context.groups.has(groupId);
+    return refuse(
+      ErrorCode.GROUP_ID_NOT_FOUND,
+      isThere ? `Group ${groupId} is not a streams group.` : `Streams group ${groupId} not found.`,
+    );
+  }
+
+  describe(groupId: string): StreamsDescription {
+    return describeStreamsGroup(this.get(groupId), this.#context.image());
+  }
+
+  // Members
+
+  /** StreamsGroupHeartbeat: a member joins, is alive, changes, leaves. */
+  async heartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatAnswer> {
+    checkStreamsHeartbeat(request);
+    const { groupId, memberEpoch, memberId } = request;
+    if (memberEpoch === LEAVE_EPOCH) return this.#leave(request);
+    const { group, records } = this.#groupFor(groupId, memberEpoch === JOIN_EPOCH);
+    const rules = this.#rulesOf(groupId);
+    const passing = this.#passing.get(groupId);
+    const begins = group.isEmpty && rules.initialDelayMs > 0;
+    const plan = planStreamsHeartbeat(group, request, {
+      nowMs: this.#context.clock.wallMs(),
+      topics: this.#context.image(),
+      rules,
+      configured: passing?.configured ?? null,
+      isDelayed: begins || (passing !== undefined && passing.cancelDelay !== null),
+    });
+    const written = this.#write([...records, ...plan.records]);
+    if (this.find(groupId) === null || this.#isUnloaded) {
+      await written;
+      return refuse(ErrorCode.NOT_COORDINATOR, "The groups of this partition are not here any more.");
+    }
+    const { upkeep } = this.#passingOf(groupId);
+    upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: rules.sessionTimeoutMs });
+    for (const timer of plan.timers) upkeep.apply(timer);
+    if (begins) this.#delay(groupId, rules.initialDelayMs);
+    const answer = this.#answer(groupId, request, plan.answer, rules);
+    await written;
+    return answer;
+  }
+
+  /** What is told beside the plan, and what is to be done because of it. */
+  #answer(
+    groupId: string,
+    request: StreamsHeartbeatRequest,
+    { configured, member, statuses, tasks }: PlannedHeartbeat,
+    { heartbeatIntervalMs }: StreamsRules,
+  ): StreamsHeartbeatAnswer {
+    const passing = this.#passingOf(groupId);
+    passing.configured = configured;
+    if (request.shutsDown) this.#shutDown(groupId, member.memberId);
+    if (tasks !== null && member.userEndpoint !== null) passing.endpointEpoch++;
+    const knowsEndpoints = request.endpointEpoch === passing.endpointEpoch;
+    const { members } = this.get(groupId);
+    const endpoints = knowsEndpoints
+      ? null
+      : endpointPartitions(members.values(), configured, this.#context.image());
+    const told = this.#withFailures(statuses, configured, heartbeatIntervalMs, request);
+    return {
+      memberId: member.memberId,
+      memberEpoch: member.epoch,
+      heartbeatIntervalMs,
+      statuses: [...told, ...shutdownStatus(passing)],
+      tasks,
+      endpointEpoch: passing.endpointEpoch,
+      endpoints,
+    };
+  }
+
+  #withFailures(
+    statuses: readonly StatusAnswer[],
+    { missing }: ConfiguredTopology,
+    heartbeatIntervalMs: number,
+    { createTopics, mayCreate }: StreamsHeartbeatRequest,
+  ): readonly StatusAnswer[] {
+    if (missing.length === 0) return statuses;
+    const denied = mayCreate === undefined ? [] : missing.filter(({ name }) => !mayCreate(name));
+    const failures = denied.length === 0
+      ? this.#internalTopics.ensure(missing, HEARTBEATS_BEFORE_RETRY * heartbeatIntervalMs, createTopics)
+      : `no right to CREATE ${denied.map(({ name }) => name).join(", ")}`;
+    if (failures === null) return statuses;
+    return statuses.map(({ statusCode, statusDetail }) => ({
+      statusCode,
+      statusDetail: statusCode === Status.MISSING_INTERNAL_TOPICS
+        ? `${statusDetail}; creation failed: ${failures}`
+        : statusDetail,
+    }));
+  }
+
+  async #leave({ groupId, memberId, shutsDown }: StreamsHeartbeatRequest): Promise<StreamsHeartbeatAnswer> {
+    const group = this.get(groupId);
+    const member = group.member(memberId) ?? unknownStreamsMember(group, memberId);
+    if (shutsDown) this.#shutDown(groupId, memberId);
+    await this.#remove(group, [member]);
+    return {
+      memberId,
+      memberEpoch: LEAVE_EPOCH,
+      heartbeatIntervalMs: 0,
+      statuses: [],
+      tasks: null,
+      endpointEpoch: 0,
+      endpoints: null,
+    };
+  }
+
+  #remove(group: StreamsGroup, members: readonly StreamsMember[]): Promise<void> {
+    return this.#write(planStreamsRemoval(group, members, this.#context.image()));
+  }
+
+  /** Until nobody is left, every member is told to end. */
+  #shutDown(groupId: string, memberId: string): void {
+    const passing = this.#passingOf(groupId);
+    if (passing.shutDownBy !== null) return;
+    passing.shutDownBy = memberId;
+    const fields = { group: groupId, member: memberId };
+    this.#context.logger.info("a member asks its whole application to end", fields);
+  }
+
+  /** The group, and the records that make it one of this protocol where it is not. GROUP_ID_NOT_FOUND. */
+  #groupFor(groupId: string, joins: boolean): { group: StreamsGroup; records: readonly StateRecord[] } {
+    const present = this.#context.groups.get(groupId);
+    if (joins && present === undefined) return { group: new StreamsGroup(groupId), records: [] };
+    // An empty classic group makes way; what it has committed belongs to the group id, and stays.
+    if (joins && present instanceof ClassicGroup && present.isEmpty) {
+      return { group: new StreamsGroup(groupId), records: present.tombstones() };
+    }
+    return { group: this.get(groupId), records: [] };
+  }
+
+  // The first assignment
+
+  #delay(groupId: string, delayMs: number): void {
+    const passing = this.#passingOf(groupId);
+    passing.cancelDelay ??= this.#context.clock.after(delayMs, () => {
+      passing.cancelDelay = null;
+      const group = this.find(groupId);
+      if (group === null || group.isEmpty || group.topology === null) return;
+      const records: StateRecord[] = [];
+      const configured = configuredTopology(group.topology, this.#context.image());
+      const context = { nowMs: this.#context.clock.wallMs(), rules: this.#rulesOf(groupId) };
+      planStreamsTarget(group, group.members, group.epoch, configured, context, records);
+      this.#inBackground(groupId, this.#write(records));
+    });
+  }
+
+  // Storage
+
+  replay(record: StreamsGroupRecord): void {
+    const { groupId } = record.key;
+    const present = this.find(groupId);
+    if (record.value === null) {
+      if (present === null) return;
+      const upkeep = this.#passing.get(groupId)?.upkeep;
+      if (record.kind === "streamsMember") upkeep?.stopTimersOf(record.key.memberId);
+      if (record.kind === "streamsGroup") return this.#forget(groupId);
+    }
+    const group = present ?? new StreamsGroup(groupId);
+    if (present === null) this.#context.groups.set(groupId, group);
+    applyStreamsRecord(group, record);
+    const passing = this.#passing.get(groupId);
+    if (passing !== undefined && group.isEmpty) passing.shutDownBy = null;
+  }
+
+  loaded(): void {
+    this.#context.onImage((image, delta) => this.#onImage(image, delta));
+    for (const group of this.#context.groups.values()) {
+      if (!(group instanceof StreamsGroup)) continue;
+      const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
+      const { upkeep } = this.#passingOf(group.groupId);
+      for (const { epoch, memberId, rebalanceTimeoutMs, state } of group.members.values()) {
+        upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: sessionTimeoutMs });
+        if (state !== MemberState.UNREVOKED_TASKS) continue;
+        upkeep.apply({ kind: "start", timer: "rebalance", memberId, delayMs: rebalanceTimeoutMs, epoch });
+      }
+    }
+  }
+
+  unloaded(): void {
+    this.#isUnloaded = true;
+    for (const groupId of [...this.#passing.keys()]) this.#stop(groupId);
+  }
+
+  #forget(groupId: string): void {
+    this.#stop(groupId);
+    this.#context.groups.delete(groupId);
+  }
+
+  #stop(groupId: string): void {
+    const passing = this.#passing.get(groupId);
+    passing?.upkeep.stop();
+    passing?.cancelDelay?.();
+    this.#passing.delete(groupId);
+  }
+
+  /** What is written is replayed when this returns. */
+  async #write(records: readonly StateRecord[]): Promise<void> {
+    try {
+      await this.#context.write(records);
+    } catch (error) {
+      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
+    }
+  }
+
+  // What happens by itself
+
+  #passingOf(groupId: string): Passing {
+    const present = this.#passing.get(groupId);
+    if (present !== undefined) return present;
+    const upkeep = new Upkeep(
+      this.#context.clock,
+      SLICE_MS,
+      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
+      (memberIds) => this.#removeAll(groupId, memberIds, "they are silent"),
+    );
+    const passing = { upkeep, configured: null, cancelDelay: null, shutDownBy: null, endpointEpoch: 0 };
+    this.#passing.set(groupId, passing);
+    return passing;
+  }
+
+  /** A member did not give up what it should, and is still at the same epoch. */
+  #passed(groupId: string, timer: TimerKind, memberId: string, epoch: number | null): void {
+    if (timer !== "rebalance" || this.find(groupId)?.member(memberId)?.epoch !== epoch) return;
+    this.#removeAll(groupId, [memberId], "they did not give up their tasks in time");
+  }
+
+  #removeAll(groupId: string, memberIds: readonly string[], reason: string): void {
+    const group = this.find(groupId);
+    const members = memberIds.map((memberId) => group?.member(memberId) ?? null)
+      .filter((member) => member !== null);
+    if (group === null || members.length === 0) return;
+    const fields = { group: groupId, members: members.map(({ memberId }) => memberId).join(), reason };
+    this.#context.logger.info("members are removed from their streams group", fields);
+    this.#inBackground(groupId, this.#remove(group, members));
+  }
+
+  #onImage(image: MetadataImage, { changedTopics, deletedTopics }: ImageDelta): void {
+    const names = new Set([...changedTopics].map((id) => image.topicById(id)!.name));
+    for (const { name } of deletedTopics.values()) names.add(name);
+    if (names.size === 0) return;
+    for (const [groupId, passing] of this.#passing) {
+      const topology = this.find(groupId)?.topology;
+      if (topology != null && !topicsOf(topology).isDisjointFrom(names)) passing.configured = null;
+    }
+  }
+
+  #inBackground(groupId: string, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      if (this.#isUnloaded) return; // told where it happened
+      const fields = { group: groupId, reason: error.message };
+      this.#context.logger.error("a streams group could not be changed", fields);
+    });
+  }
+
+  #rulesOf(groupId: string): StreamsRules {
+    return streamsRulesOf(this.#context.config(), this.#context.image(), groupId);
+  }
+}
+
+function shutdownStatus({ shutDownBy }: Passing): StatusAnswer[] {
+  if (shutDownBy === null) return [];
+  const statusDetail = `Member ${shutDownBy} met a fatal error and asked the whole application to end.`;
+  return [{ statusCode: Status.SHUTDOWN_APPLICATION, statusDetail }];
+}

@@ -1,0 +1,116 @@
+import { ErrorCode } from "../../../../core/model/error_code.ts";
+import { addOwned, hasPartition } from "../consumer/partitions.ts";
+import type { MutableOwned } from "../consumer/partitions.ts";
+import { refuse } from "../consumer/plan.ts";
+import { MemberState } from "./streams_member.ts";
+import type { StreamsMember } from "./streams_member.ts";
+import { NO_OWNED_TASKS, TASK_KINDS, byKind, hasTasks, ownsAny } from "./tasks.ts";
+import type { OwnedTasks, ReportedTasks, TaskKind, TasksByKind } from "./tasks.ts";
+
+/** Where a member is to get to, and what is known on the way. */
+export interface TaskGoal {
+  readonly targetEpoch: number;
+  readonly target: TasksByKind;
+  /** See StreamsGroup.isFree. */
+  isFree(kind: TaskKind, subtopologyId: string, partition: number): boolean;
+  /** What the member says it owns; null where it says nothing, which is as if it had changed nothing. */
+  readonly reported: ReportedTasks | null;
+}
+
+/**
+ * One step of a member towards its target assignment.
+ *
+ *   state              condition                                   step
+ *   A  STABLE          at the target epoch                          none
+ *   B  STABLE          at another epoch                             advance
+ *   C  UNREVOKED       still has what it is to give up              none
+ *   D  UNREVOKED       has given it up                              advance, an epoch later
+ *   E  UNRELEASED      -                                            advance
+ *   F  another state   reports that it owns nothing                 advance, from the target epoch
+ *   G  another state   otherwise                                    FENCED_MEMBER_EPOCH
+ *
+ * Gives the very same member where nothing changes.
+ */
+export function reconcileTasks(member: StreamsMember, goal: TaskGoal): StreamsMember {
+  const { reported, targetEpoch } = goal;
+  switch (member.state) {
+    case MemberState.STABLE:
+      return member.epoch === targetEpoch ? member : advance(member, member.epoch, goal); // A, B
+    case MemberState.UNREVOKED_TASKS:
+      return stillHas(member.revoking, reported) ? member : advance(member, member.epoch + 1, goal); // C, D
+    case MemberState.UNRELEASED_TASKS:
+      return advance(member, member.epoch, goal); // E
+    default:
+      if (reported === null || TASK_KINDS.some((kind) => reported[kind].length > 0)) { // G
+        refuse(
+          ErrorCode.FENCED_MEMBER_EPOCH,
+          "The member is in a state that is not known here: it must give up its tasks and join again.",
+        );
+      }
+      return advance(member, targetEpoch, goal); // F
+  }
+}
+
+function stillHas(revoking: OwnedTasks, reported: ReportedTasks | null): boolean {
+  return reported === null || ownsAny(revoking, reported);
+}
+
+/**
+ *   what there is                              then
+ *   H  tasks that are not in the target,       UNREVOKED at its epoch: they are to be given up
+ *      and that it still has
+ *   I  otherwise                               what is free is its own, at the target epoch; UNRELEASED while
+ *                                              something is missing, else STABLE
+ */
+function advance(member: StreamsMember, epoch: number, goal: TaskGoal): StreamsMember {
+  const parts = byKind((kind) => divide(member, kind, goal));
+  const surplus = byKind((kind) => parts[kind].surplus);
+  if (hasTasks(surplus) && stillHas(surplus, goal.reported)) { // H
+    const assigned = byKind((kind) => parts[kind].kept);
+    const state = MemberState.UNREVOKED_TASKS;
+    return { ...member, epoch, previousEpoch: member.epoch, state, assigned, revoking: surplus };
+  }
+  const hasUnreleased = TASK_KINDS.some((kind) => parts[kind].hasUnreleased);
+  return { // I
+    ...member,
+    epoch: goal.targetEpoch,
+    previousEpoch: member.epoch,
+    state: hasUnreleased ? MemberState.UNRELEASED_TASKS : MemberState.STABLE,
+    assigned: byKind((kind) => parts[kind].settled),
+    revoking: NO_OWNED_TASKS,
+  };
+}
+
+interface Division {
+  /** Owned, and in the target. */
+  readonly kept: MutableOwned<string>;
+  /** Owned, and not in the target. */
+  readonly surplus: MutableOwned<string>;
+  /** What is kept, and what of the target is free. */
+  readonly settled: MutableOwned<string>;
+  /** Some of the target is not free. */
+  readonly hasUnreleased: boolean;
+}
+
+function divide(member: StreamsMember, kind: TaskKind, goal: TaskGoal): Division {
+  const division = { kept: new Map(), surplus: new Map(), settled: new Map(), hasUnreleased: false };
+  const owned = member.assigned[kind];
+  const target = goal.target[kind];
+  for (const [subtopologyId, epochs] of owned) {
+    for (const [partition, since] of epochs) {
+      const stays = hasPartition(target, subtopologyId, partition);
+      addOwned(stays ? division.kept : division.surplus, subtopologyId, partition, since);
+      if (stays) addOwned(division.settled, subtopologyId, partition, since);
+    }
+  }
+  const since = kind === "active" ? goal.targetEpoch : 0;
+  for (const [subtopologyId, partitions] of target) {
+    for (const partition of partitions) {
+      if (hasPartition(owned, subtopologyId, partition)) continue;
+      if (goal.isFree(kind, subtopologyId, partition)) {
+        addOwned(division.settled, subtopologyId, partition, since);
+      } else division.hasUnreleased = true;
+    }
+  }
+  return division;
+}

@@ -1,0 +1,175 @@
+import type { StateRecord } from "../../runtime/state_machine.ts";
+import * as declared from "../../../../core/wire/records/streams_group_records.ts";
+import type { MetadataHash } from "../consumer/metadata_hash.ts";
+import type { OwnedPartitions } from "../consumer/partitions.ts";
+import type { MemberKey } from "../consumer/records.ts";
+import { groupRecord } from "../group_records.ts";
+import type { GroupRecordValue } from "../group_records.ts";
+import type { StreamsMember } from "./streams_member.ts";
+import { listTasks } from "./tasks.ts";
+import type { TasksByKind } from "./tasks.ts";
+import type { Topology } from "./topology.ts";
+
+type OwnedEntries = GroupRecordValue<"streamsCurrentMember">["activeTasks"];
+
+/** What a group's epoch is stored with. */
+export interface GroupEpoch {
+  readonly epoch: number;
+  readonly metadataHash: MetadataHash;
+  /** The topology whose topics were found to be right; -1: none. */
+  readonly validatedTopologyEpoch: number;
+  /** With which the assignment is made: other ones ask for another assignment. */
+  readonly assignmentConfigs: ReadonlyMap<string, string>;
+}
+
+/** The version of the record, and the epoch. */
+const HASH_AT = 2 + 4;
+
+export function groupEpochRecord(groupId: string, group: GroupEpoch): StateRecord {
+  const record = groupRecord(
+    declared.streamsGroupMetadataKey,
+    { groupId },
+    declared.streamsGroupMetadataValue,
+    {
+      epoch: group.epoch,
+      metadataHash: 0,
+      validatedTopologyEpoch: group.validatedTopologyEpoch,
+      lastAssignmentConfigs: keyValues(group.assignmentConfigs),
+    },
+  );
+  // A hash uses all its 64 bits, which a number cannot carry.
+  const { buffer, byteLength, byteOffset } = record.value!;
+  new DataView(buffer, byteOffset, byteLength).setBigInt64(HASH_AT, group.metadataHash);
+  return record;
+}
+
+export function topologyRecord(groupId: string, topology: Topology): StateRecord {
+  return groupRecord(
+    declared.streamsGroupTopologyKey,
+    { groupId },
+    declared.streamsGroupTopologyValue,
+    topology,
+  );
+}
+
+export function memberRecord(groupId: string, member: StreamsMember): StateRecord {
+  const { clientHost, clientId, clientTags, instanceId, memberId, processId, rackId } = member;
+  const { rebalanceTimeoutMs, topologyEpoch, userEndpoint } = member;
+  return groupRecord(
+    declared.streamsGroupMemberMetadataKey,
+    { groupId, memberId },
+    declared.streamsGroupMemberMetadataValue,
+    {
+      instanceId,
+      rackId,
+      clientId,
+      clientHost,
+      rebalanceTimeoutMs,
+      topologyEpoch,
+      processId,
+      userEndpoint,
+      clientTags: keyValues(clientTags),
+    },
+  );
+}
+
+export function targetEpochRecord(groupId: string, epoch: number, timestampMs: number): StateRecord {
+  return groupRecord(
+    declared.streamsGroupTargetAssignmentMetadataKey,
+    { groupId },
+    declared.streamsGroupTargetAssignmentMetadataValue,
+    { assignmentEpoch: epoch, assignmentTimestamp: timestampMs },
+  );
+}
+
+export function targetRecord(key: MemberKey, { active, standby, warmup }: TasksByKind): StateRecord {
+  return groupRecord(
+    declared.streamsGroupTargetAssignmentMemberKey,
+    key,
+    declared.streamsGroupTargetAssignmentMemberValue,
+    { activeTasks: listTasks(active), standbyTasks: listTasks(standby), warmupTasks: listTasks(warmup) },
+  );
+}
+
+export function currentRecord(groupId: string, member: StreamsMember): StateRecord {
+  const { assigned, epoch, memberId, previousEpoch, revoking, state } = member;
+  return groupRecord(
+    declared.streamsGroupCurrentMemberAssignmentKey,
+    { groupId, memberId },
+    declared.streamsGroupCurrentMemberAssignmentValue,
+    {
+      memberEpoch: epoch,
+      previousMemberEpoch: previousEpoch,
+      state,
+      activeTasks: ownedEntries(assigned.active),
+      standbyTasks: listTasks(assigned.standby),
+      warmupTasks: listTasks(assigned.warmup),
+      activeTasksPendingRevocation: ownedEntries(revoking.active),
+      standbyTasksPendingRevocation: listTasks(revoking.standby),
+      warmupTasksPendingRevocation: listTasks(revoking.warmup),
+    },
+  );
+}
+
+/** All of one member, in the order in which they must go: who owns something has a description. */
+export function memberTombstones(key: MemberKey): StateRecord[] {
+  return [currentTombstone(key), targetTombstone(key), memberTombstone(key)];
+}
+
+/** All of a group, in the order that Kafka asks for. */
+export function groupTombstones(groupId: string, memberIds: Iterable<string>): StateRecord[] {
+  const keys = [...memberIds].map((memberId) => ({ groupId, memberId }));
+  return [
+    ...keys.map(currentTombstone),
+    ...keys.map(targetTombstone),
+    groupRecord(
+      declared.streamsGroupTargetAssignmentMetadataKey,
+      { groupId },
+      declared.streamsGroupTargetAssignmentMetadataValue,
+      null,
+    ),
+    ...keys.map(memberTombstone),
+    groupRecord(declared.streamsGroupMetadataKey, { groupId }, declared.streamsGroupMetadataValue, null),
+    groupRecord(declared.streamsGroupTopologyKey, { groupId }, declared.streamsGroupTopologyValue, null),
+  ];
+}
+
+function memberTombstone(key: MemberKey): StateRecord {
+  return groupRecord(
+    declared.streamsGroupMemberMetadataKey,
+    key,
+    declared.streamsGroupMemberMetadataValue,
+    null,
+  );
+}
+
+function targetTombstone(key: MemberKey): StateRecord {
+  return groupRecord(
+    declared.streamsGroupTargetAssignmentMemberKey,
+    key,
+    declared.streamsGroupTargetAssignmentMemberValue,
+    null,
+  );
+}
+
+function currentTombstone(key: MemberKey): StateRecord {
+  return groupRecord(
+    declared.streamsGroupCurrentMemberAssignmentKey,
+    key,
+    declared.streamsGroupCurrentMemberAssignmentValue,
+    null,
+  );
+}
+
+function ownedEntries(owned: OwnedPartitions<string>): OwnedEntries {
+  return listTasks(owned).map(({ partitions, subtopologyId }) => {
+    const epochs = owned.get(subtopologyId)!;
+    const assignmentEpochs = partitions.map((partition) => epochs.get(partition)!);
+    return { subtopologyId, partitions, assignmentEpochs };
+  });
+}
+
+/** By key, ascending. */
+export function keyValues(texts: ReadonlyMap<string, string>): { key: string; value: string }[] {
+  return [...texts].sort(([one], [other]) => (one < other ? -1 : 1)).map(([key, value]) => ({ key, value }));
+}

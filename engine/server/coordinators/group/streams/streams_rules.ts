@@ -1,0 +1,31 @@
+import { groupConfig } from "../../../../cluster/metadata/group_configs.ts";
+import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
+import type { BrokerConfig } from "../../../../core/config/broker_config.ts";
+
+/** What the operator decided, for one group. */
+export interface StreamsRules {
+  readonly membersMax: number;
+  readonly sessionTimeoutMs: number;
+  readonly heartbeatIntervalMs: number;
+  readonly assignmentIntervalMs: number;
+  /** How long a group that begins waits for more members before it assigns tasks. */
+  readonly initialDelayMs: number;
+  readonly standbyReplicas: number;
+}
+
+export function streamsRulesOf(config: BrokerConfig, image: MetadataImage, groupId: string): StreamsRules {
+  const own = groupConfig(image, config, groupId);
+  return {
+    membersMax: config.number("group.streams.max.size"),
+    sessionTimeoutMs: own.number("streams.session.timeout.ms"),
+    heartbeatIntervalMs: own.number("streams.heartbeat.interval.ms"),
+    assignmentIntervalMs: own.number("streams.assignment.interval.ms"),
+    initialDelayMs: own.number("streams.initial.rebalance.delay.ms"),
+    standbyReplicas: own.number("streams.num.standby.replicas"),
+  };
+}
+
+/** With which assignments are made, in the names that are stored: another value asks for another one. */
+export function assignmentConfigsOf({ standbyReplicas }: StreamsRules): ReadonlyMap<string, string> {
+  return new Map([["num.standby.replicas", String(standbyReplicas)]]);
+}

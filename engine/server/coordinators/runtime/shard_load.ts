@@ -1,0 +1,234 @@
+import type { Clock } from "../../../io/clock.ts";
+import { Turn } from "../../../io/turn.ts";
+import { endTransactionMarker } from "../../../storage/segment/control_record.ts";
+import type { FileRange } from "../../../storage/segment/read_plan.ts";
+import { UNPACKED_BYTES_MAX, batchesIn, packedRecordsOf } from "../../../core/model/batch_run.ts";
+import type { BatchSpan } from "../../../core/model/batch_run.ts";
+import { Codec, CompressionError } from "../../../core/model/compression.ts";
+import type { Codecs } from "../../../core/model/compression.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
+import { startsLegacy, upgradedRun } from "../../../core/model/legacy_upgrade.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import * as batch from "../../../core/model/record_batch.ts";
+import { RecordsError, readRecords } from "../../../core/model/records.ts";
+import type { Crc32c } from "../../../core/model/records.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import type { StateMachine } from "./state_machine.ts";
+
+export interface LoadParts {
+  readonly partition: Partition;
+  readonly clock: Clock;
+  readonly codecs: Codecs;
+  readonly crc32c: Crc32c;
+  /** Asked after every pause: nobody wants the result any more. */
+  isCancelled(): boolean;
+  /** The load has read all that is committed, and waits for the ISR to commit the rest. */
+  onWait?(): void;
+}
+
+export interface LoadReport {
+  readonly recordCount: number;
+  readonly byteCount: number;
+}
+
+const READ_BYTES = 1024 * 1024;
+/** Records between two looks at the clock: some tens of microseconds. */
+const RECORDS_PER_LOOK = 32;
+/** Larger ones are unpacked off the loop: see embed/log_reader. */
+const UNPACK_NOW_BYTES_MAX = 32 * 1024;
+
+/**
+ * Replays a whole partition into a state, in slices, with the loop free in between; `finish` is called in
+ * the very turn in which there is nothing left to replay, so that no append slips between.
+ *
+ * Rejects with a KafkaError (NOT_COORDINATOR when cancelled or the partition went, CORRUPT_MESSAGE for a
+ * damaged batch) or a DiskFault; then `finish` was not called.
+ */
+export function loadState(
+  parts: LoadParts,
+  state: StateMachine,
+  finish: (report: LoadReport) => void,
+): Promise<void> {
+  return new StateLoad(parts, state).run(finish);
+}
+
+class StateLoad {
+  readonly #parts: LoadParts;
+  readonly #state: StateMachine;
+  #next: Offset;
+  readonly #turn: Turn;
+  #recordCount = 0;
+  #byteCount = 0;
+
+  constructor(parts: LoadParts, state: StateMachine) {
+    this.#parts = parts;
+    this.#state = state;
+    this.#next = parts.partition.log.logStartOffset;
+    this.#turn = new Turn(parts.clock);
+  }
+
+  async run(finish: (report: LoadReport) => void): Promise<void> {
+    const { partition } = this.#parts;
+    for (;;) {
+      this.#checkWanted();
+      if (this.#next >= partition.log.logEndOffset) break;
+      const { highWatermark } = partition;
+      if (this.#next >= highWatermark) await this.#progress();
+      else await this.#replayRun(highWatermark);
+    }
+    finish({ recordCount: this.#recordCount, byteCount: this.#byteCount });
+  }
+
+  /** One read from disk. `upTo` is where the log was readable to. */
+  async #replayRun(upTo: Offset): Promise<void> {
+    const { crc32c, partition } = this.#parts;
+    const plan = partition.planRead(this.#next, READ_BYTES, "uncommitted", true);
+    if (plan.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && partition.log.logStartOffset > this.#next) {
+      this.#next = partition.log.logStartOffset; // deleted meanwhile
+      return;
+    }
+    if (plan.errorCode !== ErrorCode.NONE) throw this.#unreadable(plan.errorCode);
+    if (plan.byteCount === 0) {
+      this.#next = upTo; // compaction left nothing behind the last batch
+      return;
+    }
+    const stored = await this.#read(plan.ranges, plan.byteCount);
+    if (stored === null) return;
+    const bytes = startsLegacy(stored) ? await this.#upgraded(stored) : stored;
+    const before = this.#next;
+    for (const span of batchesIn(bytes, 0, bytes.length)) {
+      const after = batch.nextOffsetOf(bytes, span.start);
+      if (after <= this.#next) continue;
+      const crc = crc32c(bytes, span.start + batch.ATTRIBUTES_AT, span.end);
+      if (crc !== batch.crcOf(bytes, span.start)) throw this.#damaged("its CRC does not match");
+      await this.#replayBatch(bytes, span);
+      this.#next = after;
+    }
+    if (this.#next === before) throw this.#damaged("no whole batch stands there");
+    this.#byteCount += bytes.length;
+  }
+
+  /** A topic of committed offsets may be older than today's format. */
+  async #upgraded(stored: Uint8Array): Promise<Uint8Array> {
+    const { codecs, crc32c } = this.#parts;
+    const giveWay = () => this.#giveWay();
+    const tools = { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX, giveWay };
+    try {
+      return (await upgradedRun(stored, tools)).bytes;
+    } catch (error) {
+      if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
+      throw this.#damaged(error.message, error);
+    }
+  }
+
+  async #replayBatch(bytes: Uint8Array, span: BatchSpan): Promise<void> {
+    const attributes = batch.attributesOf(bytes, span.start);
+    if ((attributes & batch.CONTROL_BIT) !== 0) return this.#replayMarker(bytes, span);
+    const unpacked = await this.#unpack(bytes, span);
+    if (unpacked === null) return;
+    const isTransactional = (attributes & batch.TRANSACTIONAL_BIT) !== 0;
+    const producer = {
+      producerId: isTransactional ? batch.producerIdOf(bytes, span.start) : batch.NO_PRODUCER_ID,
+      producerEpoch: isTransactional ? batch.producerEpochOf(bytes, span.start) : batch.NO_PRODUCER_EPOCH,
+    };
+    try {
+      for (const { key, offset, timestamp, value } of readRecords(bytes, span.start, unpacked)) {
+        this.#recordCount++;
+        if (this.#recordCount % RECORDS_PER_LOOK === 0) await this.#giveWay();
+        if (key === null || offset < this.#next) continue;
+        this.#state.replay({ key, value }, { offset, timestampMs: timestamp, ...producer });
+      }
+    } catch (error) {
+      if (!(error instanceof RecordsError)) throw error;
+      throw this.#damaged(error.message, error);
+    }
+  }
+
+  #replayMarker(bytes: Uint8Array, span: BatchSpan): void {
+    const marker = endTransactionMarker(bytes, span.start, span.end);
+    if (marker === null) return;
+    const producerId = batch.producerIdOf(bytes, span.start);
+    const producerEpoch = batch.producerEpochOf(bytes, span.start);
+    this.#state.endTransaction(producerId, producerEpoch, !marker.isAbort);
+  }
+
+  /** Null: the batch holds no records. */
+  async #unpack(bytes: Uint8Array, span: BatchSpan): Promise<Uint8Array | null> {
+    const { codecs } = this.#parts;
+    try {
+      const packed = packedRecordsOf(bytes, span);
+      if (packed === null) return null;
+      if (packed.codec === Codec.none) return packed.bytes;
+      if (packed.bytes.length <= UNPACK_NOW_BYTES_MAX) {
+        return codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
+      }
+      return await codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
+    } catch (error) {
+      if (!(error instanceof CompressionError)) throw error;
+      throw this.#damaged(error.message, error);
+    }
+  }
+
+  /** Null: the records were deleted meanwhile, and a new plan will say so. */
+  async #read(ranges: readonly FileRange[], byteCount: number): Promise<Uint8Array | null> {
+    const { partition } = this.#parts;
+    try {
+      const bytes = new Uint8Array(byteCount);
+      let at = 0;
+      for (const { file, position, length } of ranges) {
+        // What is not in the page cache is fetched off the loop, which would stall otherwise.
+        if (!file.isResident(position, length)) await file.warm(position, length);
+        const count = file.read(bytes, at, length, position);
+        at += count;
+        if (count < length) break;
+      }
+      return bytes.subarray(0, at);
+    } catch (error) {
+      const isDeleted = partition.isGone || partition.log.logStartOffset > this.#next;
+      if (error instanceof DiskFault && isDeleted) return null;
+      throw error;
+    }
+  }
+
+  async #giveWay(): Promise<void> {
+    if (!this.#turn.isOver) return;
+    await this.#turn.next();
+    this.#checkWanted();
+  }
+
+  /** Something was appended that is not readable yet. */
+  #progress(): Promise<void> {
+    this.#parts.onWait?.();
+    return new Promise((resolve) => {
+      const cancel = this.#parts.partition.wait({
+        onProgress: () => {
+          cancel();
+          resolve();
+        },
+      });
+    });
+  }
+
+  #checkWanted(): void {
+    const { partition } = this.#parts;
+    if (!this.#parts.isCancelled() && !partition.isGone) return;
+    throw new KafkaError(ErrorCode.NOT_COORDINATOR, `${nameOf(partition)} is not loaded any more`);
+  }
+
+  #unreadable(errorCode: ErrorCode): KafkaError {
+    const where = nameOf(this.#parts.partition);
+    return new KafkaError(errorCode, `${where} cannot be read at offset ${this.#next}`);
+  }
+
+  #damaged(reason: string, cause?: unknown): KafkaError {
+    const where = nameOf(this.#parts.partition);
+    
+    const message = `the batch at offset ${this.#next} of ${where} is damaged: ${reason}`;
+    return new KafkaError(ErrorCode.CORRUPT_MESSAGE, message, cause);
+  }
+}
+
+function nameOf(partition: Partition): string {
+  return `${partition.topic}-${partition.index}`;
+}

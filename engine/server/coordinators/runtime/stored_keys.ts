@@ -1,0 +1,51 @@
+import { ReadOnlyLog } from "../../../storage/log/read_only_log.ts";
+import type { ReadOnlyLogOptions } from "../../../storage/log/read_only_log.ts";
+import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
+import type { ReadPlan } from "../../../storage/segment/read_plan.ts";
+import { batchesIn, recordsOfBatch } from "../../../core/model/batch_run.ts";
+import { CompressionError } from "../../../core/model/compression.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import { nextOffsetOf } from "../../../core/model/record_batch.ts";
+import { RecordsError } from "../../../core/model/records.ts";
+
+const READ_BYTES = 1024 * 1024;
+
+/**
+ * Keys of the records in one partition's files, from the first on, until `bytesMax` have been read or
+ * something cannot be: for who wants to know what kind of keys there are, and needs not all.
+ */
+export function* storedKeys(
+  options: ReadOnlyLogOptions,
+  bytesMax: number,
+): Generator<Uint8Array, void, undefined> {
+  let log: ReadOnlyLog | null = null;
+  try {
+    log = new ReadOnlyLog(options);
+    let next = log.logStartOffset;
+    for (let left = bytesMax; left > 0 && next < log.logEndOffset;) {
+      const plan = log.planRead(next, Math.min(READ_BYTES, left), true);
+      if (isOutOfRange(plan) || plan.byteCount === 0) return;
+      const bytes = read(plan);
+      let after = next;
+      for (const span of batchesIn(bytes, 0, bytes.length)) {
+        for (const { key } of recordsOfBatch(bytes, span, next, options.codecs)) if (key !== null) yield key;
+        after = nextOffsetOf(bytes, span.start);
+      }
+      if (after === next) return;
+      next = after;
+      left -= bytes.length;
+    }
+  } catch (error) {
+    const isDamage = error instanceof KafkaError || error instanceof RecordsError;
+    if (!isDamage && !(error instanceof CompressionError)) throw error;
+  } finally {
+    log?.close();
+  }
+}
+
+function read({ byteCount, ranges }: ReadPlan): Uint8Array {
+  const bytes = new Uint8Array(byteCount);
+  let at = 0;
+  for (const { file, length, position } of ranges) at += file.read(bytes, at, length, position);
+  return bytes.subarray(0, at);
+}

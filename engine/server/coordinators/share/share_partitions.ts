@@ -1,0 +1,128 @@
+import type { Cancel, Clock } from "../../../io/clock.ts";
+import { groupConfig } from "../../../cluster/metadata/group_configs.ts";
+import { resetDurationMs } from "../../../core/config/group_config.ts";
+import type { Store } from "../../../cluster/store/store.ts";
+import type { ShareCoordinator } from "./share_coordinator.ts";
+import { SharePartition } from "./share_partition.ts";
+import type { Persister, ShareRules } from "./share_partition.ts";
+import { shareKeyText } from "./share_state.ts";
+import type { ShareKey } from "./share_state.ts";
+
+export interface SharePartitionsOptions {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly coordinator: ShareCoordinator;
+  readonly states: Persister;
+}
+
+/**
+ * SharePartitions: the partitions that share groups are reading now, made when a member first asks for one.
+ *
+ * Invariants:
+ *  T1  one share partition is there at most once; one that is gone is not there
+ *  T2  it does not outlive its partition, the lead of this node, or a change of its state from elsewhere
+ *
+ * Owner: the broker.
+ */
+export class SharePartitions {
+  readonly #options: SharePartitionsOptions;
+  readonly #byKey = new Map<string, SharePartition>();
+  readonly #cancels: Cancel[];
+
+  constructor(options: SharePartitionsOptions) {
+    this.#options = options;
+    this.#cancels = [
+      options.coordinator.onReset((key) => this.#byKey.get(shareKeyText(key))?.retire()),
+    ];
+  }
+
+  get size(): number {
+    return this.#byKey.size;
+  }
+
+  stop(): void {
+    for (const cancel of this.#cancels) cancel();
+    for (const share of [...this.#byKey.values()]) share.retire();
+  }
+
+  /** Null: nobody of the group has read it since it was last forgotten. */
+  find(key: ShareKey): SharePartition | null {
+    return this.#byKey.get(shareKeyText(key)) ?? null;
+  }
+
+  /** Null: there is no such partition here. It may not be loaded yet. */
+  open(key: ShareKey): SharePartition | null {
+    const text = shareKeyText(key);
+    const present = this.#byKey.get(text);
+    if (present !== undefined) return present;
+    const { clock, states, store } = this.#options;
+    const partition = store.partitions.findById(key.topicId, key.partition);
+    if (partition?.isLed !== true) return null;
+    let cancel: Cancel = () => {};
+    const share: SharePartition = new SharePartition({
+      key,
+      partition,
+      clock,
+      persister: states,
+      rules: this.#rulesFor(key.groupId),
+      onGone: () => {
+        cancel();
+        if (this.#byKey.get(text) === share) this.#byKey.delete(text);
+      },
+    });
+    const { leaderEpoch } = partition;
+    cancel = partition.wait({
+      onProgress: () => {
+        // In another epoch somebody else may have led it meanwhile.
+        if (!partition.isLed || partition.leaderEpoch !== leaderEpoch) share.retire();
+      },
+    });
+    this.#byKey.set(text, share);
+    return share;
+  }
+
+  /** Nobody of the group is connected any more: what is stored is all that is to be known. */
+  forgetGroup(groupId: string): void {
+    for (const share of [...this.#byKey.values()]) {
+      if (share.key.groupId === groupId) share.retire();
+    }
+  }
+
+  lockMsOf(groupId: string): number {
+    const { store } = this.#options;
+    return groupConfig(store.image, store.config, groupId).number("share.record.lock.duration.ms");
+  }
+
+  /** Each fetch asks several times for each of its partitions: they are found out once for each change. */
+  #rulesFor(groupId: string): () => ShareRules {
+    const { store } = this.#options;
+    let { config, image } = store;
+    let rules = this.#rulesOf(groupId);
+    return () => {
+      if (store.image === image && store.config === config) return rules;
+      ({ config, image } = store);
+      rules = this.#rulesOf(groupId);
+      return rules;
+    };
+  }
+
+  #rulesOf(groupId: string): ShareRules {
+    const { store } = this.#options;
+    const config = groupConfig(store.image, store.config, groupId);
+    const isCommitted = config.text("share.isolation.level") === "read_committed";
+    return {
+      recordsMax: config.number("share.partition.max.record.locks"),
+      deliveriesMax: config.number("share.delivery.count.limit"),
+      lockMs: config.number("share.record.lock.duration.ms"),
+      mayRenew: config.flag("share.renew.acknowledge.enable"),
+      isolation: isCommitted ? "committed" : "uncommitted",
+      offsetReset: offsetReset(config.text("share.auto.offset.reset")),
+    };
+  }
+}
+
+function offsetReset(text: string): ShareRules["offsetReset"] {
+  const beforeMs = resetDurationMs(text);
+  if (beforeMs !== null) return { beforeMs };
+  return text === "earliest" ? "earliest" : "latest";
+}

@@ -1,0 +1,203 @@
+import type { Clock } from "../../../io/clock.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import type { Store } from "../../../cluster/store/store.ts";
+import {
+  initializeShareGroupStateRequest,
+  initializeShareGroupStateResponse,
+} from "../../../core/wire/api/83_initialize_share_group_state.ts";
+import {
+  readShareGroupStateRequest,
+  readShareGroupStateResponse,
+} from "../../../core/wire/api/84_read_share_group_state.ts";
+import {
+  writeShareGroupStateRequest,
+  writeShareGroupStateResponse,
+} from "../../../core/wire/api/85_write_share_group_state.ts";
+import {
+  deleteShareGroupStateRequest,
+  deleteShareGroupStateResponse,
+} from "../../../core/wire/api/86_delete_share_group_state.ts";
+import {
+  readShareGroupStateSummaryRequest,
+  readShareGroupStateSummaryResponse,
+} from "../../../core/wire/api/87_read_share_group_state_summary.ts";
+import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../core/wire/schema.ts";
+import { isRefusal } from "./share_coordinator.ts";
+import type { ShareCoordinator } from "./share_coordinator.ts";
+import type { Persister, ReadState } from "./share_partition.ts";
+import { batchOf, spansOf } from "./share_records.ts";
+import { shareKeyText } from "./share_state.ts";
+import type { ShareKey, ShareState } from "./share_state.ts";
+import type { Refusal, ShareWrite } from "./share_state_shard.ts";
+
+const INITIALIZE = { request: initializeShareGroupStateRequest, response: initializeShareGroupStateResponse };
+const READ = { request: readShareGroupStateRequest, response: readShareGroupStateResponse };
+const WRITE = { request: writeShareGroupStateRequest, response: writeShareGroupStateResponse };
+const DELETE = { request: deleteShareGroupStateRequest, response: deleteShareGroupStateResponse };
+const SUMMARY = { request: readShareGroupStateSummaryRequest, response: readShareGroupStateSummaryResponse };
+
+/** While a coordinator moves to another broker, and loads there. */
+const PASSING: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+]);
+/** As long as Kafka's brokers try. A node that is alone has nobody to wait for. */
+const PATIENCE_MS = 15_000;
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 1_000;
+
+const GIVEN_UP: Refusal = {
+  errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  message: "it is not worked on here any more",
+};
+
+type Summary = Pick<ShareState, "deliveryCompleteCount" | "leaderEpoch" | "startOffset">;
+
+/**
+ * ShareStates: what is stored of share partitions, wherever it is coordinated: at this broker, or at the one
+ * that leads the partition of `__share_group_state`. While that moves from one to the other it asks again. As
+ * of the coordinator itself nothing rejects for what the world does.
+ *
+ * Owner: Shares.
+ */
+export class ShareStates implements Persister {
+  readonly #store: Store;
+  readonly #coordinator: ShareCoordinator;
+  readonly #clock: Clock;
+  #isStopped = false;
+
+  constructor(store: Store, coordinator: ShareCoordinator, clock: Clock) {
+    this.#store = store;
+    this.#coordinator = coordinator;
+    this.#clock = clock;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  ensureTopic(): Promise<void> {
+    return this.#coordinator.ensureTopic();
+  }
+
+  initialize(key: ShareKey, stateEpoch: number, startOffset: Offset): Promise<Refusal | null> {
+    return this.#patiently(key, (broker) => {
+      if (broker === null) return this.#coordinator.initialize(key, stateEpoch, startOffset);
+      return told(async () => {
+        const request = about(key, { stateEpoch, startOffset });
+        checked(await this.#call(broker, key, INITIALIZE, request));
+        return null;
+      });
+    });
+  }
+
+  delete(key: ShareKey): Promise<Refusal | null> {
+    return this.#patiently(key, (broker) => {
+      if (broker === null) return this.#coordinator.delete(key);
+      return told(async () => {
+        checked(await this.#call(broker, key, DELETE, about(key, {})));
+        return null;
+      });
+    });
+  }
+
+  write(key: ShareKey, planned: () => ShareWrite | null): Promise<Refusal | null> {
+    return this.#patiently(key, (broker) => {
+      const write = planned();
+      if (write === null) return Promise.resolve(GIVEN_UP);
+      const { spans, ...rest } = write;
+      if (broker === null) return this.#coordinator.write(key, { ...rest, spans });
+      return told(async () => {
+        const request = about(key, { ...rest, stateBatches: spans.map(batchOf) });
+        checked(await this.#call(broker, key, WRITE, request));
+        return null;
+      });
+    });
+  }
+
+  read(key: ShareKey, leaderEpoch: number): Promise<ReadState | Refusal> {
+    return this.#patiently<ReadState>(key, (broker) => {
+      if (broker === null) return this.#coordinator.read(key, leaderEpoch);
+      return told(async () => {
+        const answer = await this.#call(broker, key, READ, about(key, { leaderEpoch }));
+        const { startOffset, stateBatches, stateEpoch } = checked(answer);
+        return { startOffset: startOffset as Offset, stateEpoch, spans: spansOf({ stateBatches }) };
+      });
+    });
+  }
+
+  /** Null: nothing is stored. */
+  readSummary(key: ShareKey): Promise<Summary | Refusal | null> {
+    return this.#patiently<Summary | null>(key, (broker) => {
+      if (broker === null) return this.#coordinator.readSummary(key);
+      return told(async () => {
+        const answer = await this.#call(broker, key, SUMMARY, about(key, { leaderEpoch: -1 }));
+        const { deliveryCompleteCount, leaderEpoch, startOffset } = checked(answer);
+        return { deliveryCompleteCount, leaderEpoch, startOffset: startOffset as Offset };
+      });
+    });
+  }
+
+  #call<Q extends Fields, S extends Fields>(
+    broker: number,
+    key: ShareKey,
+    call: { readonly request: Message<Q>; readonly response: Message<S> },
+    value: InputOfFields<Q>,
+  ): Promise<ValueOfFields<S>> {
+    const lane = `shares ${this.#coordinator.partitionOf(shareKeyText(key))}`;
+    return this.#store.peers!.call(broker, call, value, lane);
+  }
+
+  async #patiently<Answer>(
+    key: ShareKey,
+    ask: (broker: number | null) => Promise<Answer | Refusal>,
+  ): Promise<Answer | Refusal> {
+    const endMs = this.#clock.monotonicMs() + (this.#store.peers === null ? 0 : PATIENCE_MS);
+    for (let pauseMs = PAUSE_MS_MIN;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+      const answer = await ask(this.#elsewhere(key));
+      const isPassing = isRefusal(answer) && PASSING.has(answer.errorCode);
+      if (!isPassing || this.#isStopped || this.#clock.monotonicMs() + pauseMs > endMs) return answer;
+      await new Promise<void>((resolve) => this.#clock.after(pauseMs, resolve));
+    }
+  }
+
+  /** Null: here, or nowhere, which the coordinator here tells as well. */
+  #elsewhere(key: ShareKey): number | null {
+    const { nodeId, peers } = this.#store;
+    if (peers === null) return null;
+    const leader = this.#coordinator.leaderFor(shareKeyText(key));
+    return leader < 0 || leader === nodeId ? null : leader;
+  }
+}
+
+/** A request for one share partition, in the shape that all of these have. */
+function about<Asked extends object>({ groupId, partition, topicId }: ShareKey, asked: Asked) {
+  return { groupId, topics: [{ topicId, partitions: [{ partition, ...asked }] }] };
+}
+
+interface Result {
+  readonly errorCode: number;
+  readonly errorMessage: string | null;
+}
+
+/** What was answered about it. Throws KafkaError when it was refused. */
+function checked<One extends Result>(
+  { results }: { readonly results: readonly { readonly partitions: readonly One[] }[] },
+): One {
+  const one = results[0]?.partitions[0];
+  if (one === undefined) throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "an empty answer");
+  if (one.errorCode === ErrorCode.NONE) return one;
+  throw new KafkaError(one.errorCode as ErrorCode, one.errorMessage ?? "refused");
+}
+
+async function told<Answer>(ask: () => Promise<Answer>): Promise<Answer | Refusal> {
+  try {
+    return await ask();
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return { errorCode: error.errorCode, message: error.message };
+  }
+}

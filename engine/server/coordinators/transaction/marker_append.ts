@@ -1,0 +1,77 @@
+import type { Clock } from "../../../io/clock.ts";
+import type { TransactionEnd } from "../../../storage/segment/control_record.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { LeaderEpoch } from "../../../core/model/offsets.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+
+export interface MarkerOutcome {
+  readonly errorCode: ErrorCode;
+  readonly message: string;
+}
+
+/** A marker that is in the log, and of which its sender has not heard that it is committed. */
+interface Unconfirmed {
+  readonly end: TransactionEnd;
+  readonly leaderEpoch: LeaderEpoch;
+  readonly outcome: Promise<MarkerOutcome>;
+}
+
+/** A sender retries long before this. */
+const REMEMBERED_MS = 60_000;
+const COMMITTED: MarkerOutcome = { errorCode: ErrorCode.NONE, message: "" };
+const TIMED_OUT: MarkerOutcome = {
+  errorCode: ErrorCode.REQUEST_TIMED_OUT,
+  message: "the ISR has not replicated the marker yet",
+};
+/** By producer id. */
+const UNCONFIRMED = new WeakMap<Partition, Map<number, Unconfirmed>>();
+
+/**
+ * Appends a marker and waits for its commit, but not beyond `deadline`: then the outcome is
+ * REQUEST_TIMED_OUT, and the retry waits for the same marker, so a slow partition still gets to an end.
+ */
+export async function commitMarker(
+  clock: Clock,
+  partition: Partition,
+  end: TransactionEnd,
+  deadline: Promise<void>,
+): Promise<MarkerOutcome> {
+  const { leaderEpoch } = partition;
+  const outcome = takeUnconfirmed(partition, end) ?? append(partition, end);
+  const first = await Promise.race([outcome, deadline.then(() => TIMED_OUT)]);
+  if (first === TIMED_OUT) remember(clock, partition, { end, leaderEpoch, outcome });
+  return first;
+}
+
+async function append(partition: Partition, end: TransactionEnd): Promise<MarkerOutcome> {
+  const result = partition.appendMarker(end);
+  if (!result.ok) return result;
+  try {
+    await partition.committed(result);
+    return COMMITTED;
+  } catch (error) {
+    if (error instanceof KafkaError) return { errorCode: error.errorCode, message: error.message };
+    throw error;
+  }
+}
+
+function remember(clock: Clock, partition: Partition, marker: Unconfirmed): void {
+  const markers = UNCONFIRMED.get(partition) ?? new Map<number, Unconfirmed>();
+  const { producerId } = marker.end;
+  UNCONFIRMED.set(partition, markers.set(producerId, marker));
+  clock.after(REMEMBERED_MS, () => {
+    if (markers.get(producerId) === marker) markers.delete(producerId);
+  });
+}
+
+function takeUnconfirmed(partition: Partition, end: TransactionEnd): Promise<MarkerOutcome> | null {
+  const markers = UNCONFIRMED.get(partition);
+  const known = markers?.get(end.producerId);
+  if (known === undefined) return null;
+  markers!.delete(end.producerId);
+  const isRetry = known.leaderEpoch === partition.leaderEpoch && known.end.committed === end.committed &&
+    known.end.producerEpoch === end.producerEpoch && known.end.coordinatorEpoch === end.coordinatorEpoch &&
+    !partition.log.producers.hasOpenTransaction(end.producerId, end.producerEpoch);
+  return isRetry ? known.outcome : null;
+}

@@ -1,0 +1,102 @@
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { TransactionEnd } from "../../../storage/segment/control_record.ts";
+import type { Peers } from "../../../cluster/store/peers.ts";
+import {
+  addPartitionsToTxnRequest,
+  addPartitionsToTxnResponse,
+} from "../../../core/wire/api/24_add_partitions_to_txn.ts";
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../core/wire/api/27_write_txn_markers.ts";
+import type { TopicPartition } from "./transaction.ts";
+import type { ProducerIdAndEpoch } from "./transitions.ts";
+
+/** What brokers of one cluster ask each other about transactions. Neither function rejects: codes tell. */
+
+const ADD_PARTITIONS = { request: addPartitionsToTxnRequest, response: addPartitionsToTxnResponse } as const;
+const WRITE_MARKERS = { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse } as const;
+
+export interface ConfirmRequest extends ProducerIdAndEpoch {
+  /** The id's partition of `__transaction_state`. */
+  readonly statePartition: number;
+  readonly transactionalId: string;
+  readonly partitions: readonly TopicPartition[];
+}
+
+/** Has the coordinator add the partitions, or only look whether they are part of the transaction. */
+export async function confirmAt(
+  peers: Peers,
+  brokerId: number,
+  { partitions, producerEpoch, producerId, statePartition, transactionalId }: ConfirmRequest,
+  isAdding: boolean,
+): Promise<readonly ErrorCode[]> {
+  const topics = byTopic(partitions);
+  const asked = { transactionalId, producerId, producerEpoch, verifyOnly: !isAdding, topics };
+  try {
+    const lane = `transactions ${statePartition}`;
+    const answer = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [asked] }, lane);
+    const codes = new CodeMap();
+    for (const { name, resultsByPartition } of answer.resultsByTransaction[0]?.topicResults ?? []) {
+      for (const { partitionErrorCode, partitionIndex } of resultsByPartition) {
+        codes.set(name, partitionIndex, partitionErrorCode);
+      }
+    }
+    const forAll = answer.errorCode === ErrorCode.NONE ? null : (answer.errorCode as ErrorCode);
+    return partitions.map((partition) => forAll ?? codes.of(partition));
+  } catch (error) {
+    return partitions.map(() => codeOf(error));
+  }
+}
+
+/** Has the partitions' leader write the end of a transaction. */
+export async function writeMarkersAt(
+  peers: Peers,
+  brokerId: number,
+  end: TransactionEnd,
+  partitions: readonly TopicPartition[],
+): Promise<readonly ErrorCode[]> {
+  const topics = byTopic(partitions)
+    .map(({ name, partitions: partitionIndexes }) => ({ name, partitionIndexes }));
+  const { committed, coordinatorEpoch, producerEpoch, producerId, transactionVersion } = end;
+  const marker = {
+    producerId, producerEpoch, coordinatorEpoch, transactionVersion, transactionResult: committed, topics,
+  };
+  try {
+    const answer = await peers.call(brokerId, WRITE_MARKERS, { markers: [marker] }, "markers");
+    const codes = new CodeMap();
+    for (const { name, partitions: written } of answer.markers[0]?.topics ?? []) {
+      for (const { errorCode, partitionIndex } of written) codes.set(name, partitionIndex, errorCode);
+    }
+    return partitions.map((partition) => codes.of(partition));
+  } catch (error) {
+    return partitions.map(() => codeOf(error));
+  }
+}
+
+/** A partition that the answer left out is one to ask about again. */
+class CodeMap {
+  readonly #codes = new Map<string, ErrorCode>();
+
+  /** As it came over the wire. */
+  set(topic: string, index: number, errorCode: number): void {
+    this.#codes.set(`${index}:${topic}`, errorCode as ErrorCode);
+  }
+
+  of({ index, topic }: TopicPartition): ErrorCode {
+    return this.#codes.get(`${index}:${topic}`) ?? ErrorCode.COORDINATOR_NOT_AVAILABLE;
+  }
+}
+
+function byTopic(partitions: readonly TopicPartition[]): { name: string; partitions: number[] }[] {
+  const topics = new Map<string, number[]>();
+  for (const { index, topic } of partitions) {
+    const indexes = topics.get(topic);
+    if (indexes === undefined) topics.set(topic, [index]);
+    else indexes.push(index);
+  }
+  return [...topics].map(([name, indexes]) => ({ name, partitions: indexes }));
+}
+
+function codeOf(error: unknown): ErrorCode {
+  if (error instanceof KafkaError) return error.errorCode;
+  throw error;
+}

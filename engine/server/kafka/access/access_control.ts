@@ -1,0 +1,62 @@
+import { assert } from "../../../core/base/assert.ts";
+import type { Logger } from "../../../io/logger.ts";
+import { storedAcls } from "../../../cluster/metadata/preserved.ts";
+import type { MetadataImage } from "../../../cluster/metadata/image.ts";
+import type { AuthorizerSettings } from "../../../core/config/authorizer_settings.ts";
+import { Authorizer } from "../../security/authorizer.ts";
+import type { Rights } from "../../security/authorizer.ts";
+import type { Access, Call, ServedApi } from "../call.ts";
+import type { Guard, Guarded } from "./guard.ts";
+
+export interface AccessOptions {
+  readonly settings: AuthorizerSettings;
+  readonly image: () => MetadataImage;
+  readonly logger: Logger;
+  /** By the name of the API. */
+  readonly guards: Readonly<Record<string, Guard | undefined>>;
+  readonly apis: readonly ServedApi[];
+}
+
+/**
+ * AccessControl: the table of rights before the handlers, for a broker with an authorizer.
+ *
+ * Owner: the Broker. Errors: what the handlers reject with.
+ */
+export class AccessControl implements Access {
+  readonly #authorizer: Authorizer;
+  readonly #guards: Readonly<Record<string, Guard | undefined>>;
+
+  /** Every API that is served has its row, or nothing is. */
+  constructor({ apis, guards, image, logger, settings }: AccessOptions) {
+    this.#authorizer = new Authorizer(settings, image, logger);
+    this.#guards = guards;
+    for (const { api } of apis) {
+      assert(guards[api.name] !== undefined, "an API without a row in ACCESS", api.name);
+    }
+    const isLocked = settings.superUsers.size === 0 && !settings.isAllowedWithoutAcl;
+    if (isLocked && storedAcls(image()).next().done === true) {
+      logger.warn("nobody may do anything: name somebody in super.users, who can then add ACLs");
+    }
+  }
+
+  rightsOf({ caller }: Call): Rights {
+    // Whoever logs in is somebody else from then on.
+    if (caller.rights?.principal === caller.principal) return caller.rights;
+    return (caller.rights = this.#authorizer.rightsOf(caller.principal, caller.remoteAddress));
+  }
+
+  serve<Request, Answer>(
+    request: Request,
+    call: Call,
+    handle: (request: Request, call: Call) => Answer | Promise<Answer>,
+  ): Promise<Answer> {
+    const guard = this.#guards[call.api.name];
+    assert(guard !== undefined, "an API without a row in ACCESS", call.api.name);
+    const guarded: Guarded<Request, Answer> = {
+      call,
+      rights: this.rightsOf(call),
+      go: async (allowed) => handle(allowed, call),
+    };
+    return guard(request, guarded as unknown as Guarded<unknown, unknown>) as Promise<Answer>;
+  }
+}

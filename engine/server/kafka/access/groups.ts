@@ -1,0 +1,286 @@
+/** Rights for the APIs of groups and committed offsets. */
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import type { MetadataImage } from "../../../cluster/metadata/image.ts";
+import type { Rights } from "../../security/authorizer.ts";
+import type { offsetCommitRequest, offsetCommitResponse } from "../../../core/wire/api/08_offset_commit.ts";
+import type { offsetFetchRequest, offsetFetchResponse } from "../../../core/wire/api/09_offset_fetch.ts";
+import type {
+  findCoordinatorRequest,
+  findCoordinatorResponse,
+} from "../../../core/wire/api/10_find_coordinator.ts";
+import type { joinGroupRequest, joinGroupResponse } from "../../../core/wire/api/11_join_group.ts";
+import type { heartbeatRequest, heartbeatResponse } from "../../../core/wire/api/12_heartbeat.ts";
+import type { leaveGroupRequest, leaveGroupResponse } from "../../../core/wire/api/13_leave_group.ts";
+import type { syncGroupRequest, syncGroupResponse } from "../../../core/wire/api/14_sync_group.ts";
+import type { describeGroupsRequest, describeGroupsResponse } from "../../../core/wire/api/15_describe_groups.ts";
+import type { listGroupsRequest, listGroupsResponse } from "../../../core/wire/api/16_list_groups.ts";
+import type { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
+import type { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/api/47_offset_delete.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import type { AnswerOf, Call } from "../call.ts";
+import { everythingOnce, forGroups, once } from "../turns.ts";
+import {
+  ACT_IN_CLUSTER,
+  DELETE_GROUP,
+  DESCRIBE_CLUSTER,
+  DESCRIBE_GROUP,
+  DESCRIBE_ID,
+  DESCRIBE_TOPIC,
+  READ_GROUP,
+  READ_TOPIC,
+} from "../../security/needs.ts";
+import {
+  CLUSTER_DENIED,
+  GROUP_DENIED,
+  ID_DENIED,
+  TOPIC_DENIED,
+  eachAllowed,
+  guard,
+  inTurns,
+  judge,
+} from "./guard.ts";
+import { withGroupOperations } from "./operations.ts";
+import { onEach } from "./rows.ts";
+
+const { errorCode: NO_GROUP } = GROUP_DENIED;
+const { errorCode: NO_TOPIC } = TOPIC_DENIED;
+const NO_BYTES = new Uint8Array(0);
+
+const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitResponse>(
+  async (request, { call, go, rights }) => {
+    const refuse =
+      (errorCode: ErrorCode) =>
+      ({ name, partitions, topicId }: (typeof request.topics)[number]) => ({
+        name,
+        topicId,
+        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+      });
+    if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
+    const { services } = call;
+    const topics = await eachAllowed(
+      services,
+      request.topics,
+      mayUse(rights, READ_TOPIC, services.store.image),
+      {
+        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
+        refuse: refuse(NO_TOPIC),
+      },
+    );
+    return { topics };
+  },
+);
+
+/** A topic by id may be unknown: that is for the handler to say. */
+function mayUse(rights: Rights, need: typeof READ_TOPIC, image: MetadataImage) {
+  return ({
+    name,
+    topicId,
+  }: {
+    readonly name: string;
+    readonly topicId: Parameters<MetadataImage["topicById"]>[0];
+  }): boolean => {
+    const known = name === "" ? image.topicById(topicId)?.name : name;
+    return known === undefined || rights.allow(need, known);
+  };
+}
+
+type FetchedGroup = NonNullable<AnswerOf<typeof offsetFetchResponse>["groups"]>[number];
+const MANY_GROUPS_SINCE = 8;
+const GROUP_ERROR_SINCE = 2;
+
+const offsetFetch = guard<typeof offsetFetchRequest, typeof offsetFetchResponse>(
+  async (request, { call, go, rights }) => {
+    if (call.version >= MANY_GROUPS_SINCE) {
+      const groups = await forGroups(call.services.clock, everythingOnce(request.groups), (asked) =>
+        fetchOffsets(asked, call, rights, async (allowed) => {
+          const { groups: answered } = await go({ ...request, groups: [allowed] });
+          return answered![0]!;
+        }),
+      );
+      return { groups };
+    }
+    const { groupId } = request;
+    const asked = request.topics?.map((topic) => ({ ...topic, topicId: NO_ID })) ?? null;
+    const group = { groupId, memberId: null, memberEpoch: -1, topics: asked };
+    const { errorCode, topics } = await fetchOffsets(group, call, rights, async (allowed) => {
+      const answer = await go({ ...request, topics: allowed.topics });
+      return {
+        groupId,
+        errorCode: answer.errorCode,
+        topics: (answer.topics ?? []).map((topic) => ({ ...topic, topicId: NO_ID })),
+      };
+    });
+    if (errorCode === NO_GROUP && call.version < GROUP_ERROR_SINCE) {
+      return { topics: (asked ?? []).map((topic) => withoutOffsets(topic, NO_GROUP)) };
+    }
+    return { errorCode, topics: topics.map(({ name = "", partitions }) => ({ name, partitions })) };
+  },
+);
+
+const NO_ID = "AAAAAAAAAAAAAAAAAAAAAA" as Parameters<MetadataImage["topicById"]>[0];
+type AskedGroup = ValueOf<typeof offsetFetchRequest>["groups"][number];
+type AskedTopic = NonNullable<AskedGroup["topics"]>[number];
+
+async function fetchOffsets(
+  asked: AskedGroup,
+  { services }: Call,
+  rights: Rights,
+  go: (allowed: AskedGroup) => Promise<FetchedGroup>,
+): Promise<FetchedGroup> {
+  if (!rights.allow(DESCRIBE_GROUP, asked.groupId))
+    return { groupId: asked.groupId, errorCode: NO_GROUP, topics: [] };
+  const { image } = services.store;
+  if (asked.topics === null) {
+    const answer = await go(asked);
+    const isSeen = ({
+      name,
+      topicId,
+    }: {
+      name?: string | undefined;
+      topicId?: typeof NO_ID | undefined;
+    }): boolean => {
+      const known = name === undefined || name === "" ? image.topicById(topicId ?? NO_ID)?.name : name;
+      return known !== undefined && rights.has(DESCRIBE_TOPIC, known);
+    };
+    return { ...answer, topics: await inTurns(services, answer.topics, isSeen) };
+  }
+  const { allowed, refused } = await judge(services, asked.topics, mayUse(rights, DESCRIBE_TOPIC, image));
+  // The group is asked even when no topic is left: it may have an error of its own.
+  const answer = await go({ ...asked, topics: allowed });
+  if (answer.errorCode !== undefined && answer.errorCode !== ErrorCode.NONE) return answer;
+  return {
+    ...answer,
+    topics: [...answer.topics, ...refused.map((topic) => withoutOffsets(topic, NO_TOPIC))],
+  };
+}
+
+function withoutOffsets({ name, partitionIndexes, topicId }: AskedTopic, errorCode: ErrorCode) {
+  const partitions = partitionIndexes.map((partitionIndex) => ({
+    partitionIndex,
+    committedOffset: -1,
+    committedLeaderEpoch: -1,
+    metadata: "",
+    errorCode,
+  }));
+  return { name, topicId, partitions };
+}
+
+const MANY_KEYS_SINCE = 4;
+const SHARE_SINCE = 6;
+const NOWHERE = { nodeId: -1, host: "", port: -1 } as const;
+const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const;
+
+const findCoordinator = guard<typeof findCoordinatorRequest, typeof findCoordinatorResponse>(
+  async (request, { call, go, rights }) => {
+    const { keyType } = request;
+    const isMany = call.version >= MANY_KEYS_SINCE;
+    const keys = isMany ? request.coordinatorKeys : [request.key];
+    const isOfShares = keyType === CoordinatorType.SHARE && call.version >= SHARE_SINCE;
+    if (isOfShares && keys.length > 0 && !rights.allow(ACT_IN_CLUSTER)) {
+      return { coordinators: keys.map((key) => ({ key, ...NOWHERE, ...CLUSTER_DENIED })) };
+    }
+    const needs = new Map([
+      [CoordinatorType.GROUP as number, DESCRIBE_GROUP],
+      [CoordinatorType.TRANSACTION, DESCRIBE_ID],
+    ]);
+    const need = needs.get(keyType);
+    const denied = keyType === CoordinatorType.GROUP ? GROUP_DENIED : ID_DENIED;
+    const isAllowed = (key: string): boolean => need === undefined || rights.allow(need, key);
+    if (!isMany) return isAllowed(request.key) ? go(request) : { ...NOWHERE, ...denied };
+    const coordinators = await eachAllowed(call.services, keys, isAllowed, {
+      go: async (coordinatorKeys) => (await go({ ...request, coordinatorKeys })).coordinators!,
+      refuse: (key) => ({ key, ...NOWHERE, ...denied }),
+    });
+    return { coordinators };
+  },
+);
+
+const joinGroup = guard<typeof joinGroupRequest, typeof joinGroupResponse>((request, { go, rights }) => {
+  if (rights.allow(READ_GROUP, request.groupId)) return go(request);
+  const { memberId } = request;
+  return { errorCode: NO_GROUP, generationId: -1, protocolName: "", leader: "", memberId, members: [] };
+});
+
+const heartbeat = guard<typeof heartbeatRequest, typeof heartbeatResponse>((request, { go, rights }) =>
+  rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP },
+);
+
+const leaveGroup = guard<typeof leaveGroupRequest, typeof leaveGroupResponse>((request, { go, rights }) =>
+  rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP, members: [] },
+);
+
+const PROTOCOL_SINCE = 5;
+
+const syncGroup = guard<typeof syncGroupRequest, typeof syncGroupResponse>(
+  (request, { call, go, rights }) => {
+    const isIncomplete =
+      call.version >= PROTOCOL_SINCE && (request.protocolType === null || request.protocolName === null);
+    if (isIncomplete) return { errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL, assignment: NO_BYTES };
+    return rights.allow(READ_GROUP, request.groupId)
+      ? go(request)
+      : { errorCode: NO_GROUP, assignment: NO_BYTES };
+  },
+);
+
+const describeGroups = onEach<
+  typeof describeGroupsRequest,
+  typeof describeGroupsResponse
+>()("groups", "groups", {
+  isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
+  refuse: (groupId) =>
+    ({ errorCode: NO_GROUP, groupId, groupState: "", protocolType: "", protocolData: "", members: [] }),
+  narrow: withGroupOperations,
+});
+
+const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(
+  async (request, { call, go, rights }) => {
+    const answer = await go(request);
+    if (rights.has(DESCRIBE_CLUSTER)) return answer;
+    const isSeen = ({ groupId }: { readonly groupId: string }) => rights.has(DESCRIBE_GROUP, groupId);
+    return { ...answer, groups: await inTurns(call.services, answer.groups, isSeen) };
+  },
+);
+
+const deleteGroups = guard<typeof deleteGroupsRequest, typeof deleteGroupsResponse>(
+  async (request, { call, go, rights }) => {
+    const results = await eachAllowed(
+      call.services,
+      once(request.groupsNames),
+      (groupId) => rights.allow(DELETE_GROUP, groupId),
+      {
+        go: async (groupsNames) => (await go({ ...request, groupsNames })).results,
+        refuse: (groupId) => ({ groupId, errorCode: NO_GROUP }),
+      },
+    );
+    return { results };
+  },
+);
+
+const offsetDelete = guard<typeof offsetDeleteRequest, typeof offsetDeleteResponse>(
+  async (request, { call, go, rights }) => {
+    if (!rights.allow(DELETE_GROUP, request.groupId)) return { errorCode: NO_GROUP, topics: [] };
+    const mayRead = ({ name }: { readonly name: string }) => rights.allow(READ_TOPIC, name);
+    const { allowed, refused } = await judge(call.services, request.topics, mayRead);
+    const answer = await go({ ...request, topics: allowed });
+    if (answer.errorCode !== ErrorCode.NONE) return answer;
+    const told = refused.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: NO_TOPIC })),
+    }));
+    return { ...answer, topics: [...answer.topics, ...told] };
+  },
+);
+
+export const GROUP_ACCESS = {
+  OffsetCommit: offsetCommit,
+  OffsetFetch: offsetFetch,
+  FindCoordinator: findCoordinator,
+  JoinGroup: joinGroup,
+  Heartbeat: heartbeat,
+  LeaveGroup: leaveGroup,
+  SyncGroup: syncGroup,
+  DescribeGroups: describeGroups,
+  ListGroups: listGroups,
+  DeleteGroups: deleteGroups,
+  OffsetDelete: offsetDelete,
+} as const;

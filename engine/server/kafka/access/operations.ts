@@ -1,0 +1,26 @@
+import { ResourceType } from "../../../core/model/acl.ts";
+import type { OperationSet } from "../../../core/model/acl.ts";
+import type { Rights } from "../../security/authorizer.ts";
+import { OPERATIONS_NOT_ASKED } from "../cluster_view.ts";
+
+/** A field of authorized operations: the handler puts in all that there are. */
+export function narrowed(
+  all: OperationSet | undefined,
+  rights: Rights,
+  type: ResourceType,
+  name: string,
+): OperationSet {
+  return all === undefined || all === OPERATIONS_NOT_ASKED
+    ? OPERATIONS_NOT_ASKED
+    : all & rights.operations(type, name);
+}
+
+export interface DescribedGroup {
+  readonly groupId: string;
+  readonly authorizedOperations?: number | undefined;
+}
+
+export function withGroupOperations<Group extends DescribedGroup>(group: Group, rights: Rights): Group {
+  const { authorizedOperations: all, groupId } = group;
+  return { ...group, authorizedOperations: narrowed(all, rights, ResourceType.GROUP, groupId) };
+}

@@ -1,0 +1,48 @@
+/** The forms that most rows of the table of rights have. */
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import type { Need, Rights } from "../../security/authorizer.ts";
+import type { AnswerOf } from "../call.ts";
+import { eachAllowed, guard } from "./guard.ts";
+import type { Guard } from "./guard.ts";
+
+/** All or nothing, by one right on the cluster. */
+export function onCluster<Request, Response>(
+  need: Need,
+  refuse: (request: ValueOf<Request>) => AnswerOf<Response>,
+): Guard {
+  return guard<Request, Response>((request, { go, rights }) =>
+    rights.allow(need) ? go(request) : refuse(request));
+}
+
+type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
+
+export interface ItemRule<Item, Result> {
+  readonly isAllowed: (item: Item, rights: Rights) => boolean;
+  readonly refuse: (item: Item) => Result;
+  /** Takes out of the handler's result what the client may not see. */
+  readonly narrow?: (result: Result, rights: Rights) => Result;
+}
+
+/**
+ * For a request with a list, `asked`, whose answer is a list, `answered`: each item is judged by itself.
+ * Two calls, so that the compiler is told the messages and finds the lists.
+ */
+export function onEach<Request, Response>() {
+  return <Asked extends keyof ValueOf<Request>, Answered extends keyof AnswerOf<Response>>(
+    asked: Asked,
+    answered: Answered,
+    rule: ItemRule<ItemOf<ValueOf<Request>[Asked]>, ItemOf<AnswerOf<Response>[Answered]>>,
+  ): Guard =>
+    guard<Request, Response>(async (request, { call, go, rights }) => {
+      const { isAllowed, narrow = (result) => result, refuse } = rule;
+      const items = request[asked] as Parameters<typeof refuse>[0][];
+      const results = await eachAllowed(call.services, items, (item) => isAllowed(item, rights), {
+        go: async (allowed) => {
+          const answer = await go({ ...request, [asked]: allowed });
+          return (answer[answered] as ReturnType<typeof refuse>[]).map((result) => narrow(result, rights));
+        },
+        refuse,
+      });
+      return { [answered]: results } as AnswerOf<Response>;
+    });
+}

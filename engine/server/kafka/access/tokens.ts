@@ -1,0 +1,51 @@
+/** Rights to delegation tokens. Nobody needs an ACL for a token of his own. */
+import { partiesOf } from "../../security/delegation_tokens.ts";
+import { storedToken } from "../../../cluster/metadata/preserved.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { formatPrincipal, mayAskForTokens } from "../../../core/model/principal.ts";
+import type {
+  createDelegationTokenRequest,
+  createDelegationTokenResponse,
+} from "../../../core/wire/api/38_create_delegation_token.ts";
+import type {
+  describeDelegationTokenRequest,
+  describeDelegationTokenResponse,
+} from "../../../core/wire/api/41_describe_delegation_token.ts";
+import { CREATE_TOKENS_OF_USER, DESCRIBE_TOKEN, DESCRIBE_TOKENS_OF_USER } from "../../security/needs.ts";
+import { ownerOf, withoutToken } from "../token_answers.ts";
+import { FREE, guard, inTurns } from "./guard.ts";
+
+const create = guard<typeof createDelegationTokenRequest, typeof createDelegationTokenResponse>(
+  (request, { call, go, rights }) => {
+    // The handler's refusal comes first.
+    if (!mayAskForTokens(call.principal)) return go(request);
+    const owner = ownerOf(request, call);
+    const name = formatPrincipal(owner);
+    if (name === formatPrincipal(call.principal) || rights.allow(CREATE_TOKENS_OF_USER, name)) {
+      return go(request);
+    }
+    return withoutToken(ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED, owner, call);
+  },
+);
+
+const describe = guard<typeof describeDelegationTokenRequest, typeof describeDelegationTokenResponse>(
+  async (request, { call: { principal, services }, go, rights }) => {
+    const answer = await go(request);
+    const tokens = await inTurns(services, answer.tokens, ({ tokenId }) => {
+      // Older versions of the answer do not name the requester.
+      const token = storedToken(services.store.image, tokenId);
+      if (token === null) return false;
+      return partiesOf(token).includes(formatPrincipal(principal)) ||
+        rights.has(DESCRIBE_TOKEN, tokenId) || rights.has(DESCRIBE_TOKENS_OF_USER, token.owner);
+    });
+    return { ...answer, tokens };
+  },
+);
+
+export const TOKEN_ACCESS = {
+  CreateDelegationToken: create,
+  // For owners and renewers, whatever the ACLs say.
+  RenewDelegationToken: FREE,
+  ExpireDelegationToken: FREE,
+  DescribeDelegationToken: describe,
+} as const;

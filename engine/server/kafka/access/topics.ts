@@ -1,0 +1,285 @@
+/** Rights for the APIs of topics, their partitions and their configs. */
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import { UNKNOWN_TOPIC_NAME } from "../../../cluster/metadata/plan.ts";
+import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import type { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
+import type { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import type { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
+import type { deleteTopicsRequest, deleteTopicsResponse } from "../../../core/wire/api/20_delete_topics.ts";
+import type { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
+import type {
+  offsetForLeaderEpochRequest,
+  offsetForLeaderEpochResponse,
+} from "../../../core/wire/api/23_offset_for_leader_epoch.ts";
+import type {
+  createPartitionsRequest,
+  createPartitionsResponse,
+} from "../../../core/wire/api/37_create_partitions.ts";
+import type {
+  describeProducersRequest,
+  describeProducersResponse,
+} from "../../../core/wire/api/61_describe_producers.ts";
+import type {
+  describeTopicPartitionsRequest,
+  describeTopicPartitionsResponse,
+} from "../../../core/wire/api/75_describe_topic_partitions.ts";
+import type { Rights } from "../../security/authorizer.ts";
+import type { Call } from "../call.ts";
+import {
+  ACT_IN_CLUSTER,
+  ALTER_TOPIC,
+  CREATE_IN_CLUSTER,
+  CREATE_TOPIC,
+  DELETE_IN_CLUSTER,
+  DELETE_TOPIC,
+  DESCRIBE_CLUSTER,
+  DESCRIBE_TOPIC,
+  DESCRIBE_TOPIC_CONFIGS,
+  READ_TOPIC,
+} from "../../security/needs.ts";
+import { TOPIC_DENIED, eachAllowed, guard, inTurns } from "./guard.ts";
+import { mapInTurns } from "../turns.ts";
+import { narrowed } from "./operations.ts";
+import { onEach } from "./rows.ts";
+
+const { errorCode: DENIED } = TOPIC_DENIED;
+
+const listOffsets = onEach<typeof listOffsetsRequest, typeof listOffsetsResponse>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.allow(DESCRIBE_TOPIC, name),
+  refuse: ({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: DENIED })),
+  }),
+});
+
+const CREATION_IS_A_CHOICE_SINCE = 4;
+const TOPIC_IDS_SINCE = 12;
+
+const metadata = guard<typeof metadataRequest, typeof metadataResponse>(
+  async (request, { call, go, rights }) => {
+    const { topics } = request;
+    const isAll = topics === null || (topics.length === 0 && call.version === 0);
+    const { refused, rest } = isAll
+      ? { refused: [], rest: topics }
+      : await judgeTopics(topics, request, call, rights);
+    const answer = await go({ ...request, topics: rest });
+    // An empty list asks for everything in version 0, also when nothing is left of those that were named.
+    const isNothing = !isAll && rest?.length === 0;
+    const isSeen = ({ name }: { readonly name: string | null }): boolean =>
+      !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
+    const seen = isNothing ? [] : await inTurns(call.services, answer.topics, isSeen);
+    const told = seen.map((topic) => ({
+      ...topic,
+      topicAuthorizedOperations: narrowed(
+        topic.topicAuthorizedOperations,
+        rights,
+        ResourceType.TOPIC,
+        topic.name ?? "",
+      ),
+    }));
+    return {
+      ...answer,
+      topics: [...told, ...refused],
+      clusterAuthorizedOperations: rights.has(DESCRIBE_CLUSTER)
+        ? narrowed(answer.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
+        : request.includeClusterAuthorizedOperations
+          ? 0
+          : answer.clusterAuthorizedOperations,
+    };
+  },
+);
+
+type AskedTopic = { readonly name: string | null; readonly topicId: typeof ZERO_UUID };
+
+/** Nobody learns whether a topic exists that he may not see. */
+async function judgeTopics<Asked extends AskedTopic>(
+  topics: readonly Asked[],
+  { allowAutoTopicCreation }: { readonly allowAutoTopicCreation: boolean },
+  { services, version }: Call,
+  rights: Rights,
+) {
+  const { clock, store } = services;
+  const isCreated =
+    store.config.flag("auto.create.topics.enable") &&
+    (version < CREATION_IS_A_CHOICE_SINCE || allowAutoTopicCreation) &&
+    !rights.has(CREATE_IN_CLUSTER);
+  const rest: Asked[] = [];
+  const refused: {
+    errorCode: ErrorCode;
+    name: string | null;
+    topicId: typeof ZERO_UUID;
+    isInternal: boolean;
+    partitions: [];
+  }[] = [];
+  await mapInTurns(clock, topics, (topic) => {
+    const { name, topicId } = topic;
+    const isById = name === null || topicId !== ZERO_UUID;
+    const known = isById ? store.image.topicById(topicId)?.name : name;
+    const refuse = (isInternal: boolean) =>
+      void refused.push({
+        errorCode: DENIED,
+        name: isById ? null : name,
+        topicId: isById ? topicId : ZERO_UUID,
+        isInternal,
+        partitions: [],
+      });
+    // An id that is not known, or not taken in this version: for the handler to say.
+    if (known === undefined || (isById && version < TOPIC_IDS_SINCE)) rest.push(topic);
+    else if (!rights.allow(DESCRIBE_TOPIC, known)) refuse(false);
+    else if (isCreated && store.image.topic(known) === undefined && !rights.allow(CREATE_TOPIC, known)) {
+      refuse(isInternalTopic(known));
+    } else rest.push(topic);
+  });
+  return { rest, refused };
+}
+
+const CREATION_DENIED = {
+  errorCode: DENIED,
+  errorMessage: "Authorization failed.",
+  configs: null,
+} as const;
+
+const createTopics = onEach<typeof createTopicsRequest, typeof createTopicsResponse>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, name),
+  refuse: ({ name }) => ({ name, ...CREATION_DENIED }),
+  narrow: (topic, rights) => {
+    const { errorCode, errorMessage, name, topicId } = topic;
+    if (errorCode !== ErrorCode.NONE || rights.has(DESCRIBE_TOPIC_CONFIGS, name)) return topic;
+    return { name, topicId, errorCode, errorMessage, configs: [], topicConfigErrorCode: DENIED };
+  },
+});
+
+const NAMES_AND_IDS_SINCE = 6;
+
+const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsResponse>(
+  async (request, { call, go, rights }) => {
+    const { image, config } = call.services.store;
+    if (!config.flag("delete.topic.enable") || rights.has(DELETE_IN_CLUSTER)) return go(request);
+    const byName = call.version < NAMES_AND_IDS_SINCE;
+    const asked: AskedTopic[] = byName
+      ? request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
+      : [...request.topics];
+    const nameOf = ({ name, topicId }: AskedTopic) => name ?? image.topicById(topicId)?.name;
+    const isAllowed = (topic: AskedTopic): boolean => {
+      const known = nameOf(topic);
+      if (known === undefined) return true; // an id that no topic has, or will have
+      if (topic.name !== null && !rights.allow(DESCRIBE_TOPIC, known)) return false;
+      return rights.allow(DELETE_TOPIC, known);
+    };
+    const responses = await eachAllowed(call.services, asked, isAllowed, {
+      go: async (allowed) => {
+        const topicNames = allowed.map(({ name }) => name ?? "");
+        return (await go(byName ? { ...request, topicNames } : { ...request, topics: allowed })).responses;
+      },
+      refuse: (topic) => {
+        const known = nameOf(topic)!;
+        if (!rights.has(DESCRIBE_TOPIC, known)) return { ...topic, ...TOPIC_DENIED };
+        // Not left to the handler: by then the topic may be there.
+        const outcome = image.topic(known) === undefined ? UNKNOWN_TOPIC_NAME : TOPIC_DENIED;
+        return { ...topic, ...outcome, name: known };
+      },
+    });
+    return { responses };
+  },
+);
+
+const deleteRecords = onEach<
+  typeof deleteRecordsRequest,
+  typeof deleteRecordsResponse
+>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.allow(DELETE_TOPIC, name),
+  refuse: ({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex }) =>
+      ({ partitionIndex, lowWatermark: -1, errorCode: DENIED })),
+  }),
+});
+
+const offsetForLeaderEpoch = onEach<
+  typeof offsetForLeaderEpochRequest,
+  typeof offsetForLeaderEpochResponse
+>()("topics", "topics", {
+  isAllowed: ({ topic }, rights) => rights.has(ACT_IN_CLUSTER) || rights.allow(DESCRIBE_TOPIC, topic),
+  refuse: ({ partitions, topic }) => ({
+    topic,
+    partitions: partitions.map(({ partition }) => ({ partition, errorCode: DENIED })),
+  }),
+});
+
+const createPartitions = onEach<
+  typeof createPartitionsRequest,
+  typeof createPartitionsResponse
+>()("topics", "results", {
+  isAllowed: ({ name }, rights) => rights.allow(ALTER_TOPIC, name),
+  refuse: ({ name }) => ({ name, errorCode: DENIED, errorMessage: null }),
+});
+
+const describeProducers = onEach<
+  typeof describeProducersRequest,
+  typeof describeProducersResponse
+>()("topics", "topics", {
+  isAllowed: ({ name }, rights) => rights.allow(READ_TOPIC, name),
+  refuse: ({ name, partitionIndexes }) => ({
+    name,
+    partitions: partitionIndexes.map((partitionIndex) =>
+      ({ ...TOPIC_DENIED, partitionIndex, activeProducers: [] })),
+  }),
+});
+
+const describeTopicPartitions = guard<
+  typeof describeTopicPartitionsRequest,
+  typeof describeTopicPartitionsResponse
+>(async (request, { call, go, rights }) => {
+  const isAll = request.topics.length === 0;
+  // All that there are are named, so that a page holds as many as are seen and the cursor names one of them.
+  const { services } = call;
+  const named: { readonly name: string }[] = isAll
+    ? await inTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
+    : await inTurns(services, request.topics, ({ name }) => rights.allow(DESCRIBE_TOPIC, name));
+  const names = new Set(named.map(({ name }) => name));
+  const refused = isAll
+    ? []
+    : request.topics
+        .filter(({ name }) => !names.has(name))
+        .map(({ name }) => ({
+          errorCode: DENIED,
+          name,
+          topicId: ZERO_UUID,
+          isInternal: isInternalTopic(name),
+          partitions: [],
+        }));
+  let { cursor } = request;
+  if (cursor !== null && isAll && !names.has(cursor.topicName)) {
+    // One that was deleted since, or may not be seen: the page begins at the next one.
+    const { topicName } = cursor;
+    const next = [...names].filter((name) => name > topicName).sort()[0];
+    if (next === undefined) return { topics: [] };
+    cursor = { topicName: next, partitionIndex: 0 };
+  }
+  if (named.length === 0) return { topics: refused };
+  const answer = await go({ ...request, cursor, topics: named.map(({ name }) => ({ name })) });
+  const topics = answer.topics.map((topic) => ({
+    ...topic,
+    topicAuthorizedOperations: narrowed(
+      topic.topicAuthorizedOperations,
+      rights,
+      ResourceType.TOPIC,
+      topic.name ?? "",
+    ),
+  }));
+  return { ...answer, topics: [...topics, ...refused] };
+});
+
+export const TOPIC_ACCESS = {
+  ListOffsets: listOffsets,
+  Metadata: metadata,
+  CreateTopics: createTopics,
+  DeleteTopics: deleteTopics,
+  DeleteRecords: deleteRecords,
+  OffsetForLeaderEpoch: offsetForLeaderEpoch,
+  CreatePartitions: createPartitions,
+  DescribeProducers: describeProducers,
+  DescribeTopicPartitions: describeTopicPartitions,
+} as const;

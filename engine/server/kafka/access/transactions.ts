@@ -1,0 +1,187 @@
+/** Rights for the APIs of transactions and idempotent producers. */
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import type { initProducerIdRequest, initProducerIdResponse } from "../../../core/wire/api/22_init_producer_id.ts";
+import type {
+  addPartitionsToTxnRequest,
+  addPartitionsToTxnResponse,
+} from "../../../core/wire/api/24_add_partitions_to_txn.ts";
+import type {
+  addOffsetsToTxnRequest,
+  addOffsetsToTxnResponse,
+} from "../../../core/wire/api/25_add_offsets_to_txn.ts";
+import type { endTxnRequest, endTxnResponse } from "../../../core/wire/api/26_end_txn.ts";
+import type {
+  writeTxnMarkersRequest,
+  writeTxnMarkersResponse,
+} from "../../../core/wire/api/27_write_txn_markers.ts";
+import type {
+  txnOffsetCommitRequest,
+  txnOffsetCommitResponse,
+} from "../../../core/wire/api/28_txn_offset_commit.ts";
+import type {
+  describeTransactionsRequest,
+  describeTransactionsResponse,
+} from "../../../core/wire/api/65_describe_transactions.ts";
+import type {
+  listTransactionsRequest,
+  listTransactionsResponse,
+} from "../../../core/wire/api/66_list_transactions.ts";
+import {
+  ACT_IN_CLUSTER,
+  ALTER_CLUSTER,
+  DESCRIBE_ID,
+  DESCRIBE_TOPIC,
+  IDEMPOTENT_WRITE,
+  READ_GROUP,
+  READ_TOPIC,
+  TWO_PHASE_ID,
+  WRITE_ID,
+  WRITE_TOPIC,
+} from "../../security/needs.ts";
+import { undescribed } from "../transaction_answers.ts";
+import {
+  CLUSTER_DENIED,
+  GROUP_DENIED,
+  ID_DENIED,
+  TOPIC_DENIED,
+  eachAllowed,
+  guard,
+  inTurns,
+} from "./guard.ts";
+import { onEach } from "./rows.ts";
+
+const { errorCode: NO_ID } = ID_DENIED;
+const { errorCode: NO_GROUP } = GROUP_DENIED;
+const { errorCode: NO_TOPIC } = TOPIC_DENIED;
+const { errorCode: NO_CLUSTER } = CLUSTER_DENIED;
+
+const initProducerId = guard<typeof initProducerIdRequest, typeof initProducerIdResponse>(
+  (request, { go, rights }) => {
+    const { enable2Pc, transactionalId } = request;
+    const refuse = (errorCode: ErrorCode) => ({ errorCode, producerId: -1, producerEpoch: -1 });
+    if (transactionalId !== null) {
+      const isAllowed =
+        rights.allow(WRITE_ID, transactionalId) &&
+        (!enable2Pc || rights.allow(TWO_PHASE_ID, transactionalId));
+      return isAllowed ? go(request) : refuse(NO_ID);
+    }
+    // Who may write anywhere may do so idempotently (KIP-679).
+    const isAllowed =
+      rights.has(IDEMPOTENT_WRITE) || rights.hasSomewhere(WRITE_TOPIC) || rights.allow(IDEMPOTENT_WRITE);
+    return isAllowed ? go(request) : refuse(NO_CLUSTER);
+  },
+);
+
+const MANY_SINCE = 4;
+
+const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPartitionsToTxnResponse>(
+  (request, { call, go, rights }) => {
+    // Brokers ask so among themselves.
+    if (call.version >= MANY_SINCE)
+      return rights.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
+    const topics = request.v3AndBelowTopics;
+    const answer = (codeOf: (name: string, index: number) => ErrorCode) => ({
+      resultsByTopicV3AndBelow: topics.map(({ name, partitions }) => ({
+        name,
+        resultsByPartition: partitions.map((partitionIndex) => ({
+          partitionIndex,
+          partitionErrorCode: codeOf(name, partitionIndex),
+        })),
+      })),
+    });
+    if (!rights.allow(WRITE_ID, request.v3AndBelowTransactionalId)) return answer(() => NO_ID);
+    const denied = new Set(
+      topics
+        .map(({ name }) => name)
+        .filter((name) => isInternalTopic(name) || !rights.allow(WRITE_TOPIC, name)),
+    );
+    if (denied.size === 0) return go(request);
+    // One that cannot be added keeps out the others.
+    const { image } = call.services.store;
+    return answer((name, index) => {
+      if (denied.has(name)) return NO_TOPIC;
+      const exists = image.topic(name)?.partitions[index] !== undefined;
+      return exists ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+    });
+  },
+);
+
+const addOffsetsToTxn = guard<typeof addOffsetsToTxnRequest, typeof addOffsetsToTxnResponse>(
+  (request, { go, rights }) => {
+    if (!rights.allow(WRITE_ID, request.transactionalId)) return { errorCode: NO_ID };
+    return rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP };
+  },
+);
+
+const endTxn = guard<typeof endTxnRequest, typeof endTxnResponse>((request, { go, rights }) =>
+  rights.allow(WRITE_ID, request.transactionalId) ? go(request) : { errorCode: NO_ID },
+);
+
+const writeTxnMarkers = guard<typeof writeTxnMarkersRequest, typeof writeTxnMarkersResponse>(
+  (request, { go, rights }) => {
+    if (rights.has(ALTER_CLUSTER) || rights.allow(ACT_IN_CLUSTER)) return go(request);
+    const markers = request.markers.map(({ producerId, topics }) => ({
+      producerId,
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, errorCode: NO_CLUSTER })),
+      })),
+    }));
+    return { markers };
+  },
+);
+
+const txnOffsetCommit = guard<typeof txnOffsetCommitRequest, typeof txnOffsetCommitResponse>(
+  async (request, { call, go, rights }) => {
+    const refuse =
+      (errorCode: ErrorCode) =>
+      ({ name, partitions }: (typeof request.topics)[number]) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+      });
+    if (!rights.allow(WRITE_ID, request.transactionalId))
+      return { topics: request.topics.map(refuse(NO_ID)) };
+    if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
+    const topics = await eachAllowed(
+      call.services,
+      request.topics,
+      ({ name }) => rights.allow(READ_TOPIC, name),
+      {
+        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
+        refuse: refuse(NO_TOPIC),
+      },
+    );
+    return { topics };
+  },
+);
+
+const describeTransactions = onEach<
+  typeof describeTransactionsRequest,
+  typeof describeTransactionsResponse
+>()("transactionalIds", "transactionStates", {
+  isAllowed: (id, rights) => rights.allow(DESCRIBE_ID, id),
+  refuse: (transactionalId) => undescribed(transactionalId, NO_ID),
+  narrow: (state, rights) =>
+    ({ ...state, topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)) }),
+});
+
+const listTransactions = guard<typeof listTransactionsRequest, typeof listTransactionsResponse>(
+  async (request, { call, go, rights }) => {
+    const answer = await go(request);
+    const isSeen = ({ transactionalId }: { readonly transactionalId: string }) =>
+      rights.has(DESCRIBE_ID, transactionalId);
+    return { ...answer, transactionStates: await inTurns(call.services, answer.transactionStates, isSeen) };
+  },
+);
+
+export const TRANSACTION_ACCESS = {
+  InitProducerId: initProducerId,
+  AddPartitionsToTxn: addPartitionsToTxn,
+  AddOffsetsToTxn: addOffsetsToTxn,
+  EndTxn: endTxn,
+  WriteTxnMarkers: writeTxnMarkers,
+  TxnOffsetCommit: txnOffsetCommit,
+  DescribeTransactions: describeTransactions,
+  ListTransactions: listTransactions,
+} as const;

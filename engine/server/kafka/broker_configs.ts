@@ -1,0 +1,80 @@
+import { tryTls } from "../../io/bun/tls_trial.ts";
+import { ConfigResourceType } from "../../cluster/metadata/image.ts";
+import { resourceKey, planAlterConfigs, planIncrementalAlterConfigs } from "../../cluster/metadata/plan_configs.ts";
+import type { AlteredResource } from "../../cluster/metadata/plan_configs.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { decode, encode } from "../../core/wire/codec.ts";
+import { alterConfigsRequest } from "../../core/wire/api/33_alter_configs.ts";
+import { incrementalAlterConfigsRequest } from "../../core/wire/api/44_incremental_alter_configs.ts";
+import { joinFrame } from "../../core/wire/frame_splitter.ts";
+import type { Frame } from "../../core/wire/frame_splitter.ts";
+import { CLUSTER_DENIED } from "./access/guard.ts";
+import type { Call } from "./call.ts";
+import { ALTER_CLUSTER_CONFIGS } from "../security/needs.ts";
+
+interface Resource {
+  readonly resourceType: number;
+  readonly resourceName: string;
+}
+
+/** A request to alter configs, on its way to the controllers of a cluster. */
+export interface ConfigRequest {
+  /** Log levels are this process's own. */
+  readonly isForThisBroker: boolean;
+  /**
+   * Configs of brokers that this one would not take: Apache Kafka's controllers leave that judgement to the
+   * broker that is asked.
+   */
+  readonly refused: readonly AlteredResource[];
+  /** The whole request without what is refused; null: nothing is left of it. */
+  readonly rest: Uint8Array | null;
+}
+
+/** Null: the request is about something else. */
+export function configRequest(call: Call, frame: Frame, bodyAt: number): ConfigRequest | null {
+  const { api, services: { access, random, store }, version } = call;
+  const { bytes, end, start } = joinFrame(frame);
+  const at = bodyAt - frame.start + start;
+  const context = {
+    image: store.image,
+    config: store.config,
+    newId: () => random.uuid(),
+    below: (bound: number) => random.below(bound),
+    tryTls,
+  };
+  const isJudged = ({ resourceName, resourceType }: Resource) =>
+    resourceType === ConfigResourceType.BROKER && ["", String(store.nodeId)].includes(resourceName);
+  const without = <Asked extends Resource>(
+    resources: readonly Asked[],
+    judge: (own: readonly Asked[]) => readonly AlteredResource[],
+    bodyOf: (rest: readonly Asked[]) => Uint8Array,
+  ): ConfigRequest => {
+    const own = resources.filter(isJudged);
+    // Rights first: what is wrong with a value may tell of other values.
+    const refused = own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
+      ? judge(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));
+    const gone = new Set(refused.map(resourceKey));
+    const rest = resources.filter((resource) => !gone.has(resourceKey(resource)));
+    return {
+      isForThisBroker: resources.length > 0 && resources.every(isLogger),
+      refused,
+      rest: rest.length === 0 ? null : Buffer.concat([bytes.subarray(start, at), bodyOf(rest)]),
+    };
+  };
+  if (api.key === alterConfigsRequest.apiKey) {
+    const request = decode(alterConfigsRequest, version, bytes, at, end);
+    return without(request.resources, (own) => planAlterConfigs(context, own).results, (resources) =>
+      encode(alterConfigsRequest, version, { ...request, resources }));
+  }
+  if (api.key === incrementalAlterConfigsRequest.apiKey) {
+    const request = decode(incrementalAlterConfigsRequest, version, bytes, at, end);
+    return without(request.resources, (own) => planIncrementalAlterConfigs(context, own).results, (rest) =>
+      encode(incrementalAlterConfigsRequest, version, { ...request, resources: rest }));
+  }
+  return null;
+}
+
+function isLogger({ resourceType }: Resource): boolean {
+  return resourceType === ConfigResourceType.BROKER_LOGGER;
+}

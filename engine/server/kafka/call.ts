@@ -1,0 +1,365 @@
+import { assert } from "../../core/base/assert.ts";
+import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import type { FileRange } from "../../storage/segment/read_plan.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { OpenToOthers } from "../../core/model/opening.ts";
+import type { Principal } from "../../core/model/principal.ts";
+import type { Shares } from "../coordinators/share/shares.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import type { TransactionCoordinator } from "../coordinators/transaction/transaction_coordinator.ts";
+import type { Api } from "../../core/wire/apis.ts";
+import { responseHeaderVersion } from "../../core/wire/apis.ts";
+import { decode, encodeInto } from "../../core/wire/codec.ts";
+import type { Frame } from "../../core/wire/frame_splitter.ts";
+import { joinFrame } from "../../core/wire/frame_splitter.ts";
+import type { saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
+import type { saslAuthenticateResponse } from "../../core/wire/api/36_sasl_authenticate.ts";
+import type { Fields, InputOf, InputOfFields, Message, ValueOfFields } from "../../core/wire/schema.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
+import { RecordsHole } from "../../core/wire/writer.ts";
+import type { Writer } from "../../core/wire/writer.ts";
+import type { Rights } from "../security/authorizer.ts";
+import type { DeletedTopics } from "./deleted_topics.ts";
+import type { FetchSessionCache } from "./fetch_session.ts";
+import { refusalIn } from "./refusal_lines.ts";
+import type { ReplicationThrottle } from "./replication_throttle.ts";
+import type { Settlements } from "./settlements.ts";
+
+/** What handlers work with, the same for all connections of a broker. */
+export interface Services {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly codecs: Codecs;
+  readonly logger: Logger;
+  readonly sessions: FetchSessionCache;
+  readonly replicationThrottle: ReplicationThrottle;
+  readonly settlements: Settlements;
+  readonly deletedTopics: DeletedTopics<Call>;
+  readonly transactions: TransactionCoordinator;
+  readonly groups: GroupCoordinator;
+  readonly shares: Shares;
+  /** For records on their way from the page cache into an answer; used within one call. */
+  readonly scratch: Uint8Array;
+  /** Coarse monotonic time: that of the last sweep over deadlines. */
+  readonly sweptAt: MonotonicMs;
+  /** What ApiVersions tells. */
+  readonly apis: readonly ServedApi[];
+  /** Null: everybody may do everything. */
+  readonly access: Access | null;
+  /** Null: no client has a quota. */
+  readonly quotas: Quotas | null;
+  /** Absent: this node is one of several already, or cannot become one. */
+  readonly openToOthers?: OpenToOthers | undefined;
+  /** Null: nobody wants to know. */
+  readonly requestMeter: RequestMeter | null;
+}
+
+/** Counts requests and their times (metrics/request_times.ts). */
+export interface RequestMeter {
+  /** For how many requests the time of this one stands; 0: it is not timed. */
+  weightOf(call: Call): number;
+  answered(call: Call): void;
+  readCold(): void;
+}
+
+/** What clients with quotas have to wait for (quotas/client_quotas.ts). Times are in milliseconds. */
+export interface Quotas {
+  /** Counts a request that is about to be answered. Returns how long its client has to wait. */
+  charge(call: Call): number;
+  /**
+   * Counts records on their way to a client. Above 0: they are not counted, and sent only after so long.
+   * Below: they go, being the first for long, and the client waits for so long then.
+   */
+  chargeFetched(call: Call, byteCount: number): number;
+  /** Counts records that go to a share consumer in any case. Returns how long it has to wait. */
+  chargeAcquired(call: Call, byteCount: number): number;
+  /** More at a time would never be let through. */
+  fetchBytesMax(call: Call): number;
+  /** For changes of topics and partitions; null: they have no quota. */
+  mutationsOf(call: Call): MutationQuota | null;
+  /** Time of the processor that a connection took. */
+  worked(caller: Caller, clientId: string | null, workedMs: number): void;
+}
+
+export interface MutationQuota {
+  /** 0: the next change may come. */
+  waitMs(): number;
+  take(partitions: number): void;
+}
+
+/** Stands before the handlers where not everybody may do everything (access/table.ts). */
+export interface Access {
+  rightsOf(call: Call): Rights;
+  /** Gives the handler what is allowed of the request, and answers the rest. */
+  serve<Request, Answer>(
+    request: Request,
+    call: Call,
+    handle: (request: Request, call: Call) => Answer | Promise<Answer>,
+  ): Promise<Answer>;
+}
+
+/** An address that clients are told. */
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  /** Of the listener: other brokers are told of by theirs of the same name. */
+  readonly listenerName: string;
+}
+
+/** The connection as a handler sees it. */
+export interface Caller {
+  /** This node's address for clients that came the same way. */
+  readonly endpoint: Endpoint;
+  readonly remoteAddress: string;
+  /** Absent: the request came in an envelope. */
+  readonly openedAt?: MonotonicMs;
+  /** The same for all requests of a connection. */
+  readonly principal: Principal;
+  /** Null: nobody logs in on this listener. */
+  readonly login: Login | null;
+  /**
+   * Set while a produce request is not appended whole, because a transaction coordinator is being asked or it
+   * names many partitions: the requests behind it must not overtake it. Never rejects.
+   */
+  produceHold: Promise<void> | null;
+  /** The call has its reply. */
+  answered(call: Call): void;
+  /** Takes up no other request for so long. What is asked already is answered. */
+  mute(delayMs: number): void;
+  /** Ends the connection without an answer. */
+  abort(reason: string): void;
+  /** Of its principal, once somebody asked; null without an authorizer. */
+  rights: Rights | null;
+  /** What of the client ends with its connection: called once, when that is closed. */
+  onceClosed: (() => void) | null;
+}
+
+/** How the client of one connection says who he is. */
+export interface Login {
+  handshake(mechanism: string, version: number): Promise<AnswerOf<typeof saslHandshakeResponse>>;
+  authenticate(token: Uint8Array): Promise<AnswerOf<typeof saslAuthenticateResponse>>;
+}
+
+/** Writes the body of an answer, when its turn to leave has come. */
+export interface Reply {
+  writeBody(writer: Writer, call: Call): void;
+}
+
+/** Where the bytes of file ranges belong in an answer. */
+export class FileHole extends RecordsHole {
+  readonly ranges: readonly FileRange[];
+
+  constructor(ranges: readonly FileRange[], length: number) {
+    super(length);
+    this.ranges = ranges;
+  }
+}
+
+/** What the client gets when a request has no answer at all (acks=0). */
+export const NO_ANSWER: Reply = {
+  writeBody() {
+    assert(false, "a reply that is never written");
+  },
+};
+
+/** What a request says of itself, and what it takes. */
+export interface CallHeader {
+  readonly api: Api;
+  readonly version: number;
+  readonly correlationId: number;
+  readonly clientId: string | null;
+  /** What the request counts for in its connection's budget. */
+  readonly frameBytes: number;
+  /** Arrays that hold nothing but its frame: for the socket to use again, once it is answered. */
+  readonly pieces: readonly Uint8Array[];
+}
+
+/** One request of one connection, from its header to its reply. */
+export class Call {
+  readonly services: Services;
+  readonly caller: Caller;
+  readonly header: CallHeader;
+  /** As of the last sweep. */
+  readonly takenUpAt: MonotonicMs;
+  /** See RequestMeter; 0 without one. */
+  readonly weight: number;
+  /** Exactly; 0 when it is not timed. */
+  readonly beganAt: number;
+  /** A fetch, and not that of a replica. */
+  isOfConsumer = false;
+  /** False: somebody still needs the request's bytes when it is answered. */
+  isDoneWithBytes = true;
+  /** Where its frame begins among all bytes of its connection. */
+  streamAt = 0;
+  /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */
+  onHurry: (() => void) | null = null;
+  onAbandoned: (() => void) | null = null;
+  /** What the client is told to wait, in milliseconds. */
+  throttleMs = 0;
+  #reply: Reply | null = null;
+
+  constructor(services: Services, caller: Caller, header: CallHeader) {
+    this.services = services;
+    this.caller = caller;
+    this.header = header;
+    this.takenUpAt = services.sweptAt;
+    this.weight = services.requestMeter?.weightOf(this) ?? 0;
+    this.beganAt = this.weight === 0 ? 0 : services.clock.monotonicMs();
+  }
+
+  get api(): Api {
+    return this.header.api;
+  }
+
+  get version(): number {
+    return this.header.version;
+  }
+
+  get correlationId(): number {
+    return this.header.correlationId;
+  }
+
+  get clientId(): string | null {
+    return this.header.clientId;
+  }
+
+  /** Who asks. */
+  get principal(): Principal {
+    return this.caller.principal;
+  }
+
+  get reply(): Reply | null {
+    return this.#reply;
+  }
+
+  /** Exactly once, now or later. */
+  answer(reply: Reply): void {
+    assert(this.#reply === null, "a call answered twice", this.api.name);
+    this.#reply = reply;
+    this.onHurry = null;
+    this.onAbandoned = null;
+    this.caller.answered(this);
+  }
+
+  /** The client is over a quota: it is told, and not listened to meanwhile. */
+  throttle(delayMs: number): void {
+    if (delayMs <= this.throttleMs) return;
+    this.throttleMs = delayMs;
+    this.caller.mute(delayMs);
+  }
+
+  /** The answer, framed. */
+  writeAnswer(writer: Writer): void {
+    assert(this.#reply !== null, "a call without a reply", this.api.name);
+    const { quotas, requestMeter } = this.services;
+    if (quotas !== null) this.throttle(quotas.charge(this));
+    if (requestMeter !== null) requestMeter.answered(this);
+    writer.beginFrame();
+    writer.int32(this.correlationId);
+    if (responseHeaderVersion(this.api, this.version) > 0) writer.uvarint(0);
+    this.#reply.writeBody(writer, this);
+    writer.endFrame();
+  }
+}
+
+/** One API key as this broker serves it. */
+export interface ServedApi {
+  readonly api: Api;
+  /**
+   * Later requests of the connection may be taken up before the answer is there. Anything else waits
+   * until all before it are answered, and holds up what comes after it.
+   */
+  readonly isPipelined: boolean;
+  /** False: answered when it is asked, but no client is told. Absent: advertised. */
+  readonly isAdvertised?: boolean;
+  /** The body starts at `bodyAt` of the frame's first array. Throws WireError for bad bytes. */
+  serve(call: Call, frame: Frame, bodyAt: number): void;
+}
+
+/** A message as the answer to a call. */
+export class MessageReply<F extends Fields> implements Reply {
+  readonly #message: Message<F>;
+  readonly #value: InputOfFields<F>;
+
+  constructor(message: Message<F>, value: InputOfFields<F>) {
+    this.#message = message;
+    this.#value = value;
+  }
+
+  writeBody(writer: Writer, call: Call): void {
+    const { throttleMs } = call;
+    const value = throttleMs === 0 ? this.#value : { ...this.#value, throttleTimeMs: throttleMs };
+    encodeInto(writer, this.#message, call.version, value);
+  }
+}
+
+/** What a handler answers: the response without the throttle time, which is the broker's to say. */
+export type AnswerOf<M> = Omit<InputOf<M>, "throttleTimeMs">;
+
+/** The declared kind of handler: a request in, a response out, now or later. */
+export function servedApi<Q extends Fields, R extends Fields>(
+  api: Api | undefined,
+  request: Message<Q>,
+  response: Message<R>,
+  handle: (
+    request: ValueOfFields<Q>,
+    call: Call,
+  ) => AnswerOf<Message<R>> | Promise<AnswerOf<Message<R>>>,
+): ServedApi {
+  assert(api !== undefined && api.key === request.apiKey, "an API that is not declared", request.name);
+  const reply = (answer: AnswerOf<Message<R>>) =>
+    new MessageReply(response, { ...answer, throttleTimeMs: 0 } as unknown as InputOfFields<R>);
+  return {
+    api,
+    isPipelined: false,
+    serve(call, frame, bodyAt) {
+      const whole = joinFrame(frame);
+      const at = whole === frame ? bodyAt : bodyAt - frame.start;
+      const asked = decode(request, call.version, whole.bytes, at, whole.end);
+      const { access } = call.services;
+      const answer = access === null ? handle(asked, call) : access.serve(asked, call, handle);
+      const send = (value: AnswerOf<Message<R>>) => {
+        tellRefusal(call, value, asked);
+        call.answer(reply(value));
+      };
+      if (answer instanceof Promise) answer.then(send, (error: unknown) => failCall(call, error));
+      else send(answer);
+    },
+  };
+}
+
+function tellRefusal({ api, caller, clientId, services }: Call, answer: object, request: object): void {
+  const refusal = refusalIn(answer, request);
+  if (refusal === null) return;
+  const from = { client: clientId, peer: caller.remoteAddress };
+  services.logger.info(`${api.name} was refused`, { ...refusal, ...from });
+}
+
+/** For what no handler foresaw: the client learns nothing but the end of its connection. */
+export function failCall(call: Call, error: unknown): void {
+  const { logger } = call.services;
+  if (error instanceof WireError) {
+    const fields = { peer: call.caller.remoteAddress, reason: error.code };
+    logger.warn(`closing a connection: ${error.message}`, fields);
+    call.caller.abort(error.message);
+    return;
+  }
+  logger.error(`${call.api.name} request failed: ${describeError(error)}`, {
+    version: call.version,
+    client: call.clientId,
+    peer: call.caller.remoteAddress,
+  });
+  call.caller.abort("a request failed");
+}
+
+/** The error and its causes in one line, then the stack of the first. */
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const cause = error.cause === undefined ? "" : ` (caused by ${String(error.cause)})`;
+  return `${error.stack ?? error.message}${cause}`;
+}

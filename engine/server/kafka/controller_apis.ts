@@ -1,0 +1,232 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import { SERVED_APIS } from "./apis.ts";
+import type { ServedApi } from "./call.ts";
+import { servedApi } from "./call.ts";
+import type { IsrProposal } from "../../cluster/controller/alter_partition.ts";
+import type { ControllerImage } from "../../cluster/metadata/image.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
+import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
+import { brokerHeartbeatRequest, brokerHeartbeatResponse } from "../../core/wire/api/63_broker_heartbeat.ts";
+import {
+  allocateProducerIdsRequest,
+  allocateProducerIdsResponse,
+} from "../../core/wire/api/67_allocate_producer_ids.ts";
+import {
+  controllerRegistrationRequest,
+  controllerRegistrationResponse,
+} from "../../core/wire/api/70_controller_registration.ts";
+import {
+  assignReplicasToDirsRequest,
+  assignReplicasToDirsResponse,
+} from "../../core/wire/api/73_assign_replicas_to_dirs.ts";
+import { findApi } from "../../core/wire/apis.ts";
+import type { ValueOf } from "../../core/wire/schema.ts";
+import type { ControllerRole } from "../../cluster/member/controller_role.ts";
+import type { DeathWatch } from "../../cluster/member/death_watch.ts";
+
+/** A controller as clients of the controllers' listener are told of it. */
+export interface ControllerNodeAnswer {
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface ControllerApisOptions {
+  readonly role: ControllerRole;
+  readonly watch: DeathWatch;
+  readonly clusterId: string;
+  readonly controllers: () => readonly ControllerNodeAnswer[];
+  /** -1: nobody. */
+  readonly leaderId: () => number;
+}
+
+const EPOCHS_SINCE_VERSION = 3;
+const CONTROLLERS = 2;
+
+/** Served by handlers of the controllers' own, or by the quorum. */
+const ANSWERED_OTHERWISE: ReadonlySet<string> = new Set(["Fetch", "DescribeCluster", "DescribeQuorum"]);
+
+/** Administrators' requests, which a broker passes on, or a tool sends with --bootstrap-controller. */
+export const ADMINISTRATORS_APIS: readonly ServedApi[] = SERVED_APIS.filter(({ api }) =>
+  api.listeners.includes("controller") && !ANSWERED_OTHERWISE.has(api.name));
+
+/** What brokers and other controllers ask of the active controller (KIP-631). */
+export function controllerApis(options: ControllerApisOptions): ServedApi[] {
+  const { clusterId, controllers, leaderId, role, watch } = options;
+  return [
+    servedApi(
+      findApi(brokerRegistrationRequest.apiKey),
+      brokerRegistrationRequest,
+      brokerRegistrationResponse,
+      ({ listeners, previousBrokerEpoch, ...registration }) => orCode(async () => {
+        const asked = { ...registration, endpoints: listeners, previousEpoch: previousBrokerEpoch };
+        const register = () => role.require().registerBroker(asked);
+        const brokerEpoch = await register().catch(async (error: unknown) => {
+          const isDouble = error instanceof KafkaError &&
+            error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION;
+          const { brokerId, logDirs } = asked;
+          const mayReplace = isDouble &&
+            (role.active?.givesWay(brokerId, logDirs) === true || await watch.suspect(brokerId));
+          if (!mayReplace) throw error;
+          return register();
+        });
+        return { errorCode: ErrorCode.NONE, brokerEpoch };
+      }),
+    ),
+    servedApi(
+      findApi(brokerHeartbeatRequest.apiKey),
+      brokerHeartbeatRequest,
+      brokerHeartbeatResponse,
+      (request, { caller }) => {
+        caller.onceClosed = () => void watch.suspect(request.brokerId);
+        return orCode(async () => ({ errorCode: ErrorCode.NONE, ...await heartbeat(role, request) }), {
+          shouldShutDown: false,
+        });
+      },
+    ),
+    servedApi(
+      findApi(alterPartitionRequest.apiKey),
+      alterPartitionRequest,
+      alterPartitionResponse,
+      (request, { version }) => orCode(() => alterPartitions(role, request, version), { topics: [] }),
+    ),
+    servedApi(
+      findApi(allocateProducerIdsRequest.apiKey),
+      allocateProducerIdsRequest,
+      allocateProducerIdsResponse,
+      ({ brokerEpoch, brokerId }) => orCode(async () => {
+        const { end, first } = await role.require().allocateProducerIds(brokerId, brokerEpoch);
+        return { errorCode: ErrorCode.NONE, producerIdStart: first, producerIdLen: end - first };
+      }, { producerIdStart: 0, producerIdLen: 0 }),
+    ),
+    servedApi(
+      findApi(assignReplicasToDirsRequest.apiKey),
+      assignReplicasToDirsRequest,
+      assignReplicasToDirsResponse,
+      (request) => orCode(() => assignDirectories(role, request), { directories: [] }),
+    ),
+    servedApi(
+      findApi(controllerRegistrationRequest.apiKey),
+      controllerRegistrationRequest,
+      controllerRegistrationResponse,
+      ({ controllerId: id, features, incarnationId, listeners: endpoints, zkMigrationReady }) =>
+        orCode(async () => {
+          const controller: ControllerImage = { id, features, incarnationId, endpoints, zkMigrationReady };
+          await role.require().registerController(controller);
+          return { errorCode: ErrorCode.NONE, errorMessage: null };
+        }, { errorMessage: null }),
+    ),
+    servedApi(
+      findApi(describeClusterRequest.apiKey),
+      describeClusterRequest,
+      describeClusterResponse,
+      ({ endpointType }, { version }) => {
+        if (endpointType === CONTROLLERS) {
+          const brokers = controllers().map(({ host, id, port }) =>
+            ({ brokerId: id, host, port, rack: null }));
+          const errorCode = ErrorCode.NONE;
+          return { errorCode, endpointType, clusterId, controllerId: leaderId(), brokers };
+        }
+        const errorCode = ErrorCode.MISMATCHED_ENDPOINT_TYPE;
+        const errorMessage = "This is a controller: ask it for controllers, and a broker for brokers";
+        const type = version > 0 ? { endpointType: CONTROLLERS } : {};
+        return { errorCode, errorMessage, ...type, clusterId: "", brokers: [] };
+      },
+    ),
+  ];
+}
+
+/** The answer, or its code alone with what else the message needs. */
+async function orCode<Answer extends { readonly errorCode: ErrorCode }, Rest extends object>(
+  answer: () => Promise<Answer>,
+  rest?: Rest,
+): Promise<Answer | Rest & { readonly errorCode: ErrorCode }> {
+  try {
+    return await answer();
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return { ...rest!, errorCode: error.errorCode };
+  }
+}
+
+function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeatRequest>) {
+  const { brokerEpoch, brokerId, currentMetadataOffset, offlineLogDirs, wantFence, wantShutDown } = request;
+  return role.require().heartbeat({
+    brokerId,
+    brokerEpoch,
+    metadataOffset: currentMetadataOffset as Offset,
+    wantsFence: wantFence,
+    wantsShutdown: wantShutDown,
+    failedDirectories: offlineLogDirs,
+    cordonedDirectories: request.cordonedLogDirs,
+    impairedReplicas: request.impairedReplicas,
+  });
+}
+
+async function alterPartitions(
+  role: ControllerRole,
+  { brokerEpoch, brokerId, topics }: ValueOf<typeof alterPartitionRequest>,
+  version: number,
+) {
+  const proposals = topics.flatMap(({ partitions, topicId }) => partitions.map((partition): IsrProposal => ({
+    ...partition,
+    topicId,
+    newIsr: version >= EPOCHS_SINCE_VERSION
+      ? partition.newIsrWithEpochs
+      : partition.newIsr.map((id) => ({ brokerId: id, brokerEpoch: -1 })),
+  })));
+  const answers = await role.require().alterPartitions(brokerId, brokerEpoch, proposals);
+  let next = 0;
+  return {
+    errorCode: ErrorCode.NONE,
+    topics: topics.map(({ partitions, topicId }) => ({
+      topicId,
+      partitions: partitions.map(({ leaderRecoveryState, partitionIndex }) => {
+        const { errorCode, partition } = answers[next++]!;
+        return {
+          partitionIndex,
+          errorCode,
+          leaderId: partition?.leader ?? 0,
+          leaderEpoch: partition?.leaderEpoch ?? 0,
+          isr: partition?.isr ?? [],
+          leaderRecoveryState,
+          partitionEpoch: partition?.partitionEpoch ?? 0,
+        };
+      }),
+    })),
+  };
+}
+
+async function assignDirectories(
+  role: ControllerRole,
+  { brokerEpoch, brokerId, directories }: ValueOf<typeof assignReplicasToDirsRequest>,
+) {
+  const replicas = directories.flatMap(({ id: directoryId, topics }) =>
+    topics.flatMap(({ partitions, topicId }) =>
+      partitions.map(({ partitionIndex }) => ({ directoryId, partitionIndex, topicId }))));
+  const errorCodes = await role.require().assignDirectories(brokerId, brokerEpoch, replicas);
+  let next = 0;
+  return {
+    errorCode: ErrorCode.NONE,
+    directories: directories.map(({ id, topics }): AssignedDirectory => ({
+      id,
+      topics: topics.map(({ partitions, topicId }) => ({
+        topicId,
+        partitions: partitions.map(({ partitionIndex }) =>
+          ({ partitionIndex, errorCode: errorCodes[next++]! })),
+      })),
+    })),
+  };
+}
+
+interface AssignedDirectory {
+  readonly id: Uuid;
+  readonly topics: readonly {
+    readonly topicId: Uuid;
+    readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: ErrorCode }[];
+  }[];
+}

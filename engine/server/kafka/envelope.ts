@@ -1,0 +1,75 @@
+import type { Call, Caller, ServedApi, Services } from "./call.ts";
+import { servedApi } from "./call.ts";
+import { addressOfBytes } from "../../core/base/ip_address.ts";
+import { Router } from "./router.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { ANONYMOUS } from "../../core/model/principal.ts";
+import type { Principal } from "../../core/model/principal.ts";
+import { envelopeRequest, envelopeResponse } from "../../core/wire/api/58_envelope.ts";
+import { findApi } from "../../core/wire/apis.ts";
+import { decode } from "../../core/wire/codec.ts";
+import { defaultPrincipalData } from "../../core/wire/records/principal.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
+import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
+import { Writer } from "../../core/wire/writer.ts";
+import type { ControllerRole } from "../../cluster/member/controller_role.ts";
+
+/**
+ * Envelope (58), version 0: a request of a client that a broker passes on, with who sent it (KIP-590). It is
+ * served as if it had come here; its answer goes back as it is. When another controller has taken over
+ * meanwhile, that is the answer, so that the broker asks there.
+ */
+export function envelopeApi(role: ControllerRole, services: Services): ServedApi {
+  const router = new Router(services);
+  const api = findApi(envelopeRequest.apiKey);
+  return servedApi(api, envelopeRequest, envelopeResponse, async (request, call) => {
+    const { active } = role;
+    if (active === null) return { errorCode: ErrorCode.NOT_CONTROLLER };
+    const bytes = request.requestData;
+    const { clientHostAddress, requestPrincipal } = request;
+    const frame = { bytes, start: 0, end: bytes.length, length: bytes.length, own: [], rest: [] };
+    const answered = Promise.withResolvers<Call | null>();
+    try {
+      const client = { address: clientHostAddress, principal: principalOf(requestPrincipal) };
+      const caller = callerFor(call.caller, client, answered.resolve);
+      if (router.dispatch(caller, frame) === null) answered.resolve(null);
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      const isUnknown = error.code === "UNKNOWN_API" || error.code === "UNSUPPORTED_VERSION";
+      return { errorCode: isUnknown ? ErrorCode.UNSUPPORTED_VERSION : ErrorCode.INVALID_REQUEST };
+    }
+    const inner = await answered.promise;
+    if (role.active !== active) return { errorCode: ErrorCode.NOT_CONTROLLER };
+    if (inner === null) return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR };
+    const writer = new Writer();
+    inner.writeAnswer(writer);
+    return { errorCode: ErrorCode.NONE, responseData: writer.take().subarray(FRAME_PREFIX_BYTES) };
+  });
+}
+
+/** In front of the principal's fields is the version in which they are. */
+const VERSION_BYTES = 2;
+
+function principalOf(bytes: Uint8Array | null): Principal {
+  return bytes === null ? ANONYMOUS : decode(defaultPrincipalData, 0, bytes, VERSION_BYTES, bytes.length);
+}
+
+/** The client behind the broker. Null: its request has no answer. */
+function callerFor(
+  { endpoint }: Caller,
+  { address, principal }: { readonly address: Uint8Array; readonly principal: Principal },
+  answered: (call: Call | null) => void,
+): Caller {
+  return {
+    endpoint,
+    remoteAddress: addressOfBytes(address),
+    principal,
+    login: null,
+    produceHold: null,
+    rights: null,
+    onceClosed: null,
+    answered,
+    abort: () => answered(null),
+    mute: () => {}, // the broker that passed it on does
+  };
+}

@@ -1,0 +1,38 @@
+import type { FileRange } from "../../storage/segment/read_plan.ts";
+import { FETCH_GATHER_BYTES_MAX, SMALL_FETCH_BYTES_MAX } from "../net/broker_limits.ts";
+import { FileHole } from "./call.ts";
+
+const NO_RECORDS = new Uint8Array(0);
+
+/**
+ * Records of an answer: small ranges are read now, or were when they were looked for, and are sent with its
+ * head; the others go from their files. What was read stays valid until the answer is encoded, for `scratch`
+ * is everybody's.
+ */
+export class GatheredRecords {
+  readonly #scratch: Uint8Array;
+  #byteCount = 0;
+
+  constructor(scratch: Uint8Array) {
+    this.#scratch = scratch;
+  }
+
+  recordsOf(ranges: readonly FileRange[], byteCount: number): Uint8Array | FileHole {
+    if (byteCount === 0) return NO_RECORDS;
+    const loaded = ranges.length === 1 ? ranges[0]!.loaded?.take() : null;
+    if (loaded != null) return loaded;
+    const start = this.#byteCount;
+    const fits = byteCount <= SMALL_FETCH_BYTES_MAX && start + byteCount <= FETCH_GATHER_BYTES_MAX;
+    if (!fits || !ranges.every(isResident)) return new FileHole(ranges, byteCount);
+    for (const { file, position, length } of ranges) {
+      const got = file.read(this.#scratch, this.#byteCount, length, position);
+      if (got < length) throw new Error(`${file.path} ended before a range that was to be sent`);
+      this.#byteCount += length;
+    }
+    return this.#scratch.subarray(start, this.#byteCount);
+  }
+}
+
+function isResident({ file, position, length }: FileRange): boolean {
+  return file.isResident(position, length);
+}

@@ -1,0 +1,95 @@
+/**
+ * DescribeLogDirs (35), versions 1-5: how much each data directory holds, by partition, and its file system.
+ * No topics means all. After a disk fault a directory is reported with KAFKA_STORAGE_ERROR alone.
+ */
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import { directoryOf } from "../../../cluster/store/replica_moves.ts";
+import type { DirectoryPlace } from "../../../cluster/store/several_directories.ts";
+import { describeLogDirsRequest, describeLogDirsResponse } from "../../../core/wire/api/35_describe_log_dirs.ts";
+import { findApi } from "../../../core/wire/apis.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import { servedApi } from "../call.ts";
+import type { AnswerOf, Call } from "../call.ts";
+import { mapInTurns } from "../turns.ts";
+
+type Request = ValueOf<typeof describeLogDirsRequest>;
+
+export const describeLogDirs = servedApi(
+  findApi(describeLogDirsRequest.apiKey),
+  describeLogDirsRequest,
+  describeLogDirsResponse,
+  handle,
+);
+
+type Described = Map<string, ReturnType<typeof describe>[]>;
+
+async function handle(
+  request: Request,
+  call: Call,
+): Promise<AnswerOf<typeof describeLogDirsResponse>> {
+  const { clock, store } = call.services;
+  const working = store.logDirectories.filter(({ disk }) => disk.fault === null);
+  const topicsOf = new Map(working.map(({ dir }): [string, Described] => [dir, new Map()]));
+  if (working.length > 0) {
+    await mapInTurns(clock, wanted(request, call), (partition) => {
+      const topics = topicsOf.get(directoryOf(partition));
+      if (topics !== undefined) add(topics, partition, describe(partition));
+    });
+  }
+  const isAsked = (partition: Partition) => request.topics?.some(({ partitions, topic }) =>
+    topic === partition.topic && partitions.includes(partition.index)) ?? true;
+  for (const { bytesCopied, dir, partition } of store.moves?.wanted() ?? []) {
+    const topics = topicsOf.get(dir);
+    if (topics === undefined || !isAsked(partition)) continue;
+    // How far it lags is told in offsets, and what is copied first is the oldest part.
+    const { log: { logEndOffset, logStartOffset, sizeBytes } } = partition;
+    const share = Math.min(1, bytesCopied / Math.max(1, sizeBytes));
+    const offsetLag = Math.ceil((logEndOffset - logStartOffset) * (1 - share));
+    const partitionIndex = partition.index;
+    add(topics, partition, { partitionIndex, partitionSize: bytesCopied, offsetLag, isFutureKey: true });
+  }
+  const results = store.logDirectories.map((place) => resultOf(place, topicsOf.get(place.dir)));
+  return { errorCode: ErrorCode.NONE, results };
+}
+
+function add(topics: Described, { topic }: Partition, described: ReturnType<typeof describe>): void {
+  const known = topics.get(topic) ?? [];
+  known.push(described);
+  topics.set(topic, known);
+}
+
+function resultOf({ dir, disk }: DirectoryPlace, topics: Described | undefined) {
+  if (topics === undefined || disk.fault !== null) {
+    return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir: dir, topics: [] };
+  }
+  return {
+    errorCode: ErrorCode.NONE,
+    logDir: dir,
+    topics: Array.from(topics, ([name, partitions]) => ({ name, partitions })),
+    totalBytes: disk.totalBytes(dir),
+    usableBytes: disk.freeBytes(dir),
+  };
+}
+
+/** Opens each partition when its turn comes. */
+function* wanted(request: Request, call: Call): Generator<Partition> {
+  const { image, partitions } = call.services.store;
+  const asked = request.topics ??
+    [...image.topics()].map(({ name, partitions: all }) => ({ topic: name, partitions: all.keys() }));
+  for (const { topic, partitions: indexes } of asked) {
+    for (const index of new Set(indexes)) {
+      const partition = partitions.find(topic, index);
+      if (partition !== undefined) yield partition;
+    }
+  }
+}
+
+function describe({ index, log, highWatermark }: Partition) {
+  return {
+    partitionIndex: index,
+    partitionSize: log.sizeBytes,
+    offsetLag: Math.max(0, highWatermark - log.logEndOffset),
+    isFutureKey: false,
+  };
+}

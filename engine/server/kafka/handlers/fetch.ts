@@ -1,0 +1,521 @@
+/**
+ * Fetch (1), versions 4-18: batches from the given offsets on, as they lie in the segment files.
+ *
+ * Planned, then executed: planning looks up file ranges and does no IO; the answer's head is encoded
+ * around the ranges when its turn to leave has come, and the ranges go from the page cache to the
+ * socket. Small ones are read and sent with the head.
+ *
+ * - Partitions are served in order: the first with records gives one whole batch at least, whatever the
+ *   limits (KIP-74); later ones get what is left of `maxBytes`, itself at most `fetch.max.bytes`.
+ * - A fetch is answered at once when
+ *     A  it asks for nothing, or for no waiting (maxWaitMs 0, minBytes 0)
+ *     B  a partition has an error, or diverged from the client (KIP-595)
+ *     C  there are minBytes
+ *   and else is parked (storage/partition/fetch_wait.ts) until B or C holds, or
+ *     D  maxWaitMs have passed, the peer ended its side, or the broker stops: then with what there is.
+ * - Sessions (KIP-227) from version 7: an incremental answer leaves out partitions without news. Topic
+ *   ids instead of names from version 13.
+ * - read_committed ends at the last stable offset and names aborted transactions.
+ * - A leader epoch that is not this broker's is FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH (KIP-320).
+ * - From version 11 on a consumer may read from a follower, too. Where `replica.selector.class` says so, a
+ *   leader sends it to one in its rack, with `preferredReadReplica` in the place of records (KIP-392).
+ * - A follower is given what is written, committed or not, and acknowledges by its offset what is below.
+ *   One that is no replica of the partition is UNKNOWN_LEADER_EPOCH: its metadata may be newer than ours.
+ *   Its next fetch on the same connection ends the wait of the one before: it has more partitions to name.
+ */
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import type { Cancel } from "../../../io/clock.ts";
+import { COLD_LOOKS_MAX, ColdRead } from "../../../storage/segment/cold_read.ts";
+import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { TOPIC_NAME_LENGTH_MAX } from "../../../core/model/limits.ts";
+import { NO_EPOCH } from "../../../core/model/offsets.ts";
+import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
+import { ANSWER_NOW, parkFetch } from "../../../storage/partition/fetch_wait.ts";
+import type { FetchPlan, Isolation, Partition } from "../../../storage/partition/partition.ts";
+import { DEBUGGING_REPLICA_ID, fetchRequest, fetchResponse } from "../../../core/wire/api/01_fetch.ts";
+import { findApi } from "../../../core/wire/apis.ts";
+import { decode, encodeInto } from "../../../core/wire/codec.ts";
+import { joinFrame } from "../../../core/wire/frame_splitter.ts";
+import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
+import type { Writer } from "../../../core/wire/writer.ts";
+import type { Rights } from "../../security/authorizer.ts";
+import { failCall } from "../call.ts";
+import type { Call, Caller, Reply, ServedApi } from "../call.ts";
+import { checkLeaderEpoch, checkReplicaEpoch, leadersOf, whyMissing } from "../cluster_view.ts";
+import type { NodeAnswer } from "../cluster_view.ts";
+import type { AskedPartition, FetchContext, FetchPartition } from "../fetch_session.ts";
+import { TURN_MS_MAX } from "../../net/broker_limits.ts";
+import { GatheredRecords } from "../gathered_records.ts";
+import { replicaInRack } from "../nearest_replica.ts";
+import { ACT_IN_CLUSTER, READ_TOPIC } from "../../security/needs.ts";
+
+type Request = ValueOf<typeof fetchRequest>;
+type Response = InputOf<typeof fetchResponse>;
+type TopicAnswer = Response["responses"][number];
+type LeaderAnswer = NonNullable<PartitionAnswer["currentLeader"]>;
+type PartitionAnswer = TopicAnswer["partitions"][number];
+
+const NEAREST_REPLICA_SINCE = 11;
+const TOPIC_IDS_SINCE = 13;
+const REPLICA_STATE_SINCE = 15;
+const LEADER_ENDPOINTS_SINCE = 16;
+const LEADER_HINT_SINCE = 12;
+const READ_COMMITTED = 1;
+/** More partitions than these are looked up before anything is planned. */
+const OPENED_AT_ONCE = 32;
+/** Headers read in at one time, for one request. */
+const WARMED_AT_ONCE = 4;
+const NO_RECORDS = new Uint8Array(0);
+const NOWHERE_ELSE: readonly NodeAnswer[] = [];
+/** The last fetch on each connection of a follower. */
+const LAST_OF_FOLLOWER = new WeakMap<Caller, Call>();
+
+export const fetch: ServedApi = {
+  api: findApi(fetchRequest.apiKey)!,
+  isPipelined: true,
+  serve(call, frame, bodyAt) {
+    const whole = joinFrame(frame);
+    const at = whole === frame ? bodyAt : bodyAt - frame.start;
+    const request = decode(fetchRequest, call.version, whole.bytes, at, whole.end);
+    new FetchCall(call, request).begin();
+  },
+};
+
+/** One partition of the answer: what was planned, or what is wrong. */
+interface Planned {
+  readonly fetched: FetchPartition;
+  readonly errorCode: ErrorCode;
+  readonly plan: FetchPlan | null;
+  readonly partition: Partition | null;
+  readonly diverging: EpochEnd | null;
+  /** The broker to read from instead; null: this one. */
+  readonly preferred: number | null;
+}
+
+class FetchCall implements Reply {
+  readonly #call: Call;
+  /** Null: everybody may read everything. */
+  readonly #rights: Rights | null;
+  readonly #byId: boolean;
+  readonly #context: FetchContext;
+  readonly #isolation: Isolation;
+  /** -1: a consumer asks. */
+  readonly #replicaId: number;
+  readonly #brokerEpoch: number;
+  /** It may read from a follower. */
+  readonly #isNearReader: boolean;
+  readonly #rack: string;
+  #isParked = false;
+  readonly #maxBytes: number;
+  readonly #minBytes: number;
+  readonly #maxWaitMs: number;
+  #planned: readonly Planned[] = [];
+  /** What was found when a partition of a parked fetch moved: the answer follows at once, mostly. */
+  #looked: Planned | null = null;
+  #cancel: Cancel | null = null;
+  /** What is named here; null once all of it was looked up. */
+  #named: Iterator<FetchPartition> | null;
+  #isHurried = false;
+  /** Where the last look would have had to wait for the disk. */
+  #cold: ColdRead[] = [];
+  #looks = 0;
+
+  constructor(call: Call, request: Request) {
+    const { access, quotas, store, sessions } = call.services;
+    this.#call = call;
+    this.#rights = access === null ? null : access.rightsOf(call);
+    this.#byId = call.version >= TOPIC_IDS_SINCE;
+    const isV15 = call.version >= REPLICA_STATE_SINCE;
+    this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
+    call.isOfConsumer = this.#replicaId < 0;
+    const isOfFollower = this.#replicaId >= 0 && this.#rights?.has(ACT_IN_CLUSTER) !== false;
+    this.#context = sessions.open(request, this.#byId, isOfFollower, ({ topic, topicId }) => {
+      // A follower may hear of a topic before this node does.
+      if (isOfFollower) return topic.length <= TOPIC_NAME_LENGTH_MAX;
+      const found = this.#byId ? store.image.topicById(topicId) : store.image.topic(topic);
+      return found !== undefined && this.#rights?.has(READ_TOPIC, found.name) !== false;
+    });
+    this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
+    if (this.#replicaId >= 0) hurryFetchBefore(call);
+    this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
+    this.#rack = this.#isNearReader ? request.rackId : "";
+    this.#isolation = this.#replicaId >= 0
+      ? "written"
+      : request.isolationLevel === READ_COMMITTED ? "committed" : "uncommitted";
+    this.#context.session?.lookAs(this.#isolation, this.#brokerEpoch);
+    const maxBytes = Math.min(request.maxBytes, store.config.number("fetch.max.bytes"));
+    const isLimited = quotas !== null && this.#replicaId < 0;
+    this.#maxBytes = Math.max(0, isLimited ? Math.min(maxBytes, quotas.fetchBytesMax(call)) : maxBytes);
+    this.#minBytes = Math.max(0, Math.min(request.minBytes, this.#maxBytes));
+    this.#maxWaitMs = request.maxWaitMs;
+    const namedCount = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+    this.#named = namedCount > OPENED_AT_ONCE ? this.#context.partitions[Symbol.iterator]() : null;
+  }
+
+  /** A partition is opened when it is first looked up: thousands of them, after a start, in slices. */
+  begin(): void {
+    if (this.#named === null || this.#isOpened(this.#named)) return this.#start();
+    this.#call.services.clock.atEndOfTick(this.#unlessAbandoned(() => this.begin()));
+  }
+
+  /** For what goes on later, before anything is parked. */
+  #unlessAbandoned(goOn: () => void): () => void {
+    let isAbandoned = false;
+    this.#call.onHurry = () => {
+      this.#isHurried = true;
+    };
+    this.#call.onAbandoned = () => {
+      isAbandoned = true;
+    };
+    return () => {
+      if (!isAbandoned) goOn();
+    };
+  }
+
+  /** False: time to give way. */
+  #isOpened(named: Iterator<FetchPartition>): boolean {
+    const { clock } = this.#call.services;
+    const untilMs = clock.monotonicMs() + TURN_MS_MAX;
+    for (let next = named.next(); next.done !== true; next = named.next()) {
+      this.#partitionOf(next.value);
+      if (clock.monotonicMs() >= untilMs) return false;
+    }
+    return true;
+  }
+
+  #partitionOf(fetched: FetchPartition): Partition | undefined {
+    const { partitions } = this.#call.services.store;
+    return this.#byId
+      ? partitions.findById(fetched.topicId, fetched.index)
+      : partitions.find(fetched.topic, fetched.index);
+  }
+
+  #start(): void {
+    const mayWait = this.#maxWaitMs > 0 && !this.#isHurried;
+    const isDue = this.#context.errorCode !== ErrorCode.NONE || this.#plan();
+    if (this.#cold.length > 0) this.#warm();
+    else if (isDue || !mayWait) this.#finish();
+    else this.#park();
+  }
+
+  /** Reads in the headers that are on the disk alone, off the loop, and looks again. */
+  #warm(): void {
+    const cold = this.#cold.values();
+    this.#call.services.requestMeter?.readCold();
+    this.#cold = [];
+    this.#looks++;
+    const warmNext = async () => {
+      for (const header of cold) await header.warm();
+    };
+    const lookAgain = this.#unlessAbandoned(() => this.#start());
+    Promise.all(Array.from({ length: WARMED_AT_ONCE }, warmNext))
+      .then(lookAgain)
+      .catch((error: unknown) => failCall(this.#call, error));
+  }
+
+  #park(): void {
+    this.#isParked = true;
+    this.#looks = COLD_LOOKS_MAX; // what comes is in memory
+    // Before it is parked, for it may be answered while it is: then nobody may hurry it any more.
+    this.#call.onHurry = () => this.#finishAnew(false);
+    this.#call.onAbandoned = () => this.#cancel?.();
+    this.#cancel = parkFetch(this.#call.services.clock, {
+      partitions: this.#planned.map(({ fetched, partition, plan }) => ({
+        partition: partition!,
+        counted: plan!.byteCount,
+        available: () => this.#available(fetched),
+      })),
+      joining: (add) => this.#context.session?.onWake((fetched, partition) => {
+        add({ partition, counted: 0, available: () => this.#available(fetched) });
+      }) ?? nothing,
+      minBytes: this.#minBytes,
+      maxWaitMs: this.#maxWaitMs,
+      answer: (isFresh) => this.#finishAnew(isFresh),
+    });
+  }
+
+  /** What one partition would give by now. */
+  #available(fetched: FetchPartition): number {
+    this.#looked = this.#planOne(fetched, this.#maxBytes, true);
+    return isUrgent(this.#looked) ? ANSWER_NOW : this.#looked.plan!.byteCount;
+  }
+
+  /** Plans all partitions anew. True when the answer need not wait (A, B, C). */
+  #plan(): boolean {
+    const planned: Planned[] = [];
+    let left = this.#maxBytes;
+    let bytes = 0;
+    let isDue = false;
+    for (const fetched of this.#context.partitions) {
+      // Planned in the same way, if it is the first with records.
+      const isKnown = bytes === 0 && this.#looked?.fetched === fetched;
+      const coldBefore = this.#cold.length;
+      const one = isKnown ? this.#looked! : this.#planOne(fetched, left, bytes === 0 && coldBefore === 0);
+      planned.push(one);
+      const count = one.plan?.byteCount ?? 0;
+      bytes += count;
+      // What a cold one will give is not known yet. No header is read in for those that it leaves nothing.
+      const taken = this.#cold.length > coldBefore
+        ? Math.min(fetched.asked.partitionMaxBytes, one.partition!.log.sizeBytes)
+        : count;
+      left = Math.max(0, left - taken);
+      if (isUrgent(one)) isDue = true;
+    }
+    this.#planned = planned;
+    if (this.#context.isIncremental) this.#letRest();
+    // A session without partitions is none.
+    const asksForNothing = planned.length === 0 && this.#context.session === null;
+    return isDue || asksForNothing || bytes >= this.#minBytes;
+  }
+
+  /** Those without news are not looked at again before their partitions move. */
+  #letRest(): void {
+    this.#planned = this.#planned.filter((planned) => {
+      if (hasNews(planned) || !isAtEnd(planned, this.#isolation) || this.#mustReport(planned)) return true;
+      return !this.#context.session!.rest(planned.fetched, planned.partition!);
+    });
+  }
+
+  /** The leader has this follower's offset from another session, such as that of an abandoned connection. */
+  #mustReport({ fetched, partition }: Planned): boolean {
+    return this.#replicaId >= 0 && partition!.leadership?.isReportedBy(this.#replicaId, fetched) !== true;
+  }
+
+  #planOne(fetched: FetchPartition, maxBytes: number, isFirst: boolean): Planned {
+    const { asked } = fetched;
+    const partition = this.#partitionOf(fetched);
+    if (this.#rights !== null && !this.#isAllowed(this.#rights, fetched, partition)) {
+      return failed(fetched, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null);
+    }
+    if (partition === undefined) return failed(fetched, this.#whyMissing(fetched), null);
+    const checkEpoch = this.#isNearReader ? checkReplicaEpoch : checkLeaderEpoch;
+    const epochError = checkEpoch(partition, asked.currentLeaderEpoch as LeaderEpoch);
+    if (epochError !== ErrorCode.NONE) return failed(fetched, epochError, partition);
+    if (this.#replicaId >= 0 && partition.leadership?.hasFollower(this.#replicaId) !== true) {
+      const knowsEpoch = asked.currentLeaderEpoch !== NO_EPOCH;
+      const errorCode = knowsEpoch ? ErrorCode.UNKNOWN_LEADER_EPOCH : ErrorCode.NOT_LEADER_OR_FOLLOWER;
+      return failed(fetched, errorCode, partition);
+    }
+    const end = endOfLastFetched(partition, asked);
+    if (end === "unknown") return failed(fetched, ErrorCode.OFFSET_OUT_OF_RANGE, partition);
+    const limit = Math.max(0, Math.min(asked.partitionMaxBytes, maxBytes));
+    const preferred = this.#rack === "" || end !== "same"
+      ? null
+      : replicaInRack(this.#call, partition, asked.fetchOffset as Offset, this.#rack);
+    const plan = end === "same" && preferred === null && !this.#isHeldBack(partition)
+      ? this.#read(partition, asked.fetchOffset as Offset, limit, isFirst)
+      : this.#readNothing(partition);
+    if (plan.errorCode !== ErrorCode.NONE) return failed(fetched, errorOf(plan, partition), partition);
+    const diverging = end === "same" ? null : end;
+    if (diverging === null && this.#replicaId >= 0 && !this.#isParked) this.#noteFollower(partition, fetched);
+    return { fetched, errorCode: ErrorCode.NONE, plan, partition, diverging, preferred };
+  }
+
+  /** At each look: who loses the right in the middle of a session gets nothing more. */
+  #isAllowed(rights: Rights, { topic, topicId }: FetchPartition, partition: Partition | undefined): boolean {
+    if (this.#replicaId >= 0) return rights.allow(ACT_IN_CLUSTER);
+    if (this.#replicaId === DEBUGGING_REPLICA_ID && rights.allow(ACT_IN_CLUSTER)) return true;
+    const { image } = this.#call.services.store;
+    const name = partition?.topic ?? (this.#byId ? image.topicById(topicId)?.name : topic);
+    return name === undefined || rights.allow(READ_TOPIC, name);
+  }
+
+  #isHeldBack(partition: Partition): boolean {
+    const { replicationThrottle } = this.#call.services;
+    return this.#replicaId >= 0 && replicationThrottle.holdsBack(partition, this.#replicaId);
+  }
+
+  /** Once a request: later looks say nothing new of the follower. */
+  #noteFollower(partition: Partition, source: FetchPartition): void {
+    const { fetchOffset, logStartOffset } = source.asked;
+    partition.fetchedBy({
+      source,
+      brokerId: this.#replicaId,
+      brokerEpoch: this.#brokerEpoch,
+      offset: fetchOffset as Offset,
+      logStartOffset: logStartOffset as Offset,
+    });
+  }
+
+  #read(partition: Partition, from: Offset, maxBytes: number, isFirst: boolean): FetchPlan {
+    try {
+      const mayWait = this.#looks === COLD_LOOKS_MAX;
+      return this.#isNearReader
+        ? partition.planReplicaRead(from, maxBytes, this.#isolation, isFirst, mayWait)
+        : partition.planRead(from, maxBytes, this.#isolation, isFirst, mayWait);
+    } catch (error) {
+      if (!(error instanceof ColdRead)) throw error;
+      this.#cold.push(error);
+      return this.#readNothing(partition);
+    }
+  }
+
+  #readNothing(partition: Partition): FetchPlan {
+    return partition.planReplicaRead(partition.highWatermark, 0, this.#isolation, false);
+  }
+
+  #whyMissing({ index, topic: name, topicId }: FetchPartition): ErrorCode {
+    const { image } = this.#call.services.store;
+    const topic = this.#byId ? image.topicById(topicId) : image.topic(name);
+    if (this.#byId && topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
+    return whyMissing(this.#call.services, topic, index);
+  }
+
+  #finishAnew(isFresh: boolean): void {
+    if (!isFresh) this.#looked = null;
+    this.#plan();
+    this.#finish();
+  }
+
+  #finish(): void {
+    this.#cancel?.();
+    this.#call.answer(this);
+  }
+
+  writeBody(writer: Writer, call: Call): void {
+    const { errorCode, isIncremental, sessionId } = this.#context;
+    if (this.#isThrottled(call)) {
+      // The client asks for the same again, after its wait; a session that it does not know yet begins anew.
+      const told = isIncremental ? sessionId : 0;
+      const nothing = { throttleTimeMs: call.throttleMs, errorCode, sessionId: told, responses: [] };
+      encodeInto(writer, fetchResponse, call.version, nothing);
+      return;
+    }
+    const responses = this.#answerTopics();
+    const isHinted = call.version >= LEADER_ENDPOINTS_SINCE && this.#planned.some(isMisled);
+    const nodeEndpoints = isHinted ? leadersOf(call, this.#leaders()) : NOWHERE_ELSE;
+    const value = { throttleTimeMs: call.throttleMs, errorCode, sessionId, responses, nodeEndpoints };
+    encodeInto(writer, fetchResponse, call.version, value);
+  }
+
+  /** Whether its records are for later. */
+  #isThrottled(call: Call): boolean {
+    const { quotas } = call.services;
+    if (quotas === null || this.#replicaId >= 0) return false;
+    let byteCount = 0;
+    for (const { plan } of this.#planned) byteCount += plan?.byteCount ?? 0;
+    const waitMs = quotas.chargeFetched(call, byteCount);
+    call.throttle(Math.abs(waitMs));
+    return waitMs > 0;
+  }
+
+  /** KIP-951: who leads instead, as far as this node knows. */
+  #leaderOf({ index, topic: name, topicId }: FetchPartition): LeaderAnswer | undefined {
+    const { image } = this.#call.services.store;
+    const partition = (this.#byId ? image.topicById(topicId) : image.topic(name))?.partitions[index];
+    if (partition === undefined) return undefined;
+    return { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch };
+  }
+
+  #leaders(): ReadonlySet<number> {
+    const misled = this.#planned.filter(isMisled);
+    return new Set(misled.map(({ fetched }) => this.#leaderOf(fetched)?.leaderId ?? -1));
+  }
+
+  #answerTopics(): TopicAnswer[] {
+    const { session, isIncremental } = this.#context;
+    const topics: { topic: string; topicId: typeof ZERO_UUID; partitions: PartitionAnswer[] }[] = [];
+    const gathered = new GatheredRecords(this.#call.services.scratch);
+    for (const planned of this.#planned) {
+      const { fetched } = planned;
+      if (isIncremental && !hasNews(planned)) continue;
+      if (session !== null) {
+        fetched.toldHighWatermark = planned.plan?.highWatermark ?? -1;
+        fetched.toldLogStartOffset = planned.plan?.logStartOffset ?? -1;
+        if (isIncremental) session.rotate(fetched);
+      }
+      const { topic, topicId } = fetched;
+      const last = topics.at(-1);
+      const isSame = last !== undefined && last.topic === topic && last.topicId === topicId;
+      const partitions = isSame ? last.partitions : [];
+      if (!isSame) topics.push({ topic, topicId, partitions });
+      partitions.push(this.#answerPartition(planned, gathered));
+    }
+    return topics;
+  }
+
+  #answerPartition(planned: Planned, gathered: GatheredRecords): PartitionAnswer {
+    const { plan, diverging, errorCode, fetched, partition, preferred } = planned;
+    const { replicationThrottle, store } = this.#call.services;
+    if (this.#replicaId < 0) {
+      const traffic = partition?.traffic ?? store.partitions.traffic.others;
+      traffic.fetches++;
+      traffic.bytesOut += plan?.byteCount ?? 0;
+      if (errorCode !== ErrorCode.NONE) traffic.failedFetches++;
+    } else if (plan !== null) replicationThrottle.sent(partition!, plan.byteCount);
+    const answer: PartitionAnswer = {
+      partitionIndex: fetched.index,
+      errorCode,
+      highWatermark: plan?.highWatermark ?? -1,
+      lastStableOffset: plan?.lastStableOffset ?? -1,
+      logStartOffset: plan?.logStartOffset ?? -1,
+      abortedTransactions: plan?.abortedTransactions ?? null,
+      records: plan === null ? NO_RECORDS : gathered.recordsOf(plan.ranges, plan.byteCount),
+      preferredReadReplica: preferred ?? -1,
+    };
+    if (this.#call.version < LEADER_HINT_SINCE) return answer;
+    const currentLeader = isMisled(planned) ? this.#leaderOf(fetched) : undefined;
+    if (currentLeader === undefined && diverging === null) return answer;
+    return { ...answer, currentLeader, divergingEpoch: diverging ?? undefined };
+  }
+}
+
+function hurryFetchBefore(call: Call): void {
+  LAST_OF_FOLLOWER.get(call.caller)?.onHurry?.();
+  LAST_OF_FOLLOWER.set(call.caller, call);
+}
+
+function failed(
+  fetched: FetchPartition,
+  errorCode: ErrorCode,
+  partition: Partition | null,
+): Planned {
+  return { fetched, errorCode, plan: null, partition, diverging: null, preferred: null };
+}
+
+/**
+ * Whether the epoch of what the client fetched last (if it told) is the one that this log has there; if
+ * not, where the logs part. "unknown": an epoch that this log has not had, or has forgotten.
+ */
+function endOfLastFetched(
+  partition: Partition,
+  { lastFetchedEpoch, fetchOffset }: AskedPartition,
+): "same" | "unknown" | EpochEnd {
+  if (lastFetchedEpoch === NO_EPOCH) return "same";
+  const end = partition.endOffsetFor(lastFetchedEpoch as LeaderEpoch);
+  if (end === null) return "unknown";
+  const isSame = end.epoch === lastFetchedEpoch && end.endOffset >= fetchOffset;
+  return isSame ? "same" : end;
+}
+
+/** A follower may lag: only the leader can tell a consumer to begin anew. */
+function errorOf({ errorCode }: FetchPlan, { isFollowing }: Partition): ErrorCode {
+  const isForLeader = isFollowing && errorCode === ErrorCode.OFFSET_OUT_OF_RANGE;
+  return isForLeader ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode;
+}
+
+/** What a client is told at once. */
+function isUrgent({ diverging, errorCode, preferred }: Planned): boolean {
+  return errorCode !== ErrorCode.NONE || diverging !== null || preferred !== null;
+}
+
+function hasNews(planned: Planned): boolean {
+  const { fetched, plan } = planned;
+  if (plan === null || isUrgent(planned)) return true;
+  return plan.byteCount > 0 || plan.highWatermark !== fetched.toldHighWatermark ||
+    plan.logStartOffset !== fetched.toldLogStartOffset;
+}
+
+/** Whether more comes only once the partition moves; else a limit of the request was in the way. */
+function isAtEnd({ fetched, partition, plan }: Planned, isolation: Isolation): boolean {
+  if (isolation === "written") return fetched.asked.fetchOffset >= partition!.log.writtenOffset;
+  const end = isolation === "committed" ? plan!.lastStableOffset : plan!.highWatermark;
+  return fetched.asked.fetchOffset >= end;
+}
+
+function nothing(): void {}
+
+function isMisled({ errorCode }: Planned): boolean {
+  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH;
+}

@@ -1,0 +1,453 @@
+/**
+ * Produce (0), versions 3-13, advertised from 0 (see core/wire/apis.ts): appends one batch to each partition.
+ *
+ * - acks: 0 has no answer, and an error ends the connection, because there is no other way to tell. Its bytes
+ *   count until they are settled all the same: who sends faster than the disk writes is read more slowly. 1
+ *   is answered when the append may be acknowledged under the topic's flush mode, -1 when all in-sync
+ *   replicas have it: the same for a single one. With fewer of them than min.insync.replicas it is
+ *   NOT_ENOUGH_REPLICAS. Anything else is INVALID_REQUIRED_ACKS for every partition.
+ * - Exactly one batch a partition. No records, or null, is INVALID_RECORD (Kafka never answers the
+ *   latter). zstd below version 7 is UNSUPPORTED_COMPRESSION_TYPE.
+ * - Partitions succeed or fail each on its own; from version 8 on with a message and the records to
+ *   blame. LogAppendTime is told in the answer.
+ * - Requests are pipelined: offsets are decided in the order of arrival, before anything is awaited;
+ *   answers leave in the same order. A batch that has to be unpacked first (another compression.type)
+ *   holds up later ones to its partition, nothing else.
+ * - The first batch of a transaction in a partition is appended only after the coordinator was asked
+ *   (KIP-890): from version 12 on it adds the partition to the transaction, before that the producer must
+ *   have done so (unless transaction.partition.verification.enable is off). Meanwhile what the
+ *   connection produces next waits: order is kept. A transactional batch without a transactional id is
+ *   TRANSACTIONAL_ID_AUTHORIZATION_FAILED, one of two producers INVALID_PRODUCER_ID_MAPPING.
+ *   See produce_verification.ts for the codes.
+ * - A request that names more than PARTITIONS_AT_ONCE appends in turns, so that others are served
+ *   meanwhile; what the connection produces next waits then, too.
+ * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
+ */
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import type { Uuid } from "../../../core/base/uuid.ts";
+import { Codec } from "../../../core/model/compression.ts";
+import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { MonotonicMs } from "../../../core/model/offsets.ts";
+import {
+  BATCH_HEADER_BYTES,
+  CODEC_MASK,
+  TRANSACTIONAL_BIT,
+  attributesOf,
+} from "../../../core/model/record_batch.ts";
+import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import { SETTLED } from "../../../storage/log/append_result.ts";
+import type { AppendResult } from "../../../storage/log/append_result.ts";
+import { produceRequest, produceResponse } from "../../../core/wire/api/00_produce.ts";
+import { findApi } from "../../../core/wire/apis.ts";
+import { encodeInto } from "../../../core/wire/codec.ts";
+import { decodeProduce } from "../../../core/wire/produce_request.ts";
+import type { PiecedPartition, PiecedProduceRequest, PiecedTopic } from "../../../core/wire/produce_request.ts";
+import type { Writer } from "../../../core/wire/writer.ts";
+import { NO_ANSWER, describeError, failCall } from "../call.ts";
+import type { Rights } from "../../security/authorizer.ts";
+import type { Call, Reply, ServedApi } from "../call.ts";
+import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
+import { leadersOf, whyMissing } from "../cluster_view.ts";
+import type { NodeAnswer } from "../cluster_view.ts";
+import type { SettlementWaiter } from "../settlements.ts";
+import { mapInTurns } from "../turns.ts";
+import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
+import type { Verdicts } from "./produce_verification.ts";
+
+/** acks=all: every replica that is in sync has to have it. */
+const ALL = -1;
+const TOPIC_IDS_SINCE = 13;
+const ZSTD_SINCE = 7;
+const LEADER_HINT_SINCE = 10;
+/** Time is looked at in steps of this order: a shorter timeout would be a coin toss. */
+const TIMEOUT_MS_MIN = 1000;
+const NOWHERE_ELSE: readonly NodeAnswer[] = [];
+/**
+ * The first append to a partition makes its directory and takes 0.2 ms; 5,000 of them in one request kept
+ * everybody else waiting for a second.
+ */
+const PARTITIONS_AT_ONCE = 32;
+/** Only Kafka's own tools may write to internal topics, under this client id. */
+const ADMIN_CLIENT_ID = "__admin_client";
+
+export const produce: ServedApi = {
+  api: findApi(produceRequest.apiKey)!,
+  isPipelined: true,
+  serve(call, frame, bodyAt) {
+    const request = decodeProduce(call.version, frame, bodyAt);
+    new ProduceCall(call, request).start(request);
+  },
+};
+
+/** One partition's part of the answer, in the terms of the declaration. */
+interface PartitionAnswer {
+  readonly index: number;
+  errorCode: ErrorCode;
+  baseOffset: number;
+  logAppendTimeMs: number;
+  logStartOffset: number;
+  recordErrors?: readonly { batchIndex: number; batchIndexErrorMessage: string }[];
+  errorMessage?: string;
+  currentLeader?: { leaderId: number; leaderEpoch: number };
+  /** Not for the wire: what the answer waits for. */
+  settled: Promise<void> | null;
+}
+
+interface TopicAnswer {
+  readonly name: string;
+  readonly topicId: Uuid;
+  readonly partitionResponses: PartitionAnswer[];
+}
+
+class ProduceCall implements Reply, SettlementWaiter {
+  readonly #call: Call;
+  readonly #acks: number;
+  readonly #deadline: number;
+  readonly #responses: TopicAnswer[] = [];
+  /** Appends of batches that are unpacked first. */
+  #prepared: Promise<void>[] | null = null;
+  /** Appends that are not durable yet. */
+  #pending = 0;
+  /** Who hears of which, once one has failed: then there may be thousands. */
+  #bySettled: Map<Promise<void> | null, PartitionAnswer[]> | null = null;
+  /** Those that are over while others are not: a timeout is not theirs. */
+  #acknowledged: Promise<void>[] | null = null;
+  #isDone = false;
+
+  constructor(call: Call, request: PiecedProduceRequest) {
+    this.#call = call;
+    this.#acks = request.acks;
+    this.#deadline = call.services.sweptAt + Math.max(request.timeoutMs, TIMEOUT_MS_MIN);
+  }
+
+  start(asked: PiecedProduceRequest): void {
+    const { caller, services: { access } } = this.#call;
+    const request = access === null ? asked : this.#allowedOf(asked, access.rightsOf(this.#call));
+    const appended = caller.produceHold === null
+      ? this.#verifyAndAppend(request)
+      : caller.produceHold.then(() => this.#verifyAndAppend(request));
+    if (appended === null) return;
+    const hold = appended.catch((error: unknown) => failCall(this.#call, error)).then(() => {
+      if (caller.produceHold === hold) caller.produceHold = null;
+    });
+    caller.produceHold = hold;
+  }
+
+  /** Answers the topics to which the client may not write, before anybody asks whether they exist. */
+  #allowedOf(request: PiecedProduceRequest, rights: Rights): PiecedProduceRequest {
+    const { topicData, transactionalId } = request;
+    const byId = this.#call.version >= TOPIC_IDS_SINCE;
+    // As most are: the next one is told from it by a comparison or two.
+    const isPlain = topicData.length === 1 && transactionalId === null && !byId;
+    if (isPlain && rights.has(WRITE_TOPIC, topicData[0]!.name)) return request;
+    const isOfTransaction = transactionalId !== null && topicData.some(isTransactional);
+    if (isOfTransaction && !rights.allow(WRITE_ID, transactionalId)) {
+      for (const topic of topicData) this.#refuse(topic, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+      return { ...request, topicData: [] };
+    }
+    const { image } = this.#call.services.store;
+    let denied: Set<PiecedTopic> | null = null;
+    for (const topic of topicData) {
+      const name = byId ? image.topicById(topic.topicId)?.name : topic.name;
+      if (name === undefined || rights.allow(WRITE_TOPIC, name)) continue;
+      (denied ??= new Set()).add(topic);
+      this.#refuse(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED);
+    }
+    return denied === null ? request : { ...request, topicData: without(topicData, denied) };
+  }
+
+  #refuse(topic: PiecedTopic, errorCode: ErrorCode): void {
+    const answers = this.#answersOf(topic);
+    for (const { index } of topic.partitionData) {
+      const answer = emptyAnswer(index);
+      fail(answer, errorCode, null);
+      answers.push(answer);
+    }
+  }
+
+  /** Null: everything is appended already. Otherwise it is when the promise resolves. */
+  #verifyAndAppend(request: PiecedProduceRequest): Promise<void> | null {
+    if (request.transactionalId === null) return this.#appendAll(request, null);
+    const verdicts = verifyTransaction(this.#call, request, this.#deadline);
+    if (!(verdicts instanceof Promise)) return this.#appendAll(request, verdicts);
+    return verdicts.then((told) => this.#appendAll(request, told) ?? undefined);
+  }
+
+  /** `verdicts`: on transactional batches. Returns like `#verifyAndAppend`. */
+  #appendAll(request: PiecedProduceRequest, verdicts: Verdicts | null): Promise<void> | null {
+    const { topicData } = request;
+    let partitions = 0;
+    for (const { partitionData } of topicData) partitions += partitionData.length;
+    if (partitions > PARTITIONS_AT_ONCE) return this.#appendInTurns(request, verdicts);
+    for (const topic of topicData) {
+      const answers = this.#answersOf(topic);
+      for (const data of topic.partitionData) answers.push(this.#append(request, topic, data, verdicts));
+    }
+    this.#waitForPreparation();
+    return null;
+  }
+
+  async #appendInTurns(request: PiecedProduceRequest, verdicts: Verdicts | null): Promise<void> {
+    const { clock } = this.#call.services;
+    const places = request.topicData.flatMap((topic) => {
+      const answers = this.#answersOf(topic);
+      return topic.partitionData.map((data) => ({ topic, data, answers }));
+    });
+    await mapInTurns(clock, places, ({ topic, data, answers }) => {
+      answers.push(this.#append(request, topic, data, verdicts));
+    });
+    this.#waitForPreparation();
+  }
+
+  #answersOf({ name, topicId }: PiecedTopic): PartitionAnswer[] {
+    const partitionResponses: PartitionAnswer[] = [];
+    this.#responses.push({ name, topicId, partitionResponses });
+    return partitionResponses;
+  }
+
+  #append(
+    request: PiecedProduceRequest,
+    topic: PiecedTopic,
+    data: PiecedPartition,
+    verdicts: Verdicts | null,
+  ): PartitionAnswer {
+    const answer = emptyAnswer(data.index);
+    const partition = this.#check(request, topic, data, answer);
+    if (partition === null) return answer;
+    const verdict = verdicts === null ? UNVERIFIED : verdicts.of(partition);
+    if (verdict.errorCode !== ErrorCode.NONE) {
+      fail(answer, verdict.errorCode, verdict.message);
+      return answer;
+    }
+    if (this.#acks === ALL && partition.lacksReplicas) {
+      fail(answer, ErrorCode.NOT_ENOUGH_REPLICAS, "fewer replicas are in sync than min.insync.replicas");
+      return answer;
+    }
+    const appended = partition.appendInOrder(data.records!, verdict.guard);
+    if (appended instanceof Promise) {
+      (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended));
+    } else this.#take(answer, partition, appended);
+    return answer;
+  }
+
+  writeBody(writer: Writer, call: Call): void {
+    const nodeEndpoints = this.#hasErrors() ? this.#leaderHint() : NOWHERE_ELSE;
+    const value = { responses: this.#responses, throttleTimeMs: call.throttleMs, nodeEndpoints };
+    encodeInto(writer, produceResponse, call.version, value);
+  }
+
+  onSettled(settled: Promise<void>, error: unknown): void {
+    if (this.#isDone) return;
+    if (error !== null) this.#failSettled(settled, error);
+    if (--this.#pending === 0) this.#finish();
+    else (this.#acknowledged ??= []).push(settled);
+  }
+
+  onSweep(now: MonotonicMs): boolean {
+    if (this.#isDone || now < this.#deadline || this.#acks === 0) return this.#isDone;
+    const acknowledged = new Set([null, SETTLED, ...this.#acknowledged ?? []]);
+    for (const answer of this.#answers()) {
+      if (!acknowledged.has(answer.settled)) {
+        fail(answer, ErrorCode.REQUEST_TIMED_OUT, "not durable within the request's timeout");
+      }
+    }
+    this.#call.isDoneWithBytes = false; // the log is not
+    this.#finish();
+    return true;
+  }
+
+  /** Null: `answer` says what is wrong. */
+  #check(
+    request: PiecedProduceRequest,
+    { name, topicId }: PiecedTopic,
+    { index, records }: PiecedPartition,
+    answer: PartitionAnswer,
+  ): Partition | null {
+    const { version, services, clientId } = this.#call;
+    if (this.#acks < -1 || this.#acks > 1) {
+      return fail(answer, ErrorCode.INVALID_REQUIRED_ACKS, "acks must be -1, 0 or 1");
+    }
+    const byId = version >= TOPIC_IDS_SINCE;
+    const partition = byId
+      ? services.store.partitions.findById(topicId, index)
+      : services.store.partitions.find(name, index);
+    if (partition === undefined) return fail(answer, this.#whyMissing(byId, name, topicId, index), null);
+    if (isInternalTopic(partition.topic) && clientId !== ADMIN_CLIENT_ID) {
+      return fail(answer, ErrorCode.INVALID_TOPIC_EXCEPTION, "only the broker writes to this topic");
+    }
+    const head = records?.[0];
+    if (head === undefined || head.length < BATCH_HEADER_BYTES) {
+      return fail(answer, ErrorCode.INVALID_RECORD, "exactly one record batch is needed");
+    }
+    const attributes = attributesOf(head, 0);
+    if ((attributes & TRANSACTIONAL_BIT) !== 0 && request.transactionalId === null) {
+      return fail(answer, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, "no transactional id");
+    }
+    if ((attributes & CODEC_MASK) === Codec.zstd && version < ZSTD_SINCE) {
+      return fail(answer, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, "zstd needs version 7 or later");
+    }
+    return partition;
+  }
+
+  #whyMissing(byId: boolean, name: string, topicId: Uuid, index: number): ErrorCode {
+    const { image } = this.#call.services.store;
+    const topic = byId ? image.topicById(topicId) : image.topic(name);
+    if (byId && topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
+    return whyMissing(this.#call.services, topic, index);
+  }
+
+  #take(answer: PartitionAnswer, partition: Partition, appended: AppendResult): void {
+    answer.logStartOffset = appended.logStartOffset;
+    if (appended.ok) {
+      answer.baseOffset = appended.baseOffset;
+      answer.logAppendTimeMs = appended.logAppendTimeMs;
+      answer.settled = this.#acks === ALL ? partition.committed(appended) : appended.settled;
+      return;
+    }
+    fail(answer, appended.errorCode, appended.message);
+    if (appended.recordErrors !== undefined) {
+      answer.recordErrors = appended.recordErrors.map(({ batchIndex, message }) => ({
+        batchIndex,
+        batchIndexErrorMessage: message,
+      }));
+    }
+  }
+
+  async #takeLater(
+    answer: PartitionAnswer,
+    partition: Partition,
+    appended: Promise<AppendResult>,
+  ): Promise<void> {
+    this.#take(answer, partition, await appended);
+  }
+
+  #waitForPreparation(): void {
+    if (this.#prepared === null) return this.#waitForSettlement();
+    Promise.all(this.#prepared).then(
+      () => this.#waitForSettlement(),
+      (error: unknown) => failCall(this.#call, error),
+    );
+  }
+
+  #waitForSettlement(): void {
+    const { settlements } = this.#call.services;
+    for (const { partitionResponses } of this.#responses) {
+      for (const { settled } of partitionResponses) {
+        if (settled === null || settled === SETTLED) continue;
+        this.#pending++;
+        settlements.wait(settled, this);
+      }
+    }
+    if (this.#pending === 0) this.#finish();
+  }
+
+  #finish(): void {
+    this.#isDone = true;
+    if (this.#hasErrors()) this.#noteRefusals();
+    if (this.#acks === 0) this.#endUnanswered();
+    this.#call.answer(this.#acks === 0 ? NO_ANSWER : this);
+  }
+
+  /** A producer may never look at its answers: the operator is told, too. */
+  #noteRefusals(): void {
+    const { caller: { remoteAddress: peer }, clientId: client, services: { logger, store } } = this.#call;
+    const { image, partitions: { traffic } } = store;
+    for (const { name, topicId, partitionResponses } of this.#responses) {
+      const topic = topicId === ZERO_UUID ? image.topic(name) : image.topicById(topicId);
+      for (const { errorCode, errorMessage: reason, index: partition } of partitionResponses) {
+        // Leaders move all the time, and clients follow.
+        if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) continue;
+        (topic === undefined ? traffic.others : traffic.of(topic.id)).failedProduces++;
+        const fields = { topic: topic?.name ?? (name || topicId), partition, reason, client, peer };
+        logger.info(`records were refused with ${errorName(errorCode)}`, fields);
+      }
+    }
+  }
+
+  #endUnanswered(): void {
+    const { quotas, requestMeter } = this.#call.services;
+    requestMeter?.answered(this.#call);
+    if (quotas !== null) this.#call.throttle(quotas.charge(this.#call));
+    if (!this.#hasErrors()) return;
+    for (const answer of this.#answers()) {
+      if (answer.errorCode === ErrorCode.NONE) continue;
+      this.#call.caller.abort(`a produce request without answer failed with ${answer.errorCode}`);
+      return;
+    }
+  }
+
+  #failSettled(settled: Promise<void>, error: unknown): void {
+    this.#call.isDoneWithBytes = false; // a leader that was replaced may not have written them yet
+    const isKnown = error instanceof KafkaError;
+    const { logger } = this.#call.services;
+    if (!isKnown) logger.error(`an append failed: ${describeError(error)}`);
+    this.#bySettled ??= Map.groupBy(this.#answers(), (answer) => answer.settled);
+    for (const answer of this.#bySettled.get(settled) ?? []) {
+      const errorCode = isKnown ? error.errorCode : ErrorCode.UNKNOWN_SERVER_ERROR;
+      fail(answer, errorCode, isKnown ? error.message : null);
+    }
+  }
+
+  #hasErrors(): boolean {
+    for (const { partitionResponses } of this.#responses) {
+      for (const { errorCode } of partitionResponses) if (errorCode !== ErrorCode.NONE) return true;
+    }
+    return false;
+  }
+
+  /** KIP-951: who leads instead. */
+  #leaderHint(): readonly NodeAnswer[] {
+    if (this.#call.version < LEADER_HINT_SINCE) return NOWHERE_ELSE;
+    const { image } = this.#call.services.store;
+    const leaders = new Set<number>();
+    for (const { name, topicId, partitionResponses } of this.#responses) {
+      for (const answer of partitionResponses) {
+        if (answer.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) continue;
+        const topic = topicId === ZERO_UUID ? image.topic(name) : image.topicById(topicId);
+        const partition = topic?.partitions[answer.index];
+        if (partition === undefined) continue;
+        answer.currentLeader = { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch };
+        leaders.add(partition.leader);
+      }
+    }
+    return leadersOf(this.#call, leaders);
+  }
+
+  #answers(): PartitionAnswer[] {
+    return this.#responses.flatMap(({ partitionResponses }) => partitionResponses);
+  }
+}
+
+function without(topics: readonly PiecedTopic[], denied: ReadonlySet<PiecedTopic>): PiecedTopic[] {
+  return topics.filter((topic) => !denied.has(topic));
+}
+
+function isTransactional({ partitionData }: PiecedTopic): boolean {
+  return partitionData.some(({ records }) => {
+    const head = records?.[0];
+    if (head === undefined || head.length < BATCH_HEADER_BYTES) return false;
+    return (attributesOf(head, 0) & TRANSACTIONAL_BIT) !== 0;
+  });
+}
+
+function emptyAnswer(index: number): PartitionAnswer {
+  return {
+    index,
+    errorCode: ErrorCode.NONE,
+    baseOffset: -1,
+    logAppendTimeMs: -1,
+    logStartOffset: -1,
+    settled: null,
+  };
+}
+
+function fail(answer: PartitionAnswer, errorCode: ErrorCode, message: string | null): null {
+  answer.errorCode = errorCode;
+  answer.baseOffset = -1;
+  answer.logAppendTimeMs = -1;
+  answer.settled = null;
+  if (message !== null) answer.errorMessage = message;
+  return null;
+}

@@ -1,0 +1,37 @@
+/**
+ * DescribeUserScramCredentials (50), AlterUserScramCredentials (51), version 0: credentials are stored and
+ * told without their keys (KIP-554).
+ */
+import { describeScramUsers, planScramCredentials } from "../../security/scram_credentials.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import {
+  describeUserScramCredentialsRequest,
+  describeUserScramCredentialsResponse,
+} from "../../../core/wire/api/50_describe_user_scram_credentials.ts";
+import {
+  alterUserScramCredentialsRequest,
+  alterUserScramCredentialsResponse,
+} from "../../../core/wire/api/51_alter_user_scram_credentials.ts";
+import { findApi } from "../../../core/wire/apis.ts";
+import { servedApi } from "../call.ts";
+
+export const describeUserScramCredentials = servedApi(
+  findApi(describeUserScramCredentialsRequest.apiKey),
+  describeUserScramCredentialsRequest,
+  describeUserScramCredentialsResponse,
+  ({ users }, call) => ({
+    errorCode: ErrorCode.NONE,
+    errorMessage: "",
+    results: describeScramUsers(call.services.store.image, users),
+  }),
+);
+
+export const alterUserScramCredentials = servedApi(
+  findApi(alterUserScramCredentialsRequest.apiKey),
+  alterUserScramCredentialsRequest,
+  alterUserScramCredentialsResponse,
+  async ({ deletions, upsertions }, call) => ({
+    results: await call.services.store.change((context) =>
+      planScramCredentials(context, deletions, upsertions)),
+  }),
+);

@@ -1,0 +1,66 @@
+/**
+ * StreamsGroupDescribe (89), version 0: groups of Kafka Streams applications with their topology, their
+ * members, and the tasks of these.
+ *
+ * GROUP_ID_NOT_FOUND for a group that does not exist, or is of another protocol; INVALID_GROUP_ID for "".
+ */
+import type { StreamsDescription } from "../../coordinators/group/streams/streams_describe.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import {
+  streamsGroupDescribeRequest,
+  streamsGroupDescribeResponse,
+} from "../../../core/wire/api/89_streams_group_describe.ts";
+import { findApi } from "../../../core/wire/apis.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import { servedApi } from "../call.ts";
+import type { AnswerOf, Call } from "../call.ts";
+import { GROUP_OPERATIONS, OPERATIONS_NOT_ASKED } from "../cluster_view.ts";
+import { forGroups, once } from "../turns.ts";
+import { hasStreamsGroups } from "./streams_group_heartbeat.ts";
+
+type Response = AnswerOf<typeof streamsGroupDescribeResponse>;
+type Described = Response["groups"][number];
+
+export const streamsGroupDescribe = servedApi(
+  findApi(streamsGroupDescribeRequest.apiKey),
+  streamsGroupDescribeRequest,
+  streamsGroupDescribeResponse,
+  handle,
+);
+
+async function handle(
+  { groupIds, includeAuthorizedOperations }: ValueOf<typeof streamsGroupDescribeRequest>,
+  call: Call,
+): Promise<Response> {
+  const isServed = hasStreamsGroups(call);
+  const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED;
+  const groups = await forGroups(call.services.clock, once(groupIds), async (groupId) => {
+    if (!isServed) return refusal(groupId, ErrorCode.UNSUPPORTED_VERSION, null);
+    return answer(groupId, await call.services.groups.describeStreams(groupId), operations);
+  });
+  return { groups };
+}
+
+function answer(
+  groupId: string,
+  found: StreamsDescription | KafkaError,
+  authorizedOperations: number,
+): Described {
+  if (found instanceof KafkaError) return refusal(groupId, found.errorCode, found.message);
+  return { ...found, errorCode: ErrorCode.NONE, authorizedOperations };
+}
+
+function refusal(groupId: string, errorCode: ErrorCode, errorMessage: string | null): Described {
+  return {
+    groupId,
+    errorCode,
+    errorMessage,
+    groupState: "",
+    groupEpoch: 0,
+    assignmentEpoch: 0,
+    topology: null,
+    members: [],
+    authorizedOperations: OPERATIONS_NOT_ASKED,
+  };
+}

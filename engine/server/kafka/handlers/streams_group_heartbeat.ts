@@ -1,0 +1,150 @@
+/**
+ * StreamsGroupHeartbeat (88), version 0: a thread of a Kafka Streams application (KIP-1071) joins with the
+ * application's topology, is alive, has given tasks up, leaves. Answered when what changed is durable.
+ *
+ * - Without streams.version 1 among the cluster's features: UNSUPPORTED_VERSION.
+ * - As with Kafka 4.3, these are refused with INVALID_REQUEST: static members, patterns of source topics,
+ *   warm-up tasks, offsets of tasks.
+ * - Internal topics of the topology that are missing are created; the answer does not wait for them, and
+ *   says so in its statuses.
+ * - The tasks come when they changed, and when the member joins.
+ * - Codes: INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY, GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED,
+ *   UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, and those of a coordinator that loads or is not here.
+ */
+import { describeTasks } from "../../coordinators/group/streams/streams_describe.ts";
+import type { StreamsHeartbeatRequest } from "../../coordinators/group/streams/streams_heartbeat.ts";
+import type { ReportedTasks } from "../../coordinators/group/streams/tasks.ts";
+import { STREAMS_VERSION_FEATURE } from "../../../cluster/metadata/record_versions.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import { isInternalTopic, topicNameInvalidReason } from "../../../core/model/topic_name.ts";
+import {
+  streamsGroupHeartbeatRequest,
+  streamsGroupHeartbeatResponse,
+} from "../../../core/wire/api/88_streams_group_heartbeat.ts";
+import { findApi } from "../../../core/wire/apis.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import { CREATE_IN_CLUSTER, CREATE_TOPIC } from "../../security/needs.ts";
+import { topicCreatorFor } from "../automatic_topics.ts";
+import { servedApi } from "../call.ts";
+import type { AnswerOf, Call } from "../call.ts";
+import { clientHostOf } from "../../net/client_host.ts";
+
+type Request = ValueOf<typeof streamsGroupHeartbeatRequest>;
+type Response = AnswerOf<typeof streamsGroupHeartbeatResponse>;
+
+export const streamsGroupHeartbeat = servedApi(
+  findApi(streamsGroupHeartbeatRequest.apiKey),
+  streamsGroupHeartbeatRequest,
+  streamsGroupHeartbeatResponse,
+  handle,
+);
+
+/** Whether the cluster has agreed on streams groups; a directory of an older cluster may not have. */
+export function hasStreamsGroups({ services }: Call): boolean {
+  const level = services.store.image.features.get(STREAMS_VERSION_FEATURE) ?? 0;
+  const protocols = services.store.config.list("group.coordinator.rebalance.protocols") ?? [];
+  return level > 0 && protocols.includes("streams");
+}
+
+async function handle(request: Request, call: Call): Promise<Response> {
+  if (!hasStreamsGroups(call)) return refusal(ErrorCode.UNSUPPORTED_VERSION, null);
+  const notServed = unservedReason(request);
+  if (notServed !== null) return refusal(ErrorCode.INVALID_REQUEST, notServed);
+  const wrongTopic = topicRefusal(request);
+  if (wrongTopic !== null) return refusal(ErrorCode.STREAMS_INVALID_TOPOLOGY, wrongTopic);
+  const asked = heartbeatFrom(request, call);
+  if (asked === null) {
+    return refusal(ErrorCode.INVALID_REQUEST, "If one task-type is non-null, all must be non-null.");
+  }
+  const answer = await call.services.groups.streamsHeartbeat(asked);
+  if (answer instanceof KafkaError) return refusal(answer.errorCode, answer.message);
+  const { endpointEpoch, endpoints, heartbeatIntervalMs, memberEpoch, memberId, statuses, tasks } = answer;
+  return {
+    ...NOTHING,
+    errorCode: ErrorCode.NONE,
+    memberId,
+    memberEpoch,
+    heartbeatIntervalMs,
+    status: [...statuses],
+    ...(tasks === null ? {} : describeTasks(tasks)),
+    endpointInformationEpoch: endpointEpoch,
+    partitionsByUserEndpoint: endpoints === null ? null : [...endpoints],
+  };
+}
+
+/** What the protocol has, and Kafka 4.3 does not serve yet. */
+function unservedReason({
+  instanceId,
+  taskEndOffsets,
+  taskOffsets,
+  topology,
+  warmupTasks,
+}: Request): string | null {
+  if (instanceId !== null) return "Static membership is not yet supported.";
+  if (taskOffsets !== null) return "TaskOffsets are not supported yet.";
+  if (taskEndOffsets !== null) return "TaskEndOffsets are not supported yet.";
+  if (warmupTasks !== null && warmupTasks.length > 0) return "WarmupTasks are not supported yet.";
+  const hasPatterns = topology?.subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0);
+  return hasPatterns === true ? "Regular expressions for source topics are not supported yet." : null;
+}
+
+function topicRefusal({ topology }: Request): string | null {
+  const names = new Set((topology?.subtopologies ?? []).flatMap((subtopology) => [
+    ...subtopology.sourceTopics,
+    ...subtopology.repartitionSinkTopics,
+    ...subtopology.repartitionSourceTopics.map(({ name }) => name),
+    ...subtopology.stateChangelogTopics.map(({ name }) => name),
+  ]));
+  for (const name of names) {
+    if (isInternalTopic(name)) return `Topic ${name} is internal to Kafka: an application cannot use it.`;
+    const reason = topicNameInvalidReason(name);
+    if (reason !== null) return `Topic ${name} cannot exist: ${reason}`;
+  }
+  return null;
+}
+
+/** Null: some kinds of tasks are told, and others not. */
+function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | null {
+  const { activeTasks: active, clientTags, standbyTasks: standby, warmupTasks: warmup } = request;
+  let reported: ReportedTasks | null = null;
+  if (active !== null && standby !== null && warmup !== null) reported = { active, standby, warmup };
+  else if (active !== null || standby !== null || warmup !== null) return null;
+  return {
+    groupId: request.groupId,
+    memberId: request.memberId,
+    memberEpoch: request.memberEpoch,
+    rackId: request.rackId,
+    rebalanceTimeoutMs: request.rebalanceTimeoutMs,
+    topology: request.topology,
+    reported,
+    processId: request.processId,
+    userEndpoint: request.userEndpoint,
+    clientTags: clientTags === null ? null : new Map(clientTags.map(({ key, value }) => [key, value])),
+    shutsDown: request.shutdownApplication,
+    endpointEpoch: request.endpointInformationEpoch,
+    clientId: call.clientId ?? "",
+    clientHost: clientHostOf(call.caller.remoteAddress),
+    ...creationRight(call),
+    createTopics: topicCreatorFor(call),
+  };
+}
+
+function creationRight(call: Call): Pick<StreamsHeartbeatRequest, "mayCreate"> {
+  const rights = call.services.access?.rightsOf(call);
+  if (rights === undefined) return {};
+  return { mayCreate: (topic) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, topic) };
+}
+
+const NOTHING = {
+  memberId: "",
+  memberEpoch: 0,
+  heartbeatIntervalMs: 0,
+  acceptableRecoveryLag: 0,
+  taskOffsetIntervalMs: 0,
+  endpointInformationEpoch: 0,
+} as const;
+
+function refusal(errorCode: ErrorCode, errorMessage: string | null): Response {
+  return { ...NOTHING, errorCode, errorMessage, status: null };
+}

@@ -1,0 +1,62 @@
+import { servedApi } from "./call.ts";
+import type { AnswerOf, Call, ServedApi } from "./call.ts";
+import { answerVersions } from "./handlers/api_versions.ts";
+import { answerUpdateFeatures } from "./handlers/update_features.ts";
+import { strangerTo } from "../../cluster/metadata/known_features.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
+import { KRAFT_VERSIONS } from "../../cluster/quorum/voter_set.ts";
+import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
+import { updateFeaturesRequest, updateFeaturesResponse } from "../../core/wire/api/57_update_features.ts";
+import { findApi } from "../../core/wire/apis.ts";
+import type { ValueOf } from "../../core/wire/schema.ts";
+
+const KRAFT_VERSION = "kraft.version";
+
+type Quorum = Pick<MetadataQuorum, "kraftVersion" | "makeVotersChangeable">;
+
+/**
+ * The feature kraft.version among the others: it stands in the quorum's own records, not in the metadata, and
+ * never goes back (KIP-853).
+ */
+export function kraftVersionApis(quorum: Quorum): ServedApi[] {
+  return [
+    servedApi(findApi(apiVersionsRequest.apiKey), apiVersionsRequest, apiVersionsResponse, (request, call) =>
+      answerVersions(request, call, quorum.kraftVersion)),
+    servedApi(
+      findApi(updateFeaturesRequest.apiKey),
+      updateFeaturesRequest,
+      updateFeaturesResponse,
+      (request, call) => updateFeatures(request, call, quorum),
+    ),
+  ];
+}
+
+async function updateFeatures(
+  request: ValueOf<typeof updateFeaturesRequest>,
+  call: Call,
+  quorum: Quorum,
+): Promise<AnswerOf<typeof updateFeaturesResponse>> {
+  const own = request.featureUpdates.findLast(({ feature }) => feature === KRAFT_VERSION);
+  if (own === undefined) return answerUpdateFeatures(request, call);
+  const others = request.featureUpdates.filter(({ feature }) => feature !== KRAFT_VERSION);
+  const refused = (errorCode: ErrorCode, errorMessage: string) => ({ errorCode, errorMessage, results: [] });
+  const { maxVersionLevel: level } = own;
+  if (level < quorum.kraftVersion || level > KRAFT_VERSIONS.max) {
+    const text = `kraft.version ${level} is not possible: it is ${quorum.kraftVersion}, and never goes back`;
+    return refused(ErrorCode.INVALID_UPDATE_VERSION, text);
+  }
+  const { config, image } = call.services.store;
+  const stranger = strangerTo(image, config.nodeId, KRAFT_VERSION, level);
+  if (stranger !== null) return refused(ErrorCode.INVALID_UPDATE_VERSION, stranger);
+  const answer = await answerUpdateFeatures({ ...request, featureUpdates: others }, call);
+  if (answer.errorCode !== ErrorCode.NONE || request.validateOnly || level === 0) return answer;
+  try {
+    await quorum.makeVotersChangeable();
+    return answer;
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return refused(error.errorCode, error.message);
+  }
+}

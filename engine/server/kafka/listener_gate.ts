@@ -1,0 +1,147 @@
+import type { Clock } from "../../io/clock.ts";
+import { Jwks } from "../../io/bun/jwks.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Socket } from "../../io/net.ts";
+import { SCRAM_HASHES, SCRAM_NUMBERS } from "../../io/crypto/scram_keys.ts";
+import { tokenSettings } from "../security/delegation_tokens.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { preservedScramCredential, storedToken } from "../../cluster/metadata/preserved.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { plainUsers } from "../../core/config/listener_security.ts";
+import type { ListenerSecurity, OfferedMechanism, TokenRules } from "../../core/config/listener_security.ts";
+import { securityInForce } from "../../core/config/stored_security.ts";
+import type { ConnectionHost } from "../net/connection.ts";
+import { Guard } from "./guard.ts";
+import type { Gate, Mechanism, SaslRules } from "./guard.ts";
+import { ListenerTls } from "../security/listener_tls.ts";
+import { OauthExchange, UNSIGNED } from "../security/oauth_exchange.ts";
+import type { Signers } from "../security/oauth_exchange.ts";
+import { PlainUsers, ScramExchange } from "../security/sasl_exchange.ts";
+import type { CredentialOf } from "../security/sasl_exchange.ts";
+import { tokenCredentials } from "../security/token_credentials.ts";
+
+export type GateConfig = Pick<BrokerConfig, "effectiveText">;
+
+export interface GateOptions {
+  readonly clock: Clock;
+  /** With the users of SCRAM, and delegation tokens. */
+  readonly image: () => MetadataImage;
+  readonly logger: Logger;
+  /** Another object whenever a value was set while running. */
+  readonly configNow: () => GateConfig;
+}
+
+/**
+ * ListenerGate: the keys, users and rules of one listener that encrypts or authenticates. Settings that are
+ * changed at run time hold for each handshake and login from then on.
+ *
+ * Owner: the Broker, or a ControllerListener. Errors: the constructor throws UsageError for keys that cannot
+ * be read.
+ */
+export class ListenerGate implements Gate {
+  readonly listener: string;
+  readonly tls: ListenerTls | null;
+  readonly #started: ListenerSecurity;
+  readonly #options: GateOptions;
+  #state: State;
+  /** Kept while their rules stay: the provider's keys must outlast a change of other settings. */
+  #signers: { readonly rules: string; readonly signers: Signers } | null = null;
+
+  /** `started` is what the properties of the start say: values set since then win. */
+  constructor(listener: string, started: ListenerSecurity, options: GateOptions) {
+    this.listener = listener;
+    this.#started = started;
+    this.#options = options;
+    this.#state = this.#stateUnder(options.configNow());
+    const rulesNow = () => this.security.tls!;
+    this.tls = started.tls && new ListenerTls({ ...options, listener, started: started.tls, rulesNow });
+  }
+
+  get security(): ListenerSecurity {
+    return this.#current.security;
+  }
+
+  get sasl(): SaslRules | null {
+    return this.#current.sasl;
+  }
+
+  /** Null: nobody is asked, and all are anonymous. */
+  guard(broker: ConnectionHost, socket: Socket): Guard | null {
+    return this.asks ? new Guard(broker, this, socket) : null;
+  }
+
+  /** Whether clients say who they are. */
+  get asks(): boolean {
+    return this.sasl !== null || (this.tls !== null && this.tls.clientAuth !== "none");
+  }
+
+  userOf(subject: string): string | null {
+    return this.security.tls!.mapping(subject);
+  }
+
+  /** What is due without any client: the provider's keys, and the notice of a certificate's expiry. */
+  sweep(): void {
+    if (this.sasl?.mechanisms.has("OAUTHBEARER") === true) this.#signers!.signers.refresh();
+    this.tls?.sweep();
+  }
+
+  get #current(): State {
+    const config = this.#options.configNow();
+    if (config !== this.#state.config) this.#state = this.#stateUnder(config);
+    return this.#state;
+  }
+
+  #stateUnder(config: GateConfig): State {
+    const security = securityInForce(this.listener, this.#started, config);
+    const sasl = security.sasl && {
+      ...security.sasl,
+      mechanisms: new Map(security.sasl.mechanisms.map((one) => [one.name, this.#mechanismOf(one)])),
+    };
+    return { config, security, sasl };
+  }
+
+  #mechanismOf({ jaas, name, sessionMsMax, tokens }: OfferedMechanism): Mechanism {
+    const options = this.#options;
+    if (tokens !== null) {
+      const rules = JSON.stringify(tokens);
+      if (rules !== this.#signers?.rules) this.#signers = { rules, signers: signersOf(tokens, options) };
+      const { signers } = this.#signers;
+      return { name, sessionMsMax, begin: () => new OauthExchange(signers, tokens, options.clock) };
+    }
+    if (name === "PLAIN") {
+      const users = new PlainUsers(plainUsers(jaas!));
+      return { name, sessionMsMax, begin: () => users.begin() };
+    }
+    const credentialOf = scramCredentials(name, options);
+    return { name, sessionMsMax, begin: () => new ScramExchange(name, credentialOf) };
+  }
+}
+
+interface State {
+  readonly config: GateConfig;
+  readonly security: ListenerSecurity;
+  readonly sasl: SaslRules | null;
+}
+
+function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
+  const { audiences, issuer, keysRefreshMs: refreshMs, keysTls: tls, keysUrl } = rules;
+  if (keysUrl === null) {
+    logger.warn("tokens without a signature are taken: anybody can log in as anybody; this is for tests");
+    return UNSIGNED;
+  }
+  if (issuer === null || audiences.length === 0) {
+    const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
+    logger.warn(`every token of these keys is taken, for whatever it was made: set ${settings}`);
+  }
+  return new Jwks({ url: new URL(keysUrl), refreshMs, tls, clock, onProblem: (text) => logger.warn(text) });
+}
+
+function scramCredentials(mechanism: string, { configNow, image }: GateOptions): CredentialOf {
+  const settings = tokenSettings(configNow());
+  const ofToken = settings === null ? () => null : tokenCredentials(SCRAM_HASHES.get(mechanism)!, settings);
+  return (name, isToken) => {
+    if (!isToken) return preservedScramCredential(image(), SCRAM_NUMBERS.get(mechanism)!, name);
+    const token = storedToken(image(), name);
+    return token === null ? null : ofToken(token);
+  };
+}

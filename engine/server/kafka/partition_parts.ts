@@ -1,0 +1,30 @@
+import type { Outcome } from "../../cluster/metadata/plan.ts";
+import type { Call } from "./call.ts";
+import { mapInTurns } from "./turns.ts";
+
+/** Planned in some milliseconds. */
+const PART_PARTITIONS_MAX = 1_000;
+
+/** A topic as requests about single partitions name it. */
+interface AskedTopic<Asked> {
+  readonly name: string;
+  readonly partitions: readonly Asked[];
+}
+
+/**
+ * Changes partitions of many topics part by part, each part in one commit, and lets other connections have
+ * their turn in between. Resolves to the outcomes of each topic, in the order of the request.
+ */
+export async function changePartitions<Asked>(
+  call: Call,
+  topics: readonly AskedTopic<Asked>[],
+  change: (part: readonly (Asked & { readonly topic: string })[]) => Promise<readonly Outcome[]>,
+): Promise<(readonly Outcome[])[]> {
+  const wishes = topics.flatMap(({ name, partitions }) =>
+    partitions.map((asked) => ({ ...asked, topic: name })));
+  const parts = Array.from({ length: Math.ceil(wishes.length / PART_PARTITIONS_MAX) }, (_, index) =>
+    wishes.slice(index * PART_PARTITIONS_MAX, (index + 1) * PART_PARTITIONS_MAX));
+  const outcomes = (await mapInTurns(call.services.clock, parts, change)).flat();
+  let at = 0;
+  return topics.map(({ partitions }) => outcomes.slice(at, (at += partitions.length)));
+}

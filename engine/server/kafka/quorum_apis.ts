@@ -1,0 +1,51 @@
+import { servedApi } from "./call.ts";
+import type { AnswerOf, ServedApi } from "./call.ts";
+import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
+import type { QuorumAnswer } from "../../cluster/quorum/quorum_requests.ts";
+import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
+import { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
+import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
+import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
+import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
+import { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
+import { findApi } from "../../core/wire/apis.ts";
+import type { Fields, Message, ValueOfFields } from "../../core/wire/schema.ts";
+import { kraftVersionApis } from "./kraft_version.ts";
+
+/** What the quorum itself answers: other voters, and those who follow the metadata log, ask it. */
+export function quorumApis(quorum: MetadataQuorum): ServedApi[] {
+  const { requests } = quorum;
+  return [
+    ...kraftVersionApis(quorum),
+    passed(addRaftVoterRequest, addRaftVoterResponse, (asked, version) =>
+      requests.addRaftVoter(asked, version)),
+    passed(removeRaftVoterRequest, removeRaftVoterResponse, (asked, version) =>
+      requests.removeRaftVoter(asked, version)),
+    passed(updateRaftVoterRequest, updateRaftVoterResponse, (asked, version) =>
+      requests.updateRaftVoter(asked, version)),
+    passed(fetchRequest, fetchResponse, (asked, version) => requests.fetch(asked, version)),
+    passed(fetchSnapshotRequest, fetchSnapshotResponse, (asked, version) =>
+      requests.fetchSnapshot(asked, version)),
+    passed(voteRequest, voteResponse, (asked, version) => requests.vote(asked, version)),
+    passed(beginQuorumEpochRequest, beginQuorumEpochResponse, (asked, version) =>
+      requests.beginQuorumEpoch(asked, version)),
+    passed(endQuorumEpochRequest, endQuorumEpochResponse, (asked, version) =>
+      requests.endQuorumEpoch(asked, version)),
+    passed(describeQuorumRequest, describeQuorumResponse, (asked, version) =>
+      requests.describeQuorum(asked, version)),
+  ];
+}
+
+type Later<Value> = Value | Promise<Value>;
+
+function passed<Q extends Fields, S extends Fields>(
+  request: Message<Q>,
+  response: Message<S>,
+  answer: (value: ValueOfFields<Q>, version: number) => Later<QuorumAnswer<Message<S>>>,
+): ServedApi {
+  return servedApi(findApi(request.apiKey), request, response, (value, { version }) =>
+    answer(value, version) as Later<AnswerOf<Message<S>>>);
+}

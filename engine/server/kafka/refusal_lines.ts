@@ -1,0 +1,60 @@
+import type { LogFields } from "../../io/logger.ts";
+import { ConfigResourceType } from "../../cluster/metadata/image.ts";
+import { ErrorCode, errorName } from "../../core/model/error_code.ts";
+
+/** Somebody has to change a setting or a program. Most other codes are steps of the protocol. */
+const NEEDS_SOMEBODY: ReadonlySet<number | undefined> = new Set([
+  ErrorCode.FENCED_INSTANCE_ID,
+  ErrorCode.GROUP_MAX_SIZE_REACHED,
+  ErrorCode.INCONSISTENT_CLUSTER_ID,
+  ErrorCode.INCONSISTENT_GROUP_PROTOCOL,
+  ErrorCode.INVALID_CONFIG,
+  ErrorCode.INVALID_GROUP_ID,
+  ErrorCode.INVALID_PARTITIONS,
+  ErrorCode.INVALID_REGULAR_EXPRESSION,
+  ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+  ErrorCode.INVALID_REPLICATION_FACTOR,
+  ErrorCode.INVALID_REQUEST,
+  ErrorCode.INVALID_SESSION_TIMEOUT,
+  ErrorCode.INVALID_TOPIC_EXCEPTION,
+  ErrorCode.INVALID_TRANSACTION_TIMEOUT,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.NON_EMPTY_GROUP,
+  ErrorCode.POLICY_VIOLATION,
+  ErrorCode.PRODUCER_FENCED,
+  ErrorCode.TOPIC_DELETION_DISABLED,
+  ErrorCode.UNRELEASED_INSTANCE_ID,
+  ErrorCode.UNSUPPORTED_ASSIGNOR,
+]);
+
+/** The names that the messages of the protocol have in common. */
+export interface CommonFields {
+  readonly errorCode?: number;
+  readonly errorMessage?: string | null;
+  readonly name?: string | null;
+  readonly resourceName?: string;
+  readonly resourceType?: number;
+  readonly groupId?: string;
+  readonly transactionalId?: string | null;
+  readonly topics?: readonly CommonFields[] | null;
+  readonly results?: readonly CommonFields[] | null;
+  readonly responses?: readonly CommonFields[] | null;
+}
+
+const isRefused = ({ errorCode }: CommonFields): boolean => errorCode !== 0 && NEEDS_SOMEBODY.has(errorCode);
+
+/** The first refusal in an answer that an operator should hear of; null: there is none. */
+export function refusalIn(answer: CommonFields, request: CommonFields): LogFields | null {
+  const parts = answer.topics ?? answer.results ?? answer.responses;
+  const refused = isRefused(answer) ? answer : parts?.find(isRefused);
+  if (refused === undefined) return null;
+  // What is wrong with a config of a broker may quote a password.
+  const isSecret = refused.resourceType === ConfigResourceType.BROKER;
+  return {
+    code: errorName(refused.errorCode!),
+    name: refused.name ?? refused.resourceName,
+    group: refused.groupId ?? request.groupId,
+    transactionalId: request.transactionalId ?? undefined,
+    reason: isSecret ? undefined : refused.errorMessage ?? undefined,
+  };
+}

@@ -1,0 +1,82 @@
+import { OFFSETS_TOPIC } from "../coordinators/runtime/internal_topic.ts";
+import type { Turn } from "../../io/turn.ts";
+import { changedPartitions, missingIn } from "../../cluster/metadata/changed_partitions.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import { PROBLEM_LEVELS } from "../../core/model/problem.ts";
+import type { Broker } from "../kafka/broker.ts";
+import { Allowance } from "./allowance.ts";
+import type { Exposition } from "./exposition.ts";
+import { GroupMetrics } from "./group_metrics.ts";
+import { PartitionEnds } from "./partition_ends.ts";
+import { addQueues } from "./request_metrics.ts";
+import { addUpkeep } from "./storage_metrics.ts";
+import { TopicMetrics } from "./topic_metrics.ts";
+
+/** Of topics, of partitions, of groups and so on. The totals of the broker go on to tell of all. */
+const OF_A_KIND_MAX = 20_000;
+
+/** BrokerMetrics: a broker's part of the pages of its node. Others have their turns while it is added. */
+export class BrokerMetrics {
+  readonly #broker: Broker;
+  readonly #ofAKindMax: number;
+  #isrShrinks = 0;
+  #isrExpands = 0;
+
+  constructor(broker: Broker, ofAKindMax = OF_A_KIND_MAX) {
+    this.#broker = broker;
+    this.#ofAKindMax = ofAKindMax;
+    broker.store.onImage((image, delta) => {
+      for (const { before, now } of changedPartitions(image, delta)) {
+        if (now.leader !== broker.store.nodeId) continue;
+        if (missingIn(now.isr, before.isr).length > 0) this.#isrShrinks++;
+        if (missingIn(before.isr, now.isr).length > 0) this.#isrExpands++;
+      }
+    });
+  }
+
+  async addTo(page: Exposition, turn: Turn): Promise<void> {
+    const broker = this.#broker;
+    const { store } = broker;
+    this.#addCluster(page);
+    await turn.next(); // the list of problems looks at every log in one go
+    this.#addState(page);
+    addQueues(page, broker.connections());
+    addUpkeep(page, store.directoryFigures());
+    const one = () => new Allowance(this.#ofAKindMax);
+    const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
+    const ends = new PartitionEnds(store);
+    await new TopicMetrics(page, store, allowed, ends).addAll(turn);
+    // Not before somebody uses groups: the coordinator takes memory.
+    if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
+      await new GroupMetrics(page, store, allowed, ends).addAll(broker.groups, turn);
+    }
+    const left = page.gauge("millrace_metrics_left_out", "What is not on this page: there is too much");
+    for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });
+  }
+
+  #addCluster(page: Exposition): void {
+    const serving = [...this.#broker.store.image.brokers.values()].filter(({ fenced }) => !fenced);
+    page.gauge("kafka_brokers", "Brokers in service").add(serving.length);
+    const info = page.gauge("kafka_broker_info", "A broker in service");
+    for (const { endpoints: [first], id } of serving) {
+      if (first !== undefined) info.add(1, { id, address: formatHostAndPort(first.host, first.port) });
+    }
+    const isr = "kafka_server_replicamanager_isr";
+    page.counter(`${isr}shrinks_total`, "Times that an in-sync set lost replicas").add(this.#isrShrinks);
+    page.counter(`${isr}expands_total`, "Times that an in-sync set gained replicas").add(this.#isrExpands);
+  }
+
+  #addState(page: Exposition): void {
+    const { connectionCount, heldBytes, requestMeter, store, waitingCount } = this.#broker;
+    page.gauge("millrace_connections", "Connections of clients").add(connectionCount);
+    page.gauge("millrace_connections_waiting", "Clients that wait for a place").add(waitingCount);
+    page.gauge("millrace_request_bytes", "Bytes of requests under way").add(heldBytes);
+    page.counter("millrace_cold_reads_total", "Times that a fetch needed what was not in the page cache")
+      .add(requestMeter?.coldReads ?? 0);
+    const byKind = Map.groupBy(store.problems.list(Infinity).problems, ({ kind }): string => kind);
+    const problems = page.gauge("millrace_problems", "What GET /health tells, by kind");
+    for (const [kind, level] of Object.entries(PROBLEM_LEVELS)) {
+      problems.add(byKind.get(kind)?.length ?? 0, { kind, level });
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import type { Turn } from "../../io/turn.ts";
+import { changedPartitions, isUncleanElection } from "../../cluster/metadata/changed_partitions.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import type { ImageListener } from "../../cluster/store/store.ts";
+import type { Exposition } from "./exposition.ts";
+
+/** One of the controllers of a cluster, or a node that is alone. */
+export interface ControllerSource {
+  readonly image: MetadataImage;
+  /** -1: nobody leads. */
+  readonly leaderId: number;
+  readonly epoch: number;
+  onImage(listener: ImageListener): void;
+}
+
+/** ControllerMetrics: the cluster as one controller sees it. As in Kafka, each controller tells of all. */
+export class ControllerMetrics {
+  readonly #source: ControllerSource;
+  readonly #nodeId: number;
+  #uncleanElections = 0;
+
+  constructor(source: ControllerSource, nodeId: number) {
+    this.#source = source;
+    this.#nodeId = nodeId;
+    source.onImage((image, delta) => {
+      if (source.leaderId !== nodeId) return;
+      for (const each of changedPartitions(image, delta)) {
+        if (isUncleanElection(each)) this.#uncleanElections++;
+      }
+    });
+  }
+
+  async addTo(page: Exposition, turn: Turn): Promise<void> {
+    const { epoch, image, leaderId } = this.#source;
+    let [offline, imbalanced] = [0, 0];
+    for (const { partitions } of image.topics()) {
+      if (turn.isOver) await turn.next();
+      for (const { leader, replicas } of partitions) {
+        if (leader < 0) offline++;
+        if (leader !== replicas[0]) imbalanced++;
+      }
+    }
+    const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length;
+    const add = (name: string, help: string, value: number) =>
+      page.gauge(`kafka_controller_kafkacontroller_${name}`, help).add(value);
+    add("activecontrollercount", "1 if this node decides for the cluster", Number(leaderId === this.#nodeId));
+    add("activebrokercount", "Brokers in service", image.brokers.size - fenced);
+    add("fencedbrokercount", "Brokers that are registered, and not in service", fenced);
+    add("offlinepartitionscount", "Partitions of the cluster without a leader", offline);
+    add("preferredreplicaimbalancecount", "Partitions that their first replica does not lead", imbalanced);
+    add("globaltopiccount", "Topics of the cluster", image.topicCount);
+    add("globalpartitioncount", "Partitions of the cluster", image.partitionCount);
+    add("lastappliedrecordoffset", "How far the metadata log is applied here", image.position.offset);
+    const unclean = "kafka_controller_controllerstats_uncleanleaderelections_total";
+    page.counter(unclean, "Leaders that this controller chose, not in sync").add(this.#uncleanElections);
+    page.gauge("kafka_server_raftmetrics_current_leader", "The active controller; -1: none").add(leaderId);
+    page.gauge("kafka_server_raftmetrics_current_epoch", "Rises with each election of it").add(epoch);
+  }
+}

@@ -1,0 +1,109 @@
+import type { CommittedOffset } from "../coordinators/group/committed_offset.ts";
+import type { Group } from "../coordinators/group/group.ts";
+import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
+import type { OffsetStore } from "../coordinators/group/offset_store.ts";
+import type { Turn } from "../../io/turn.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import type { Allowance } from "./allowance.ts";
+import { encodeLabels } from "./exposition.ts";
+import type { Exposition } from "./exposition.ts";
+import type { PartitionEnds } from "./partition_ends.ts";
+
+/** Clients choose it, up to 32 KB long, and it stands in every line of its group. */
+const GROUP_ID_LENGTH_MAX = 500;
+
+/** Offsets that are added before the clock is looked at. */
+const OFFSETS_A_LOOK = 16;
+
+export interface GroupAllowances {
+  readonly groups: Allowance;
+  /** Pairs of a group and a topic. */
+  readonly subscriptions: Allowance;
+  readonly offsets: Allowance;
+}
+
+/** The offsets of a group in one topic, as far as they are added. */
+interface Subscription {
+  readonly topic: string;
+  readonly labels: Uint8Array;
+  readonly left: Iterator<[partition: number, CommittedOffset], unknown>;
+  offsetSum: number;
+  /** NaN where an end is not known: no sum is better than one that is too low. */
+  lagSum: number;
+}
+
+function familiesOf(page: Exposition) {
+  const gauge = (name: string, help: string) => page.gauge(`kafka_consumergroup_${name}`, help);
+  return {
+    members: gauge("members", "Number of members"),
+    offset: gauge("current_offset", "Committed offset"),
+    offsetSum: gauge("current_offset_sum", "Committed offsets of a topic together"),
+    lag: gauge("lag", "Records behind the committed offset"),
+    lagSum: gauge("lag_sum", "Records behind the committed offsets of a topic"),
+  };
+}
+
+/** GroupMetrics: what one page says of the groups that this broker coordinates. It waits for no write. */
+export class GroupMetrics {
+  readonly #of: ReturnType<typeof familiesOf>;
+  readonly #store: Store;
+  readonly #allowed: GroupAllowances;
+  readonly #ends: PartitionEnds;
+  readonly #subscriptions: Subscription[] = [];
+
+  constructor(page: Exposition, store: Store, allowed: GroupAllowances, ends: PartitionEnds) {
+    this.#of = familiesOf(page);
+    this.#store = store;
+    this.#allowed = allowed;
+    this.#ends = ends;
+  }
+
+  async addAll(coordinator: GroupCoordinator, turn: Turn): Promise<void> {
+    for (const { committed, group } of coordinator.loadedGroups()) {
+      if (turn.isOver) await turn.next();
+      this.#addGroup(group, committed);
+    }
+    await this.#ends.ask();
+    for (const subscription of this.#subscriptions) {
+      do if (turn.isOver) await turn.next();
+      while (this.#addSome(subscription));
+    }
+  }
+
+  #addGroup(group: Group, committed: ReturnType<OffsetStore["ofGroup"]>): void {
+    const { groupId: consumergroup, memberCount } = group;
+    const isTooLong = consumergroup.length > GROUP_ID_LENGTH_MAX;
+    if (isTooLong) this.#allowed.groups.leftOut++;
+    if (isTooLong || !this.#allowed.groups.take()) return;
+    this.#of.members.add(memberCount, { consumergroup });
+    for (const [topic, offsets] of committed ?? []) {
+      if (!this.#allowed.subscriptions.take()) continue;
+      const labels = encodeLabels({ consumergroup, topic });
+      this.#subscriptions.push({ topic, labels, left: offsets.entries(), offsetSum: 0, lagSum: 0 });
+      if (this.#store.peers !== null) this.#ends.want(topic, offsets.keys());
+    }
+  }
+
+  /** False: these were its last. */
+  #addSome(subscription: Subscription): boolean {
+    const { labels, left, topic } = subscription;
+    const ends = this.#ends.knownOf(topic);
+    for (let count = 0; count < OFFSETS_A_LOOK; count++) {
+      const next = left.next();
+      if (next.done === true) {
+        this.#of.offsetSum.addLabelled(subscription.offsetSum, labels);
+        if (!Number.isNaN(subscription.lagSum)) this.#of.lagSum.addLabelled(subscription.lagSum, labels);
+        return false;
+      }
+      const [partition, { offset }] = next.value;
+      if (offset < 0) continue;
+      const lag = Math.max(0, (ends[partition] ?? this.#ends.ofReplica(topic, partition) ?? NaN) - offset);
+      subscription.offsetSum += offset;
+      subscription.lagSum += lag;
+      if (!this.#allowed.offsets.take()) continue;
+      this.#of.offset.addOfPartition(offset, partition, labels);
+      if (!Number.isNaN(lag)) this.#of.lag.addOfPartition(lag, partition, labels);
+    }
+    return true;
+  }
+}

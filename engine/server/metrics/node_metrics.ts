@@ -1,0 +1,96 @@
+import type { Broker } from "../kafka/broker.ts";
+import type { ListenerGate } from "../kafka/listener_gate.ts";
+import { BrokerMetrics } from "./broker_metrics.ts";
+import { ControllerMetrics } from "./controller_metrics.ts";
+import type { ControllerSource } from "./controller_metrics.ts";
+import { Exposition } from "./exposition.ts";
+import { addRequests } from "./request_metrics.ts";
+import type { RequestTimes } from "../kafka/request_times.ts";
+import { addDisks } from "./storage_metrics.ts";
+import type { Clock } from "../../io/clock.ts";
+import { Turn } from "../../io/turn.ts";
+import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import { ProcessMetrics } from "./process_metrics.ts";
+
+/** Requests that arrive during a scrape wait so long. */
+const TURN_MS = 1;
+
+export interface MeasuredNode {
+  readonly clock: Clock;
+  readonly nodeId: number;
+  readonly directories: readonly DirectoryPlace[];
+  readonly requests: RequestTimes;
+  /** Null: it does not have this role. */
+  readonly broker: Broker | null;
+  readonly controller: ControllerSource | null;
+  readonly gates: readonly ListenerGate[];
+}
+
+/** NodeMetrics: what `GET /metrics` answers. Made at the first scrape, and kept as long as the process. */
+export class NodeMetrics {
+  readonly #node: MeasuredNode;
+  readonly #process: ProcessMetrics;
+  readonly #broker: BrokerMetrics | null;
+  readonly #controller: ControllerMetrics | null;
+  #page: Promise<readonly Uint8Array[]> | null = null;
+
+  constructor(node: MeasuredNode) {
+    this.#node = node;
+    this.#process = new ProcessMetrics(node.clock);
+    this.#broker = node.broker && new BrokerMetrics(node.broker);
+    this.#controller = node.controller && new ControllerMetrics(node.controller, node.nodeId);
+  }
+
+  /** `quorum`: of a broker that is one of its cluster's controllers, too. */
+  static ofBroker(broker: Broker, quorum: ControllerSource | null, ofQuorum?: Broker["gates"]): NodeMetrics {
+    const { clock, store } = broker;
+    const { directories, nodeId } = store;
+    const requests = broker.measureRequests();
+    const controller = store.peers === null ? ownController(store) : quorum;
+    const gates = [...new Map([...broker.gates, ...ofQuorum ?? []]).values()];
+    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates });
+  }
+
+  /** Whoever asks while a page is put together gets the same one: a flood costs no more. */
+  page(): Promise<readonly Uint8Array[]> {
+    this.#page ??= this.#putTogether().finally(() => {
+      this.#page = null;
+    });
+    return this.#page;
+  }
+
+  async #putTogether(): Promise<readonly Uint8Array[]> {
+    const { clock, directories, requests } = this.#node;
+    const turn = new Turn(clock, TURN_MS);
+    const page = new Exposition();
+    this.#process.addTo(page);
+    addRequests(page, requests, clock.monotonicMs());
+    addDisks(page, directories, clock.monotonicMs());
+    addCertificates(page, this.#node.gates);
+    await this.#controller?.addTo(page, turn);
+    await this.#broker?.addTo(page, turn);
+    return page.pieces();
+  }
+}
+
+function addCertificates(page: Exposition, gates: readonly ListenerGate[]): void {
+  const help = "When the certificate of a TLS listener expires, in seconds since 1970";
+  const gauge = page.gauge("millrace_certificate_expiry_timestamp_seconds", help);
+  for (const { listener, tls } of gates) {
+    const expiry = tls?.identity.expiry ?? null;
+    if (expiry !== null) gauge.add(expiry.expiresAtMs / 1000, { listener, subject: expiry.subject });
+  }
+}
+
+/** A node that is alone decides for itself. */
+function ownController(store: Store): ControllerSource {
+  return {
+    get image() {
+      return store.image;
+    },
+    leaderId: store.nodeId,
+    epoch: store.image.position.epoch,
+    onImage: (listener) => void store.onImage(listener),
+  };
+}

@@ -1,0 +1,77 @@
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
+
+/** A broker that hangs must not take the metrics of the others with it. */
+const ANSWER_MS_MAX = 2_000;
+
+const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsResponse };
+const LATEST = -1;
+
+type Topics = Map<string, Set<number>>;
+
+/**
+ * PartitionEnds: where partitions end for consumers, for one page. The coordinator of a group need not have
+ * the partitions that the group reads: then their leaders are asked, each once.
+ */
+export class PartitionEnds {
+  readonly #store: Store;
+  readonly #wantedByLeader = new Map<number, Topics>();
+  readonly #known = new Map<string, (number | undefined)[]>();
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** By partition, to read and to fill in. To go to a log a second time costs more than its lines. */
+  knownOf(topic: string): (number | undefined)[] {
+    let ends = this.#known.get(topic);
+    if (ends === undefined) this.#known.set(topic, ends = []);
+    return ends;
+  }
+
+  /** Before `ask`. */
+  want(topic: string, indexes: Iterable<number>): void {
+    const { image, nodeId } = this.#store;
+    const partitions = image.topic(topic)?.partitions;
+    for (const index of indexes) {
+      const state = partitions?.[index];
+      if (state === undefined || state.leader < 0 || state.isr.includes(nodeId)) continue;
+      const topics: Topics = this.#wantedByLeader.get(state.leader) ?? new Map<string, Set<number>>();
+      topics.set(topic, (topics.get(topic) ?? new Set<number>()).add(index));
+      this.#wantedByLeader.set(state.leader, topics);
+    }
+  }
+
+  async ask(): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const cancel = this.#store.clock.after(ANSWER_MS_MAX, late.resolve);
+    const asked = Array.from(this.#wantedByLeader, ([leader, topics]) => this.#askLeader(leader, topics));
+    await Promise.race([Promise.all(asked), late.promise]).finally(cancel);
+  }
+
+  /** Undefined: no replica here is in sync. */
+  ofReplica(topic: string, index: number): number | undefined {
+    const { image, nodeId, partitions, peers } = this.#store;
+    const isInSync = peers === null || image.topic(topic)?.partitions[index]?.isr.includes(nodeId) === true;
+    return isInSync ? partitions.find(topic, index)?.highWatermark : undefined;
+  }
+
+  async #askLeader(leader: number, wanted: Topics): Promise<void> {
+    const topics = Array.from(wanted, ([name, indexes]) =>
+      ({ name, partitions: Array.from(indexes, (index) => ({ partitionIndex: index, timestamp: LATEST })) }));
+    try {
+      const request = { replicaId: -1, isolationLevel: 0, topics };
+      const answer = await this.#store.peers!.call(leader, LIST_OFFSETS, request);
+      for (const { name, partitions } of answer.topics) {
+        const ends = this.knownOf(name);
+        for (const { errorCode, offset, partitionIndex } of partitions) {
+          if (errorCode === ErrorCode.NONE) ends[partitionIndex] = offset;
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error;
+    }
+  }
+}

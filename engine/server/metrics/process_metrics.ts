@@ -1,0 +1,54 @@
+import { readdirSync, statSync } from "node:fs";
+import { Durations } from "../../core/base/durations.ts";
+import type { Exposition } from "./exposition.ts";
+import type { Clock } from "../../io/clock.ts";
+import { processDescriptorLimit } from "../../io/system/disk_descriptors.ts";
+import { releaseVersion } from "../../io/system/version.ts";
+
+/** Whatever holds the loop for longer is seen for sure; shorter holds are seen by chance. */
+const LOOP_LOOK_MS = 50;
+
+const DESCRIPTORS = "/proc/self/fd";
+
+/** ProcessMetrics: this process, by the names that all programs use, and how late its timers come. */
+export class ProcessMetrics {
+  readonly #clock: Clock;
+  readonly #loopDelays = new Durations();
+  readonly #version = releaseVersion();
+  readonly #descriptorsMax = processDescriptorLimit();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#watchLoop();
+  }
+
+  addTo(page: Exposition): void {
+    const { system, user } = process.cpuUsage();
+    page.gauge("millrace_build_info", "What runs").add(1, { version: this.#version, bun: Bun.version });
+    page.counter("process_cpu_seconds_total", "Processor time").add((user + system) / 1e6);
+    page.gauge("process_resident_memory_bytes", "Memory in use").add(process.memoryUsage.rss());
+    page.gauge("process_start_time_seconds", "Start, since 1970").add(performance.timeOrigin / 1000);
+    page.gauge("process_open_fds", "Open files and sockets").add(openDescriptors());
+    page.gauge("process_max_fds", "Limit on open files and sockets").add(this.#descriptorsMax);
+    page.family("millrace_event_loop_delay_seconds", "summary", "How long new work waits for the loop")
+      .addSeconds(this.#loopDelays, this.#clock.monotonicMs());
+  }
+
+  #watchLoop(): void {
+    const dueMs = this.#clock.monotonicMs() + LOOP_LOOK_MS;
+    this.#clock.after(LOOP_LOOK_MS, () => {
+      const nowMs = this.#clock.monotonicMs();
+      this.#loopDelays.add(Math.max(0, nowMs - dueMs), nowMs);
+      this.#watchLoop();
+    });
+  }
+}
+
+function openDescriptors(): number {
+  try {
+    // From Linux 6.2 on the size is their number, and thousands need not be listed.
+    return statSync(DESCRIPTORS).size || readdirSync(DESCRIPTORS).length;
+  } catch {
+    return NaN; // not Linux, or none is left to look with
+  }
+}

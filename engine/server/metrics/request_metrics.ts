@@ -1,0 +1,45 @@
+import type { Connection } from "../net/connection.ts";
+import type { Exposition } from "./exposition.ts";
+import type { RequestTimes } from "../kafka/request_times.ts";
+
+/** As the JMX exporter spells them. In a summary Prometheus would make "0.5" of the first. */
+const QUANTILES = ["0.50", "0.75", "0.95", "0.98", "0.99", "0.999"];
+
+export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number): void {
+  const start = "kafka_network_requestmetrics";
+  const total = page.counter(`${start}_requests_total`, "Requests answered");
+  const quantiles = page.family(`${start}_totaltimems`, "untyped", "Time until the answer, in ms");
+  const count = page.family(`${start}_totaltimems_count`, "untyped", "Requests answered");
+  const sum = page.family(`${start}_totaltimems_sum`, "untyped", "Their times together, in ms");
+  for (const { answered, name: request, times } of meter.kinds()) {
+    total.add(answered, { request });
+    count.add(answered, { request });
+    sum.add(times.sumMs, { request });
+    for (const quantile of QUANTILES) {
+      const tookMs = times.quantileMs(Number(quantile), nowMs);
+      if (!Number.isNaN(tookMs)) quantiles.add(tookMs, { request, quantile });
+    }
+  }
+}
+
+/** Kafka has queues for a whole broker. Here requests and answers wait at their connections. */
+export function addQueues(page: Exposition, connections: Iterable<Connection>): void {
+  let [requests, responses] = [0, 0];
+  const parked = new Map([["Produce", 0], ["Fetch", 0]]);
+  for (const { calls, hasWaitingRequest, isSending } of connections) {
+    if (hasWaitingRequest) requests++;
+    if (isSending) responses++;
+    for (const { api: { name }, reply } of calls) {
+      if (reply !== null) responses++;
+      else if (parked.has(name)) parked.set(name, parked.get(name)! + 1);
+    }
+  }
+  const channel = "kafka_network_requestchannel";
+  page.gauge(`${channel}_requestqueuesize`, "Connections whose next request waits").add(requests);
+  page.gauge(`${channel}_responsequeuesize`, "Answers that have not left yet").add(responses);
+  const purgatory = page.gauge(
+    "kafka_server_delayedoperationpurgatory_purgatorysize",
+    "Requests that wait for records, replicas or the disk",
+  );
+  for (const [delayedOperation, count] of parked) purgatory.add(count, { delayedOperation });
+}

@@ -1,0 +1,59 @@
+import type { DirectoryFigures } from "../../storage/directory/log_directory.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
+import type { Exposition } from "./exposition.ts";
+
+/** Each is a time series of its own. */
+const DAMAGED_RANGES_MAX = 100;
+
+export function addDisks(page: Exposition, places: readonly DirectoryPlace[], nowMs: number): void {
+  const failed = places.filter(({ disk }) => disk.fault !== null).length;
+  page.gauge("millrace_disk_failed", "1 if a write or sync has failed").add(Math.min(failed, 1));
+  page.gauge("kafka_log_logmanager_offlinelogdirectorycount", "Data directories that failed").add(failed);
+  const syncs = page.family("millrace_sync_seconds", "summary", "Time that the sync of a file takes");
+  const free = page.gauge("millrace_disk_free_bytes", "Room on the file system of a data directory");
+  for (const { dir, disk } of places) {
+    if (disk.syncTimes !== undefined) syncs.addSeconds(disk.syncTimes, nowMs, { dir });
+    try {
+      free.add(disk.freeBytes(dir), { dir });
+    } catch (error) {
+      if (!(error instanceof DiskFault)) throw error; // the rest of the page matters most just then
+    }
+  }
+}
+
+export function addUpkeep(page: Exposition, directories: readonly DirectoryFigures[]): void {
+  const blocks = page.counter("millrace_journal_syncs_total", "Syncs of the journal");
+  const entries = page.counter("millrace_journal_entries_total", "Syncs of logs that they stood for");
+  const bytes = page.counter("millrace_journal_written_bytes_total", "Bytes written to the journal");
+  const backlog = page.gauge("millrace_compaction_backlog_bytes", "Bytes that are due for compaction");
+  const cleanings = page.counter("millrace_compactions_total", "Compactions of a log that ended well");
+  for (const { cleaner, dir, journal } of directories) {
+    blocks.add(journal?.blocks ?? 0, { dir });
+    entries.add(journal?.entries ?? 0, { dir });
+    bytes.add(journal?.bytes ?? 0, { dir });
+    backlog.add(cleaner.backlogBytes, { dir });
+    cleanings.add(cleaner.cleanings, { dir });
+  }
+  addDiskHealth(page, directories);
+}
+
+function addDiskHealth(page: Exposition, directories: readonly DirectoryFigures[]): void {
+  const stalled = page.gauge("millrace_disk_stalled", "1 while an fsync does not return");
+  const read = page.counter("millrace_scrub_read_bytes_total", "Bytes that the scrub has verified");
+  const completed = page.gauge("millrace_scrub_completed_timestamp_seconds", "When the last pass ended");
+  const repairs = page.counter("millrace_repairs_total", "Repairs of damage from other replicas");
+  const ranges = page.gauge("millrace_damaged_ranges", "Damaged ranges that are not repaired");
+  const bytes = page.gauge("millrace_damaged_range_bytes", "Size of a damaged range, by its offsets");
+  for (const { dir, isStalled, scrub } of directories) {
+    stalled.add(Number(isStalled), { dir });
+    read.add(scrub.readBytes, { dir });
+    completed.add(Math.floor(scrub.completedMs / 1000), { dir });
+    repairs.add(scrub.repairs, { dir });
+    ranges.add(scrub.damage.length, { dir });
+    for (const { partition, range, topic } of scrub.damage.slice(0, DAMAGED_RANGES_MAX)) {
+      const labels = { topic, partition, first_offset: range.from, last_offset: range.to - 1 };
+      bytes.add(range.endPosition - range.position, labels);
+    }
+  }
+}

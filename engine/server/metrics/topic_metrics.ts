@@ -1,0 +1,174 @@
+import type { Turn } from "../../io/turn.ts";
+import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+import type { Traffic } from "../../storage/partition/traffic.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import type { Allowance } from "./allowance.ts";
+import { encodeLabels } from "./exposition.ts";
+import type { Exposition } from "./exposition.ts";
+import type { PartitionEnds } from "./partition_ends.ts";
+
+/** Partitions that are added before the clock is looked at. */
+const PARTITIONS_A_LOOK = 16;
+
+const TRAFFIC = "kafka_server_brokertopicmetrics";
+
+export interface TopicAllowances {
+  readonly topics: Allowance;
+  readonly partitions: Allowance;
+}
+
+/** The names of kafka_exporter, and those that the JMX exporter gives to Kafka's own. */
+function familiesOf(page: Exposition) {
+  const partition = (name: string, help: string) => page.gauge(`kafka_topic_partition_${name}`, help);
+  const traffic = (name: string, help: string) => page.counter(`${TRAFFIC}_${name}_total`, help);
+  return {
+    partitions: page.gauge("kafka_topic_partitions", "Number of partitions"),
+    currentOffset: partition("current_offset", "End of the partition for consumers"),
+    oldestOffset: partition("oldest_offset", "Oldest offset of the partition"),
+    inSyncReplicas: partition("in_sync_replica", "Number of replicas in sync"),
+    leader: partition("leader", "Node that leads the partition"),
+    isPreferred: partition("leader_is_preferred", "1 if the preferred one leads"),
+    replicas: partition("replicas", "Number of replicas"),
+    underReplicated: partition("under_replicated_partition", "1 if one is not in sync"),
+    sizeBytes: page.gauge("kafka_log_log_size", "Bytes of the partition on this broker"),
+    messagesIn: traffic("messagesin", "Records appended as the leader"),
+    bytesIn: traffic("bytesin", "Bytes appended as the leader"),
+    bytesOut: traffic("bytesout", "Bytes sent to consumers"),
+    produces: traffic("totalproducerequests", "Batches appended or refused"),
+    fetches: traffic("totalfetchrequests", "Partitions in answers to consumers"),
+    failedProduces: traffic("failedproducerequests", "Batches refused"),
+    failedFetches: traffic("failedfetchrequests", "Partitions with an error in answers to consumers"),
+    replicationIn: traffic("replicationbytesin", "Bytes copied from leaders"),
+    replicationOut: traffic("replicationbytesout", "Bytes sent to followers"),
+  };
+}
+
+/**
+ * TopicMetrics: what one page says of topics. The pages of all brokers together have each series of
+ * kafka_exporter once: a partition is told by its leader, a topic with its first partition.
+ */
+export class TopicMetrics {
+  readonly #page: Exposition;
+  readonly #store: Store;
+  readonly #allowed: TopicAllowances;
+  readonly #ends: PartitionEnds;
+  readonly #of: ReturnType<typeof familiesOf>;
+  /** It tells of partitions without a leader. */
+  readonly #firstBroker: number;
+  readonly #counts = { held: 0, led: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 };
+
+  constructor(page: Exposition, store: Store, allowed: TopicAllowances, ends: PartitionEnds) {
+    this.#ends = ends;
+    this.#page = page;
+    this.#store = store;
+    this.#allowed = allowed;
+    this.#of = familiesOf(page);
+    const serving = [...store.image.brokers.values()].filter(({ fenced }) => !fenced);
+    this.#firstBroker = Math.min(...serving.map(({ id }) => id));
+  }
+
+  async addAll(turn: Turn): Promise<void> {
+    for (const topic of this.#store.image.topics()) {
+      const labels = encodeLabels({ topic: topic.name });
+      this.#addTopic(topic, labels);
+      for (let next = 0; next < topic.partitions.length; next = this.#addSome(topic, next, labels)) {
+        if (turn.isOver) await turn.next();
+      }
+    }
+    this.#addTotals();
+  }
+
+  #tellsOf({ leader }: PartitionImage): boolean {
+    return (leader < 0 ? this.#firstBroker : leader) === this.#store.nodeId;
+  }
+
+  #addTopic({ id, partitions }: TopicImage, labels: Uint8Array): void {
+    const isTold = partitions.length > 0 && this.#tellsOf(partitions[0]!);
+    const traffic = this.#store.partitions.traffic.find(id);
+    if ((!isTold && traffic === undefined) || !this.#allowed.topics.take()) return;
+    if (isTold) this.#of.partitions.addLabelled(partitions.length, labels);
+    if (traffic !== undefined) this.#addTraffic(traffic, labels);
+  }
+
+  #addTraffic(traffic: Traffic, labels: Uint8Array): void {
+    const of = this.#of;
+    of.messagesIn.addLabelled(traffic.messagesIn, labels);
+    of.bytesIn.addLabelled(traffic.bytesIn, labels);
+    of.bytesOut.addLabelled(traffic.bytesOut, labels);
+    of.produces.addLabelled(traffic.batchesIn + traffic.failedProduces, labels);
+    of.fetches.addLabelled(traffic.fetches, labels);
+    of.failedProduces.addLabelled(traffic.failedProduces, labels);
+    of.failedFetches.addLabelled(traffic.failedFetches, labels);
+  }
+
+  /** Returns the partition to go on with. */
+  #addSome(topic: TopicImage, from: number, ofTopic: Uint8Array): number {
+    const { nodeId, partitions } = this.#store;
+    const end = Math.min(from + PARTITIONS_A_LOOK, topic.partitions.length);
+    const config = partitions.openedAt(topic.name, from)?.log.config ?? this.#store.logConfigOf(topic);
+    const ends = this.#ends.knownOf(topic.name);
+    for (let index = from; index < end; index++) {
+      const image = topic.partitions[index]!;
+      if (image.replicas.includes(nodeId)) this.#count(image, config.minInsyncReplicas);
+      else if (!this.#tellsOf(image)) continue;
+      if (!this.#allowed.partitions.take()) continue;
+      const opened = partitions.openedAt(topic.name, index);
+      const partition = opened ?? partitions.findById(topic.id, index);
+      this.#addPartition(image, partition, index, ofTopic);
+      if (image.leader === nodeId) ends[index] = partition?.highWatermark;
+      if (opened === undefined) return index + 1; // to open a log takes its time
+    }
+    return end;
+  }
+
+  #count(image: PartitionImage, minInsyncReplicas: number): void {
+    const { addingReplicas, isr, leader, removingReplicas, replicas } = image;
+    const counts = this.#counts;
+    counts.held++;
+    if (leader !== this.#store.nodeId) return;
+    counts.led++;
+    const minIsr = Math.min(minInsyncReplicas, replicas.length);
+    // Replicas that are being added are not missed yet.
+    if (isr.length < replicas.length - addingReplicas.length) counts.underReplicated++;
+    if (isr.length < minIsr) counts.underMinIsr++;
+    if (isr.length === minIsr) counts.atMinIsr++;
+    if (addingReplicas.length + removingReplicas.length > 0) counts.reassigning++;
+  }
+
+  #addPartition(
+    image: PartitionImage,
+    partition: Partition | undefined,
+    index: number,
+    labels: Uint8Array,
+  ): void {
+    const of = this.#of;
+    const { isr, leader, replicas } = image;
+    if (partition !== undefined) of.sizeBytes.addOfPartition(partition.log.sizeBytes, index, labels);
+    if (!this.#tellsOf(image)) return;
+    of.inSyncReplicas.addOfPartition(isr.length, index, labels);
+    of.leader.addOfPartition(leader, index, labels);
+    of.isPreferred.addOfPartition(Number(leader === replicas[0]), index, labels);
+    of.replicas.addOfPartition(replicas.length, index, labels);
+    of.underReplicated.addOfPartition(Number(isr.length < replicas.length), index, labels);
+    if (partition === undefined || leader < 0) return;
+    of.currentOffset.addOfPartition(partition.highWatermark, index, labels);
+    of.oldestOffset.addOfPartition(partition.log.logStartOffset, index, labels);
+  }
+
+  #addTotals(): void {
+    const total = this.#store.partitions.traffic.total();
+    this.#addTraffic(total, encodeLabels({}));
+    this.#of.replicationIn.add(total.replicationBytesIn);
+    this.#of.replicationOut.add(total.replicationBytesOut);
+    const { atMinIsr, held, led, reassigning, underMinIsr, underReplicated } = this.#counts;
+    const add = (name: string, help: string, value: number) =>
+      this.#page.gauge(`kafka_server_replicamanager_${name}`, help).add(value);
+    add("partitioncount", "Partitions on this broker", held);
+    add("leadercount", "Partitions that this broker leads", led);
+    add("underreplicatedpartitions", "Led here, with replicas not in sync", underReplicated);
+    add("underminisrpartitioncount", "Led here, and refuse acks=all", underMinIsr);
+    add("atminisrpartitioncount", "Led here, with no replica in sync to spare", atMinIsr);
+    add("reassigningpartitions", "Led here, with replicas that move", reassigning);
+  }
+}

@@ -1,0 +1,527 @@
+import { assert } from "../../core/base/assert.ts";
+import { readInt16 } from "../../core/base/int64.ts";
+import { FILE_CLOSED } from "../../io/disk.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { Socket, SocketHandler } from "../../io/net.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import { ANONYMOUS } from "../../core/model/principal.ts";
+import type { Principal } from "../../core/model/principal.ts";
+import type { Frame } from "../../core/wire/frame_splitter.ts";
+import { FrameSplitter } from "../../core/wire/frame_splitter.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
+import { Writer } from "../../core/wire/writer.ts";
+import type { Rights } from "../security/authorizer.ts";
+import type { Call, Caller, Endpoint, Login, Services } from "../kafka/call.ts";
+import { FileHole, NO_ANSWER, describeError } from "../kafka/call.ts";
+import {
+  CONNECTION_ANSWER_BYTES_MAX,
+  CONNECTION_REQUEST_BYTES_MAX,
+  FLUSH_BYTES_MAX,
+  LINGER_MS_MAX,
+  PARKED_MS_MIN,
+  RECEIVE_BYTES_PER_SECOND_MIN,
+  RECEIVE_GRACE_MS,
+  REQUESTS_IN_FLIGHT_MAX,
+  REQUESTS_PER_CLOCK_CHECK,
+  STALL_MS_MIN,
+  TURN_MS_MAX,
+  UNPAUSED_BYTES_MAX,
+} from "./broker_limits.ts";
+import { Sender } from "./sender.ts";
+
+/** What the connections of a broker share. */
+export interface ConnectionHost {
+  readonly services: Services;
+  /** Answers are encoded here and copied only when the socket does not take them. */
+  readonly writer: Writer;
+  readonly frameBytesMax: number;
+  /** The time of the last sweep: coarse, for deadlines. */
+  readonly sweptAt: MonotonicMs;
+  /** Whether later requests may be taken up while one of this key is unanswered. */
+  isPipelined(apiKey: number): boolean;
+  /** Reads the header and runs the handler. Null: the call has no answer slot because it was refused. */
+  dispatch(connection: Caller, frame: Frame): Call | null;
+  /** Request bytes held, by all connections together: grows and shrinks by `delta`. */
+  holdBytes(delta: number): void;
+  /** Too many bytes are held: nobody reads on. `resume` is called when that is over. */
+  readonly isOverBudget: boolean;
+  waitForBudget(connection: Connection): void;
+  closed(connection: Connection): void;
+  /** A connection ends because of the bytes that it sent. */
+  refused(peer: string, error: WireError): void;
+}
+
+/**
+ * Connection: one socket of one client.
+ *
+ *   bytes in -> splitter -> calls (in order of arrival) -> answers in the same order -> sender
+ *
+ *   calls   | answered | pending | answered | ...     only the answered ones at the front leave
+ *           first
+ *
+ * Invariants:
+ *  C1  answers leave in the order of the requests
+ *  C2  produce, fetch and markers are taken up while earlier requests are unanswered; any other request waits
+ *      for all before it and holds up what follows, so at most one large answer exists per connection
+ *  C3  while answers wait for a slow reader, no request is taken up: memory stays bounded
+ *  C4  the bytes of a request count until it is answered, those of an unfinished frame until it is whole
+ *  C5  only pipelined requests are taken to be done with their bytes when they are answered
+ *
+ * Owner: the Broker. Concurrency: handlers may answer at any time; what is answered within one turn
+ * leaves in one write. Errors: bad bytes, deadlines and broken answers end the connection, nothing else.
+ */
+export class Connection implements SocketHandler, Caller {
+  readonly #host: ConnectionHost;
+  readonly #socket: Socket;
+  readonly #splitter: FrameSplitter;
+  readonly #sender: Sender;
+  readonly endpoint: Endpoint;
+  readonly openedAt: MonotonicMs;
+  /** Set once by whoever authenticates, before any request is handled that depends on it. */
+  principal: Principal = ANONYMOUS;
+  login: Login | null = null;
+  produceHold: Promise<void> | null = null;
+  rights: Rights | null = null;
+  onceClosed: (() => void) | null = null;
+
+  #calls: Call[] = [];
+  #first = 0;
+  /** A frame that has to wait for its turn (C2), and chunks that came before reading stopped. */
+  #held: Frame | null = null;
+  #chunks: Uint8Array[] = [];
+  #heldBytes = 0;
+  /** Of the whole stream: how much has come, and how much of it was taken up. */
+  #receivedBytes = 0;
+  #takenUpBytes = 0;
+  /** The last call taken up is not a pipelined one (C2). */
+  #isBarrier = false;
+  #isPaused = false;
+  /** The splitter may have whole frames left. */
+  #hasFrames = false;
+  #isRunning = false;
+  #runPlanned = false;
+  #turnPlanned = false;
+  /** Until then no request is taken up: the client is over a quota. */
+  #mutedUntil = 0;
+  #cancelMute: Cancel | null = null;
+  /** Of the last request. */
+  #clientId: string | null = null;
+  #peerEnded = false;
+  #isEnding = false;
+  #isClosed = false;
+
+  #activeAt: MonotonicMs;
+  #endedAt: MonotonicMs | null = null;
+  /** When the request began that has not arrived whole, as sweeps see it: `#framesSeen` before it. */
+  #frameBeganAt: MonotonicMs;
+  #frames = 0;
+  #framesSeen = 0;
+  #sentBytesSeen = 0;
+  #sentAt: MonotonicMs;
+
+  constructor(host: ConnectionHost, socket: Socket, endpoint: Endpoint) {
+    this.#host = host;
+    this.#socket = socket;
+    this.endpoint = endpoint;
+    this.openedAt = host.services.clock.monotonicMs();
+    this.#splitter = new FrameSplitter(host.frameBytesMax);
+    this.#sender = new Sender(socket, {
+      onIdle: () => this.#run(),
+      onBroken: (error) => this.#broken(error),
+      onCold: () => host.services.requestMeter?.readCold(),
+    });
+    this.#activeAt = host.sweptAt;
+    this.#frameBeganAt = host.sweptAt;
+    this.#sentAt = host.sweptAt;
+  }
+
+  /** Of requests from the next one on. */
+  set frameBytesMax(bytes: number) {
+    this.#splitter.lengthMax = bytes;
+  }
+
+  get remoteAddress(): string {
+    return this.#socket.remoteAddress;
+  }
+
+  /** When anything last happened here, as sweeps see it. */
+  get activeAt(): MonotonicMs {
+    return this.#activeAt;
+  }
+
+  /** Those that `inFlight` counts. */
+  get calls(): readonly Call[] {
+    return this.#calls.slice(this.#first);
+  }
+
+  /** One has arrived whole, and is not taken up yet. */
+  get hasWaitingRequest(): boolean {
+    return this.#held !== null;
+  }
+
+  get isSending(): boolean {
+    return !this.#sender.isIdle;
+  }
+
+  /** Requests taken up and not yet answered. */
+  get inFlight(): number {
+    return this.#calls.length - this.#first;
+  }
+
+  /** Bytes of a frame that has not arrived whole. */
+  get partialBytes(): number {
+    return this.#splitter.heldBytes;
+  }
+
+  /** Bytes of requests that may never end: of a frame that has not arrived whole, and of parked ones. */
+  stuckBytes(now: MonotonicMs): number {
+    let bytes = this.partialBytes;
+    for (const { header, reply, takenUpAt } of this.#calls.slice(this.#first)) {
+      if (reply === null && now - takenUpAt > PARKED_MS_MIN) bytes += header.frameBytes;
+    }
+    return bytes;
+  }
+
+  /** Bytes of answers in memory that nobody has read for a while; file ranges take none. */
+  unreadBytes(now: MonotonicMs): number {
+    return now - this.#sentAt > STALL_MS_MIN ? this.#sender.queuedBytes : 0;
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#isClosed || this.#isEnding) return;
+    this.#activeAt = this.#host.sweptAt;
+    this.#receivedBytes += bytes.length;
+    this.#heldBytes += bytes.length;
+    this.#host.holdBytes(bytes.length);
+    this.#chunks.push(bytes);
+    this.#hasFrames = true;
+    this.#run();
+  }
+
+  get isReceiving(): boolean {
+    const isWaiting = this.#hasFrames || this.#held !== null || this.#isPaused;
+    return !isWaiting && !this.#isClosed && !this.#isEnding;
+  }
+
+  get missingBytes(): number {
+    return this.#splitter.missingBytes;
+  }
+
+  get neededBytes(): number {
+    const from = this.inFlight > 0 ? this.#calls[this.#first]!.streamAt : this.#takenUpBytes;
+    return this.#receivedBytes - from;
+  }
+
+  onWritable(): void {
+    this.#sender.onWritable();
+  }
+
+  onEnd(): void {
+    this.#peerEnded = true;
+    this.#hurry();
+    this.#run();
+  }
+
+  onClose(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#cancelMute?.();
+    this.#sender.drop();
+    this.#host.holdBytes(-this.#heldBytes);
+    this.#heldBytes = 0;
+    const waiting = this.#calls.slice(this.#first);
+    this.#calls = [];
+    this.#first = 0;
+    this.#dropRequests();
+    for (const call of waiting) call.onAbandoned?.();
+    this.onceClosed?.();
+    this.onceClosed = null;
+    this.#host.closed(this);
+  }
+
+  answered(call: Call): void {
+    if (this.#isClosed) return;
+    const { frameBytes, pieces } = call.header;
+    this.#release(frameBytes);
+    if (call.isDoneWithBytes) for (const piece of pieces) this.#socket.giveBack(piece);
+    else this.#socket.keepReceived?.();
+    if (this.#isRunning || this.#runPlanned || this.#calls[this.#first] !== call) return;
+    this.#runPlanned = true;
+    queueMicrotask(this.#runNow);
+  }
+
+  readonly #runNow = (): void => {
+    this.#runPlanned = false;
+    this.#run();
+  };
+
+  mute(delayMs: number): void {
+    const { clock } = this.#host.services;
+    const until = clock.monotonicMs() + delayMs;
+    if (until <= this.#mutedUntil || this.#isClosed) return;
+    this.#mutedUntil = until;
+    this.#cancelMute?.();
+    this.#cancelMute = clock.after(delayMs, () => {
+      this.#cancelMute = null;
+      this.#mutedUntil = 0;
+      this.#run();
+    });
+  }
+
+  abort(reason: string): void {
+    if (this.#isClosed) return;
+    this.#host.services.logger.debug(`closing a connection: ${reason}`, { peer: this.remoteAddress });
+    this.close();
+  }
+
+  /** Takes up no further request, answers what is in flight, then ends. */
+  end(): void {
+    if (this.#isEnding || this.#isClosed) return;
+    this.#isEnding = true;
+    this.#dropRequests();
+    this.#hurry();
+    this.#run();
+  }
+
+  close(): void {
+    this.#socket.close();
+    this.onClose();
+  }
+
+  /** The budget has room again. */
+  resume(): void {
+    this.#run();
+  }
+
+  /**
+   * Ends what missed a deadline. `idleMsMax` below 0: idle connections stay. Whoever stopped in the middle
+   * of a request or of an answer is idle as well, and has as long: a process may be halted, a machine asleep.
+   */
+  sweep(now: MonotonicMs, idleMsMax: number): void {
+    if (this.#endedAt !== null) {
+      if (now - this.#endedAt > LINGER_MS_MAX) this.close();
+      return;
+    }
+    const { isBlocked, isIdle, sentBytes } = this.#sender;
+    const hasSent = sentBytes !== this.#sentBytesSeen;
+    const hasTakenUp = this.#frames !== this.#framesSeen;
+    this.#sentBytesSeen = sentBytes;
+    this.#framesSeen = this.#frames;
+    if (hasSent || !isBlocked) this.#sentAt = now;
+    if (this.#mutedUntil > 0) this.#activeAt = now;
+    // A request may wait for days; but a paused socket does not tell that its peer has gone.
+    const isServed = this.inFlight > 0 && (hasTakenUp || !this.#isPaused);
+    if (isIdle ? isServed : hasSent) this.#activeAt = now;
+    const isWaitedFor = this.#isPaused || this.inFlight > 0;
+    if (this.partialBytes === 0 || hasTakenUp || isWaitedFor) this.#frameBeganAt = now;
+    const frameMs = now - this.#frameBeganAt;
+    if (frameMs > RECEIVE_GRACE_MS && this.partialBytes < (frameMs / 1000) * RECEIVE_BYTES_PER_SECOND_MIN) {
+      this.abort("a request arrives too slowly");
+    } else if (idleMsMax >= 0 && now - this.#activeAt > idleMsMax) {
+      const isHalf = this.partialBytes > 0;
+      this.abort(isBlocked ? "the peer does not read" : isHalf ? "half a request came" : "idle");
+    }
+  }
+
+  /** Takes up requests and sends answers for as long as either makes progress. */
+  #run(): void {
+    if (this.#isRunning || this.#isClosed) return;
+    this.#isRunning = true;
+    const { clock, quotas } = this.#host.services;
+    const beganAt = clock.monotonicMs();
+    try {
+      const turnEndsAt = beganAt + TURN_MS_MAX;
+      do this.#flush();
+      while (!this.#isClosed && this.#takeUp(turnEndsAt) > 0);
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      this.#refuse(error);
+    } finally {
+      this.#isRunning = false;
+    }
+    if (quotas !== null) quotas.worked(this, this.#clientId, clock.monotonicMs() - beganAt);
+    this.#endWhenDone();
+    this.#pauseOrResume();
+  }
+
+  /** Hands requests to their handlers until there are none, or one must wait. Returns how many. */
+  #takeUp(turnEndsAt: number): number {
+    const { clock } = this.#host.services;
+    let taken = 0;
+    while (!this.#isClosed && !this.#isEnding && this.#mayTakeUp()) {
+      this.#held ??= this.#nextFrame();
+      const frame = this.#held;
+      if (frame === null || !this.#isTurnOf(frame)) break;
+      const asksClock = this.#isBarrier || taken % REQUESTS_PER_CLOCK_CHECK === 0;
+      if (asksClock && clock.monotonicMs() > turnEndsAt) {
+        this.#planTurn();
+        break;
+      }
+      this.#held = null;
+      this.#dispatch(frame);
+      taken++;
+    }
+    return taken;
+  }
+
+  #mayTakeUp(): boolean {
+    return this.#mutedUntil === 0 && this.inFlight < REQUESTS_IN_FLIGHT_MAX && !this.#sender.isBlocked &&
+      this.#sender.queuedBytes < CONNECTION_ANSWER_BYTES_MAX;
+  }
+
+  /** C2. */
+  #isTurnOf(frame: Frame): boolean {
+    if (this.inFlight === 0) return true;
+    if (this.#isBarrier || frame.end - frame.start < 2) return false;
+    return this.#host.isPipelined(readInt16(frame.bytes, frame.start));
+  }
+
+  #nextFrame(): Frame | null {
+    for (;;) {
+      const frame = this.#splitter.next();
+      if (frame !== null) {
+        this.#frames++;
+        return frame;
+      }
+      const chunk = this.#chunks.shift();
+      if (chunk === undefined) {
+        this.#hasFrames = false;
+        return null;
+      }
+      this.#splitter.push(chunk);
+    }
+  }
+
+  #dispatch(frame: Frame): void {
+    const call = this.#host.dispatch(this, frame);
+    if (call === null || this.#isClosed) return;
+    this.#clientId = call.clientId;
+    call.streamAt = this.#takenUpBytes;
+    this.#takenUpBytes += call.header.frameBytes;
+    if (call.reply === NO_ANSWER) return;
+    this.#isBarrier = !this.#host.isPipelined(call.api.key);
+    if (this.#isBarrier) this.#socket.keepReceived?.(); // C5
+    this.#calls.push(call);
+  }
+
+  /** Bad bytes: what was asked before is still answered if it is ready, then the connection ends. */
+  #refuse(error: WireError): void {
+    this.#host.refused(this.remoteAddress, error);
+    this.#flush();
+    this.close();
+  }
+
+  /** Parked requests answer with what they have. */
+  #hurry(): void {
+    for (const call of this.#calls.slice(this.#first)) call.onHurry?.();
+  }
+
+  #dropRequests(): void {
+    this.#held = null;
+    this.#chunks = [];
+    this.#hasFrames = false;
+  }
+
+  #planTurn(): void {
+    if (this.#turnPlanned) return;
+    this.#turnPlanned = true;
+    this.#host.services.clock.atEndOfTick(() => {
+      this.#turnPlanned = false;
+      this.resume();
+    });
+  }
+
+  /** Reading stops while requests wait or bytes are over a budget, and goes on when that is over. */
+  #pauseOrResume(): void {
+    if (this.#isClosed) return;
+    const isSoon = this.#sender.isBeside && this.#heldBytes <= UNPAUSED_BYTES_MAX;
+    const waits = (this.#held !== null || this.#hasFrames) && !isSoon;
+    const isFull = this.#heldBytes > CONNECTION_REQUEST_BYTES_MAX && this.inFlight > 0;
+    const isStarved = this.#host.isOverBudget;
+    if (isStarved) this.#host.waitForBudget(this);
+    const pause = waits || isFull || isStarved || this.#mutedUntil > 0;
+    if (pause === this.#isPaused) return;
+    this.#isPaused = pause;
+    if (pause) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #release(bytes: number): void {
+    assert(bytes <= this.#heldBytes, "more bytes released than held", bytes, this.#heldBytes);
+    this.#heldBytes -= bytes;
+    this.#host.holdBytes(-bytes);
+  }
+
+  /** Sends the answers at the front, as far as the socket takes them (C1). */
+  #flush(): void {
+    if (this.#isClosed) return;
+    const { writer } = this.#host;
+    try {
+      while (this.#sender.isIdle && this.#calls[this.#first]?.reply != null) {
+        this.#encodeReady(writer);
+        const whole = this.#handOver(writer);
+        this.#sender.send();
+        if (whole !== null && this.#sender.isIdle) writer.reuse(whole);
+        if (this.#isClosed) return;
+      }
+    } catch (error) {
+      writer.rollBack(0, 0);
+      return this.#broken(error);
+    }
+  }
+
+  #encodeReady(writer: Writer): void {
+    let call = this.#calls[this.#first];
+    while (call !== undefined && call.reply !== null && writer.length < FLUSH_BYTES_MAX) {
+      this.#first++;
+      if (call.reply !== NO_ANSWER) call.writeAnswer(writer);
+      call = this.#calls[this.#first];
+    }
+    if (this.#first === this.#calls.length) {
+      this.#calls.length = 0;
+      this.#first = 0;
+      this.#isBarrier = false;
+    } else if (this.#first >= REQUESTS_IN_FLIGHT_MAX) {
+      this.#calls.splice(0, this.#first);
+      this.#first = 0;
+    }
+  }
+
+  /** Returns the bytes when they are all in one piece. */
+  #handOver(writer: Writer): Uint8Array | null {
+    if (writer.holeCount === 0) {
+      const whole = writer.take();
+      this.#sender.add(whole);
+      return whole;
+    }
+    for (const segment of writer.takeSegments()) {
+      if (segment instanceof Uint8Array) this.#sender.add(segment);
+      else {
+        assert(segment instanceof FileHole, "a hole that nothing fills");
+        for (const range of segment.ranges) this.#sender.addFile(range);
+      }
+    }
+    return null;
+  }
+
+  #endWhenDone(): void {
+    if (this.#endedAt !== null || this.#isClosed || !(this.#isEnding || this.#peerEnded)) return;
+    if (this.inFlight > 0 || !this.#sender.isIdle) return;
+    if (!this.#isEnding && (this.#held !== null || this.#hasFrames)) return;
+    this.#endedAt = this.#host.services.clock.monotonicMs();
+    if (this.#isPaused) this.#socket.resume();
+    this.#isEnding = true;
+    this.#socket.end();
+  }
+
+  #broken(error: unknown): void {
+    if (this.#isClosed) return;
+    const { logger } = this.#host.services;
+    const peer = this.remoteAddress;
+    if (error instanceof DiskFault && error.systemCode === FILE_CLOSED) {
+      logger.debug("connection closed: records on their way to it were deleted", { peer, file: error.path });
+    } else logger.error(`an answer could not be sent: ${describeError(error)}`, { peer });
+    this.close();
+  }
+}

@@ -1,0 +1,67 @@
+import type { Listener, Net } from "../../io/net.ts";
+import { isLoopback } from "../../core/config/listener.ts";
+import { isForOwnHost, serveHttp, textAnswer } from "./http.ts";
+import type { HttpAnswer, HttpBody, HttpRequest } from "./http.ts";
+
+/** A request line and headers are shorter; whoever sends more is no health check. */
+const REQUEST_BYTES_MAX = 8 * 1024;
+
+/**
+ * A check takes a moment, so whoever came before so many others has forgotten to ask, or to close. Without a
+ * bound they would take the descriptors that files and clients need.
+ */
+export const HEALTH_CONNECTIONS_MAX = 16;
+
+/** As Prometheus wants to hear it. */
+const PLAIN_TEXT = "text/plain; version=0.0.4; charset=utf-8";
+
+/** A page in plain text, by its path. */
+export type TextPages = Readonly<Record<string, () => Promise<HttpBody>>>;
+
+export interface Health {
+  readonly ok: boolean;
+  /** Anything that helps to see what is wrong; JSON. */
+  readonly details: Readonly<Record<string, unknown>>;
+}
+
+/**
+ * A tiny HTTP server for health checks: `GET /health` (or `/`) answers 200 or 503 with one JSON object, the
+ * path of a page its text, any other 404. One request a connection; `stop` closes those that have not asked
+ * yet, too. Beyond HEALTH_CONNECTIONS_MAX the oldest connection makes room for a new one. `names` are
+ * host names of this node, for the guard against DNS rebinding. Throws NetError.
+ */
+export function serveHealth(
+  net: Net,
+  host: string,
+  port: number,
+  check: () => Health,
+  pages: TextPages = {},
+  names: readonly string[] = [],
+): Listener {
+  const answer = (request: HttpRequest): HttpAnswer | Promise<HttpAnswer> => {
+    const { method, path } = request;
+    // Scrapers on other machines, and load balancers, use names that this node cannot know.
+    const isChecked = isFromBrowser(request) || (isLoopback(host) && Object.hasOwn(pages, path));
+    if (isChecked && request.headers.has("host") && !isForOwnHost(request, [host, ...names])) {
+      return textAnswer("403 Forbidden", "unknown Host: use the address, or allow it with --page-name");
+    }
+    const isRead = method === "GET" || method === "HEAD";
+    if (isRead && Object.hasOwn(pages, path)) {
+      return pages[path]!().then((body) =>
+        ({ status: "200 OK", headers: { "Content-Type": PLAIN_TEXT }, body }));
+    }
+    const headers = { "Content-Type": "application/json" };
+    const isCheck = isRead && (path === "/health" || path === "/");
+    if (!isCheck) return { status: "404 Not Found", headers, body: "" };
+    const { details, ok } = check();
+    const body = `${JSON.stringify({ status: ok ? "ok" : "failing", ...details })}\n`;
+    return { status: ok ? "200 OK" : "503 Service Unavailable", headers, body };
+  };
+  const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
+  return serveHttp(net, { host, port, answer, ...limits });
+}
+
+/** A script can change the values of these headers, and cannot remove Accept-Language. */
+function isFromBrowser({ headers }: HttpRequest): boolean {
+  return headers.has("accept-language") || headers.has("origin") || headers.has("sec-fetch-site");
+}

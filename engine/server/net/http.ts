@@ -1,0 +1,192 @@
+import { SystemClock } from "../../io/clock.ts";
+import type { Listener, Net, Socket, SocketHandler, TlsListening } from "../../io/net.ts";
+import { SOCKET_CLOSED, SYSTEM_BUFFERS } from "../../io/net.ts";
+
+/** So much of an answer is written before others have a turn. */
+const TURN_BYTES = 512 * 1024;
+const HEAD_END = "\r\n\r\n";
+
+export interface HttpRequest {
+  readonly method: string;
+  /** Without the query. */
+  readonly path: string;
+  /** By name in small letters. */
+  readonly headers: ReadonlyMap<string, string>;
+  readonly body: Uint8Array;
+  readonly remoteAddress: string;
+}
+
+export type HttpBody = string | readonly Uint8Array[];
+
+export interface HttpAnswer {
+  /** "200 OK" */
+  readonly status: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: HttpBody;
+}
+
+export interface HttpOptions {
+  readonly host: string;
+  readonly port: number;
+  readonly tls?: TlsListening;
+  /** Beyond it the oldest connection makes room for a new one. */
+  readonly connectionsMax: number;
+  /** Who sends a longer request line and headers is closed. */
+  readonly headBytesMax: number;
+  /** 0: no body is waited for or read. */
+  readonly bodyBytesMax: number;
+  /** What it rejects with is told with the status 500. */
+  readonly answer: (request: HttpRequest) => HttpAnswer | Promise<HttpAnswer>;
+}
+
+/**
+ * A tiny HTTP server: one request a connection. It is built on `Net` because its connections must be counted:
+ * they share the descriptors with files and clients. `stop` closes all of them. Throws NetError.
+ */
+export function serveHttp(net: Net, options: HttpOptions): Listener {
+  const { host, port, tls } = options;
+  const sockets = new Set<Socket>();
+  const listener = net.listen({
+    host,
+    port,
+    ...(tls !== undefined && { tls }),
+    buffers: SYSTEM_BUFFERS,
+    accept: (socket) => {
+      const [oldest] = sockets;
+      if (sockets.size >= options.connectionsMax) oldest!.close();
+      sockets.add(socket);
+      return new HttpConnection(socket, options, () => sockets.delete(socket));
+    },
+  });
+  return {
+    host: listener.host,
+    port: listener.port,
+    stop() {
+      listener.stop();
+      for (const socket of [...sockets]) socket.close();
+    },
+  };
+}
+
+/**
+ * Any site can make its own name point to this machine (DNS rebinding); none can do that with an address.
+ * The port is not looked at: tunnels and containers change it.
+ */
+export function isForOwnHost({ headers }: HttpRequest, names: readonly string[]): boolean {
+  const host = (headers.get("host") ?? "").toLowerCase().replace(/:\d+$/, "");
+  const isNamed = host !== "" && names.some((name) => name.toLowerCase() === host);
+  return isNamed || /^(localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/.test(host);
+}
+
+export function textAnswer(status: string, line: string): HttpAnswer {
+  return { status, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: `${line}\n` };
+}
+
+type Head = Pick<HttpRequest, "method" | "path" | "headers">;
+
+class HttpConnection implements SocketHandler {
+  readonly isReceiving = false;
+  readonly missingBytes = 0;
+  readonly onClose: () => void;
+  readonly #socket: Socket;
+  readonly #options: HttpOptions;
+  #state: "head" | "body" | "answering" | "blocked" | "done" = "head";
+  #headText = "";
+  #head: Head | null = null;
+  #body = new Uint8Array(0);
+  #bodyFilled = 0;
+  /** What the socket has not taken yet, the last piece first. */
+  #unsent: Uint8Array[] = [];
+
+  constructor(socket: Socket, options: HttpOptions, onClose: () => void) {
+    this.#socket = socket;
+    this.#options = options;
+    this.onClose = onClose;
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#state === "head") this.#takeHead(bytes);
+    else if (this.#state === "body") this.#takeBody(bytes);
+  }
+
+  onWritable(): void {
+    if (this.#state === "blocked") this.#send();
+  }
+
+  onEnd(): void {
+    if (this.#state !== "answering" && this.#state !== "blocked") this.#socket.close();
+  }
+
+  #takeHead(bytes: Uint8Array): void {
+    const { bodyBytesMax, headBytesMax } = this.#options;
+    const before = this.#headText.length;
+    this.#headText += Buffer.from(bytes.subarray(0, headBytesMax + 1)).toString("latin1");
+    const end = this.#headText.indexOf(HEAD_END, before - HEAD_END.length);
+    if (end < 0) {
+      if (this.#headText.length > headBytesMax) this.#socket.close();
+      return;
+    }
+    this.#head = parseHead(this.#headText.slice(0, end));
+    const length = bodyBytesMax === 0 ? "0" : this.#head.headers.get("content-length") ?? "0";
+    if (!/^\d+$/.test(length) || Number(length) > bodyBytesMax) {
+      this.#respond(textAnswer("413 Content Too Large", `a request may have ${bodyBytesMax} bytes at most`));
+      return;
+    }
+    this.#state = "body";
+    this.#body = new Uint8Array(Number(length));
+    this.#takeBody(bytes.subarray(end + HEAD_END.length - before));
+  }
+
+  #takeBody(bytes: Uint8Array): void {
+    const wanted = bytes.subarray(0, this.#body.length - this.#bodyFilled);
+    this.#body.set(wanted, this.#bodyFilled);
+    this.#bodyFilled += wanted.length;
+    if (this.#bodyFilled < this.#body.length) return;
+    this.#state = "answering";
+    const request = { ...this.#head!, body: this.#body, remoteAddress: this.#socket.remoteAddress };
+    const answering = this.#options.answer(request);
+    if (!(answering instanceof Promise)) return this.#respond(answering);
+    answering.then(
+      (answer) => this.#respond(answer),
+      (error: unknown) => this.#respond(textAnswer("500 Internal Server Error", String(error))),
+    );
+  }
+
+  #respond({ body, headers, status }: HttpAnswer): void {
+    const pieces = typeof body === "string" ? [Buffer.from(body)] : body;
+    const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    const lines = Object.entries({ ...headers, "Content-Length": length, "Connection": "close" })
+      .map(([name, value]) => `${name}: ${value}\r\n`);
+    const head = Buffer.from(`HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`);
+    const all = this.#head!.method === "HEAD" ? [head] : [head, ...pieces];
+    // Simple health checks read once, and expect all of a short answer.
+    this.#unsent = length < TURN_BYTES ? [Buffer.concat(all)] : all.reverse();
+    this.#send();
+  }
+
+  #send(): void {
+    this.#state = "answering";
+    for (let room = TURN_BYTES; this.#unsent.length > 0;) {
+      if (room === 0) return new SystemClock().atEndOfTick(() => this.#send());
+      const piece = this.#unsent.pop()!;
+      const offered = Math.min(piece.length, room);
+      const taken = offered === 0 ? 0 : this.#socket.write(piece, 0, offered);
+      if (taken === SOCKET_CLOSED) return;
+      room -= taken;
+      if (taken < piece.length) this.#unsent.push(piece.subarray(taken));
+      if (taken < offered) return void (this.#state = "blocked");
+    }
+    this.#state = "done";
+    this.#socket.end();
+  }
+}
+
+function parseHead(text: string): Head {
+  const [first = "", ...lines] = text.split("\r\n");
+  const [method = "", target = ""] = first.split(" ");
+  const headers = new Map(lines.map((line) => {
+    const colon = line.indexOf(":");
+    return [line.slice(0, Math.max(colon, 0)).toLowerCase(), line.slice(colon + 1).trim()];
+  }));
+  return { method, path: target.split("?")[0]!, headers };
+}

@@ -1,0 +1,37 @@
+import { isLoopback } from "../../core/config/listener.ts";
+import type { ListenerSettings } from "../../core/config/listener.ts";
+import { MECHANISMS } from "../../core/config/listener_security.ts";
+import type { MechanismName } from "../../core/config/listener_security.ts";
+import type { TlsSettings } from "../../core/config/tls_settings.ts";
+import type { Session } from "./browser/api.ts";
+
+/** The listener through which the page is a client of its broker, and what people must show for that. */
+export interface Entrance {
+  readonly entry: Session["entry"];
+  readonly listener: string;
+  readonly mechanisms: readonly MechanismName[];
+  readonly tls: TlsSettings | null;
+  /** Looking needs neither token nor password. */
+  readonly isOpen: boolean;
+}
+
+/**
+ * Where any listener asks who comes, the page does: an open listener beside it may be meant for other brokers
+ * alone. A listener that requires a certificate is never taken, because the page has none of the user's.
+ */
+export function entranceOf({ listeners, security }: ListenerSettings, pageHost: string): Entrance {
+  const ways = listeners.map(({ name }) => {
+    const { sasl, tls } = security.get(name) ?? { sasl: null, tls: null };
+    const offered = tls?.clientAuth === "required" ? [] : sasl?.mechanisms ?? [];
+    return {
+      listener: name,
+      tls: tls?.settings ?? null,
+      mechanisms: MECHANISMS.filter((mechanism) => offered.some((each) => each.name === mechanism)),
+      asks: sasl !== null || (tls !== null && tls.clientAuth !== "none"),
+    };
+  });
+  if (!ways.some(({ asks }) => asks)) return { ...ways[0]!, entry: "token", isOpen: isLoopback(pageHost) };
+  const withPasswords = ways.filter(({ mechanisms }) => mechanisms.length > 0);
+  const way = withPasswords.find(({ tls }) => tls !== null) ?? withPasswords[0];
+  return { ...way ?? ways[0]!, entry: way === undefined ? "none" : "password", isOpen: false };
+}

@@ -1,0 +1,56 @@
+import type { Cluster } from "../../cluster/client/cluster.ts";
+import type { ListQuery, Listed } from "./browser/api.ts";
+import type { Visit } from "./visit.ts";
+
+export const ROWS_MAX = 50;
+const FRESH_MS = 700;
+
+/** Beyond the end of the list, its last page. */
+export function pageOf<Row>(all: readonly Row[], wanted: number): Listed<Row> {
+  const skip = wanted < all.length ? wanted : Math.max(0, Math.ceil(all.length / ROWS_MAX) - 1) * ROWS_MAX;
+  return { total: all.length, skip, rowsMax: ROWS_MAX, rows: all.slice(skip, skip + ROWS_MAX) };
+}
+
+/** `rows` are in the order of their names. Unknown figures come last. */
+export function sorted<Row>(
+  rows: readonly Row[],
+  { descending, sort }: ListQuery,
+  figureOf: (row: Row) => number | null,
+): readonly Row[] {
+  if (sort === "name") return descending ? rows.toReversed() : rows;
+  const keyed = rows.map((row) => {
+    const figure = figureOf(row);
+    return { row, key: figure === null ? Number.MAX_VALUE : descending ? -figure : figure };
+  });
+  return keyed.sort((one, other) => one.key - other.key).map(({ row }) => row);
+}
+
+/** Null where a part is not known. */
+export function sumOf(figures: readonly (number | null)[]): number | null {
+  return figures.includes(null) ? null : figures.reduce<number>((sum, each) => sum + each!, 0);
+}
+
+interface Measured<Value> {
+  readonly value: Value;
+  readonly atMs: number;
+}
+
+/** Figures that cost requests. They are kept for each user apart, for as long as his connections. */
+export class Figures<Value> {
+  readonly #known = new WeakMap<Cluster, Map<string, Measured<Value>>>();
+
+  last(visit: Visit, key: string): Measured<Value> | undefined {
+    return this.#known.get(visit.cluster)?.get(key);
+  }
+
+  /** Whether it is to be measured again. Who wants thousands gives them a longer life, to bound the load. */
+  isStale(visit: Visit, key: string, lifeMs: number): boolean {
+    const atMs = this.last(visit, key)?.atMs ?? -Infinity;
+    return visit.clock.monotonicMs() - atMs > Math.max(FRESH_MS, lifeMs);
+  }
+
+  keep({ clock, cluster }: Visit, key: string, value: Value): void {
+    const known = this.#known.get(cluster) ?? new Map<string, Measured<Value>>();
+    this.#known.set(cluster, known.set(key, { value, atMs: clock.monotonicMs() }));
+  }
+}

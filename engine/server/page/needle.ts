@@ -1,0 +1,95 @@
+import type { Turn } from "../../io/turn.ts";
+import type { RecordHeader, StoredRecord } from "../../core/model/records.ts";
+import type { Excerpt } from "./browser/api.ts";
+import { jsonPatternOf } from "./json_pattern.ts";
+import type { JsonPattern } from "./json_pattern.ts";
+
+type Hit = NonNullable<Excerpt["hit"]>;
+
+/** So much is decoded and searched before the clock is looked at. */
+export const PIECE_BYTES = 64 * 1024;
+const EXCERPT_LENGTH = 240;
+const BEFORE_HIT_LENGTH = 30;
+const HEX_BYTES = 32;
+const UTF8_BYTES_MAX = 4;
+const UTF8 = new TextDecoder();
+
+/** A text that is looked for in keys, values and headers, in capitals or small letters. */
+export class Needle {
+  /** As it is, and as the JSON writers that keep to ASCII spell it. */
+  readonly #forms: readonly string[];
+  readonly #json: JsonPattern | null;
+  readonly #header: { readonly name: string; readonly value: string } | null;
+  readonly #overlapBytes: number;
+
+  constructor(text: string) {
+    const escaped = (form: string) => form.replace(/[^\0-~]/g, (letter) =>
+      `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`).toLowerCase();
+    this.#forms = [...new Set([text.toLowerCase(), escaped(text), escaped(text.toLowerCase())])];
+    this.#json = jsonPatternOf(text);
+    const header = /^([^:=]+)[:=](.*)$/.exec(text.toLowerCase());
+    this.#header = header === null ? null : { name: header[1].trim(), value: header[2].trim() };
+    this.#overlapBytes = Math.max(escaped(text).length * UTF8_BYTES_MAX, this.#json?.lengthMax ?? 0);
+  }
+
+  /** For a record of PIECE_BYTES at most. */
+  isIn({ headers, key, value }: StoredRecord): boolean {
+    return this.#holds(value) || this.#holds(key) ||
+      headers.some((one) => this.#hitIn(one.key) !== null || this.#holds(one.value) || this.#isHeader(one));
+  }
+
+  async isInLarge({ headers, key, value }: StoredRecord, turn: Turn): Promise<boolean> {
+    if (await this.#holdsInTurns(value, turn) || await this.#holdsInTurns(key, turn)) return true;
+    for (const header of headers) {
+      const isInName = await this.#holdsInTurns(Buffer.from(header.key), turn);
+      if (isInName || this.#isHeader(header) || await this.#holdsInTurns(header.value, turn)) return true;
+    }
+    return false;
+  }
+
+  /** One line for a list: where the text stands if that is in the first piece, else the beginning. */
+  excerptOf(bytes: Uint8Array | null): Excerpt | null {
+    if (bytes === null) return null;
+    const wantedBytes = this.#forms[0] === "" ? (EXCERPT_LENGTH + 1) * UTF8_BYTES_MAX : PIECE_BYTES;
+    const whole = UTF8.decode(bytes.subarray(0, wantedBytes));
+    if (/[\0-\x08\x0e-\x1a\ufffd]/.test(whole.slice(0, EXCERPT_LENGTH))) {
+      return { text: bytes.subarray(0, HEX_BYTES).toHex().replace(/..(?!$)/g, "$& "), isHex: true };
+    }
+    const hit = this.#forms[0] === "" ? null : this.#hitIn(whole);
+    const from = Math.max(0, (hit?.from ?? 0) - BEFORE_HIT_LENGTH);
+    const to = from + EXCERPT_LENGTH;
+    const text = `${from > 0 ? "…" : ""}${whole.slice(from, to)}${to < whole.length ? "…" : ""}`;
+    if (hit === null) return { text, isHex: false };
+    const shift = from > 0 ? from - 1 : 0; // the ellipsis takes one place
+    return { text, isHex: false, hit: { from: hit.from - shift, to: Math.min(hit.to, to) - shift } };
+  }
+
+  async #holdsInTurns(bytes: Uint8Array | null, turn: Turn): Promise<boolean> {
+    for (let at = 0; bytes !== null && at < bytes.length; at += PIECE_BYTES) {
+      if (turn.isOver) await turn.next();
+      if (this.#holds(bytes.subarray(at, at + PIECE_BYTES + this.#overlapBytes))) return true;
+    }
+    return false;
+  }
+
+  #holds(bytes: Uint8Array | null): boolean {
+    return bytes !== null && this.#hitIn(UTF8.decode(bytes)) !== null;
+  }
+
+  /** "name: value" and "name=value" find a header of that name whose value starts so. */
+  #isHeader({ key, value }: RecordHeader): boolean {
+    const wanted = this.#header;
+    if (wanted === null || value === null || key.toLowerCase() !== wanted.name) return false;
+    return UTF8.decode(value.subarray(0, this.#overlapBytes)).toLowerCase().startsWith(wanted.value);
+  }
+
+  #hitIn(text: string): Hit | null {
+    const small = text.toLowerCase();
+    for (const form of this.#forms) {
+      const from = small.indexOf(form);
+      if (from >= 0) return { from, to: from + form.length };
+    }
+    const match = this.#json?.regex.exec(small) ?? null;
+    return match === null ? null : { from: match.index, to: match.index + match[0].length };
+  }
+}

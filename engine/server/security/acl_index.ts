@@ -1,0 +1,126 @@
+import type { OperationSet } from "../../core/model/acl.ts";
+import {
+  ALL_OPERATIONS,
+  ANY_PRINCIPAL,
+  NO_OPERATIONS,
+  Operation,
+  Permission,
+  ResourceType,
+  WILDCARD,
+  includesOperation,
+} from "../../core/model/acl.ts";
+import { Grants, allowedBy, deniedBy } from "./acl_grants.ts";
+import type { Verdict } from "./acl_grants.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { PatternTable } from "./pattern_table.ts";
+import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
+import { aclOfFrame, isAclKey } from "../../cluster/metadata/preserved.ts";
+import type { SharedMap } from "../../cluster/metadata/shared_map.ts";
+
+/** Who asks: `Type:name`, and the address as Kafka writes it. */
+export interface Asker {
+  readonly principal: string;
+  readonly host: string;
+}
+
+/**
+ * AclIndex: which operations the ACLs of the metadata allow, as Kafka's StandardAuthorizer decides it.
+ *
+ *   type of resource -> principal -> literal   "orders-eu"  "*"      what alice may do with "orders-eu":
+ *                                    prefixed  "orders-"    "o"      these four, and the same of User:*
+ *
+ * Invariants:
+ *  X1  it holds the ACLs of the image that it was given last, each once
+ *  X2  a denial wins over every permission, whatever their patterns
+ *  X3  `#patterns` are those of all ACLs, for whomever, when it matters that a resource has none
+ *
+ * Owner: an authorizer. Concurrency: none. Errors: none.
+ */
+export class AclIndex {
+  readonly #byType = new Map<number, Map<string, Grants>>();
+  readonly #patterns = new Map<number, Grants>();
+  readonly #isAllowedWithoutAcl: boolean;
+  readonly #table = new PatternTable();
+  #nextId = 0;
+  #followed: SharedMap<Uint8Array> | null = null;
+
+  constructor({ isAllowedWithoutAcl }: { readonly isAllowedWithoutAcl: boolean }) {
+    this.#isAllowedWithoutAcl = isAllowedWithoutAcl;
+  }
+
+  /** Takes up what changed since the last image. True: ACLs did. */
+  follow(image: MetadataImage): boolean {
+    const { preserved } = image.parts;
+    if (preserved === this.#followed) return false;
+    let isChanged = false;
+    for (const { before, key, now } of preserved.differencesFrom(this.#followed)) {
+      if (!isAclKey(key)) continue;
+      isChanged = true;
+      if (before !== undefined) this.#remove(aclOfFrame(before));
+      if (now !== undefined) this.#add(aclOfFrame(now));
+    }
+    this.#followed = preserved;
+    return isChanged;
+  }
+
+  /** What `asker` may do with the resource of this very name. */
+  allowed(asker: Asker, type: ResourceType, name: string): OperationSet {
+    if (this.#isAllowedWithoutAcl && !this.#hasPattern(type, name)) return ALL_OPERATIONS;
+    const byPrincipal = this.#byType.get(type);
+    if (byPrincipal === undefined) return NO_OPERATIONS;
+    const own = verdictAt(byPrincipal.get(asker.principal), asker.host, name);
+    return allowedBy(own | verdictAt(byPrincipal.get(ANY_PRINCIPAL), asker.host, name));
+  }
+
+  /**
+   * Whether `asker` may do it with some resource of the type, be it there or not: what an idempotent
+   * producer needs before it names a topic (KIP-679). Only ACLs for the operation itself count.
+   */
+  isAllowedOnAny({ host, principal }: Asker, type: ResourceType, operation: Operation): boolean {
+    // A name that nobody uses: what holds for it holds for everything.
+    if (includesOperation(this.allowed({ host, principal }, type, "hardcode"), operation)) return true;
+    const byPrincipal = this.#byType.get(type);
+    const sides = [principal, ANY_PRINCIPAL]
+      .flatMap((one) => byPrincipal?.get(one) ?? [])
+      .flatMap((grants) => [grants, grants.hosts?.get(host) ?? []].flat());
+    const isAllowing = (acl: StoredAcl): boolean => acl.permissionType === Permission.ALLOW &&
+      (acl.operation === operation || acl.operation === Operation.ALL);
+    const isOverruled = (acl: StoredAcl): boolean =>
+      sides.some((side) => includesOperation(deniedBy(side.aboutAllOf(acl)), operation));
+    return sides.some(({ acls }) => acls.some((acl) => isAllowing(acl) && !isOverruled(acl)));
+  }
+
+  #hasPattern(type: ResourceType, name: string): boolean {
+    return (this.#patterns.get(type)?.about(name) ?? 0) !== 0;
+  }
+
+  #add(acl: StoredAcl): void {
+    this.#change(acl, (grants) => grants.add(acl));
+  }
+
+  #remove(acl: StoredAcl): void {
+    this.#change(acl, (grants) => grants.remove(acl));
+  }
+
+  /** In each place where the ACL belongs. */
+  #change({ host, principal, resourceType }: StoredAcl, change: (grants: Grants) => void): void {
+    const byPrincipal = this.#byType.get(resourceType) ?? new Map<string, Grants>();
+    this.#byType.set(resourceType, byPrincipal);
+    this.#changeIn(byPrincipal, principal, (grants) => {
+      if (host === WILDCARD) change(grants);
+      else this.#changeIn((grants.hosts ??= new Map<string, Grants>()), host, change);
+    });
+    if (this.#isAllowedWithoutAcl) this.#changeIn(this.#patterns, resourceType, change);
+  }
+
+  #changeIn<Key>(all: Map<Key, Grants>, key: Key, change: (grants: Grants) => void): void {
+    const grants = all.get(key) ?? new Grants(this.#table, this.#nextId++);
+    change(grants);
+    if (grants.isEmpty) all.delete(key);
+    else all.set(key, grants);
+  }
+}
+
+function verdictAt(grants: Grants | undefined, host: string, name: string): Verdict {
+  return grants === undefined ? 0 : grants.about(name) | (grants.hosts?.get(host)?.about(name) ?? 0);
+}

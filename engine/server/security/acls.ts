@@ -1,0 +1,153 @@
+import type { Acl } from "../../core/model/acl.ts";
+import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../core/model/acl.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
+import { DONE, refused } from "../../cluster/metadata/plan.ts";
+import { storedAcls } from "../../cluster/metadata/preserved.ts";
+import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+
+/** Which ACLs are meant: null and ANY stand for everything. */
+export interface AclFilter {
+  readonly resourceTypeFilter: number;
+  readonly resourceNameFilter: string | null;
+  readonly patternTypeFilter: number;
+  readonly principalFilter: string | null;
+  readonly hostFilter: string | null;
+  readonly operation: number;
+  readonly permissionType: number;
+}
+
+export interface AclDeletion extends Outcome {
+  readonly deleted: readonly Acl[];
+}
+
+/** Of one request, as for Kafka's controller. */
+export const ACL_CHANGES_MAX = 10_000;
+
+/** CreateAcls (30): each with a result of its own. One that is there is granted, and not written again. */
+export function planAclCreation({ image, newId }: PlanContext, creations: readonly Acl[]): Plan<Outcome> {
+  const names = new Set(creations.map(({ resourceName }) => resourceName));
+  const known = new Set<string>();
+  for (const acl of storedAcls(image)) if (names.has(acl.resourceName)) known.add(aclText(acl));
+  const records: MetadataRecord[] = [];
+  const results = creations.map((acl) => {
+    const reason = creationRefusal(acl);
+    if (reason !== null) return refused(ErrorCode.INVALID_REQUEST, reason);
+    const text = aclText(acl);
+    if (known.has(text)) return DONE;
+    known.add(text);
+    records.push({ kind: "accessControlEntry", version: 0, value: { ...fieldsOf(acl), id: newId() } });
+    return DONE;
+  });
+  if (records.length <= ACL_CHANGES_MAX) return { records, results };
+  const text = `A request creates at most ${ACL_CHANGES_MAX} ACLs.`;
+  return { records: [], results: creations.map(() => refused(ErrorCode.POLICY_VIOLATION, text)) };
+}
+
+/**
+ * DeleteAcls (31). Throws a KafkaError when more match than a request may delete: nobody would notice that
+ * only a part of them went.
+ */
+export function planAclDeletion({ image }: PlanContext, filters: readonly AclFilter[]): Plan<AclDeletion> {
+  const stored = [...storedAcls(image)];
+  const removed = new Set<string>();
+  const records: MetadataRecord[] = [];
+  const results = filters.map((filter): AclDeletion => {
+    if (!isKnownFilter(filter))
+      return { ...refused(ErrorCode.INVALID_REQUEST, "Unknown filter."), deleted: [] };
+    const deleted = stored.filter((acl) => matches(filter, acl));
+    for (const { id } of deleted) {
+      if (removed.has(id)) continue;
+      removed.add(id);
+      records.push({ kind: "removeAccessControlEntry", version: 0, value: { id } });
+    }
+    return { ...DONE, deleted };
+  });
+  if (records.length <= ACL_CHANGES_MAX) return { records, results };
+  throw new KafkaError(ErrorCode.INVALID_REQUEST, `A request deletes at most ${ACL_CHANGES_MAX} ACLs.`);
+}
+
+/** DescribeAcls (29). */
+export function findAcls(image: MetadataImage, filter: AclFilter): Acl[] {
+  return [...storedAcls(image)].filter((acl) => matches(filter, acl));
+}
+
+/** Whether this release knows every number in it. */
+export function isKnownFilter(filter: AclFilter): boolean {
+  const { operation, patternTypeFilter, permissionType, resourceTypeFilter } = filter;
+  return (
+    isBetween(resourceTypeFilter, ResourceType.ANY, ResourceType.USER) &&
+    isBetween(patternTypeFilter, PatternType.ANY, PatternType.PREFIXED) &&
+    isBetween(operation, Operation.ANY, Operation.TWO_PHASE_COMMIT) &&
+    isBetween(permissionType, Permission.ANY, Permission.ALLOW)
+  );
+}
+
+/** Whether this release knows every number in it. */
+export function isKnownAcl({ operation, patternType, permissionType, resourceType }: Acl): boolean {
+  return (
+    isBetween(resourceType, ResourceType.ANY, ResourceType.USER) &&
+    isBetween(patternType, PatternType.ANY, PatternType.PREFIXED) &&
+    isBetween(operation, Operation.ANY, Operation.TWO_PHASE_COMMIT) &&
+    isBetween(permissionType, Permission.ANY, Permission.ALLOW)
+  );
+}
+
+function isBetween(code: number, first: number, last: number): boolean {
+  return code >= first && code <= last;
+}
+
+function matches(filter: AclFilter, acl: Acl): boolean {
+  const { hostFilter, operation, permissionType, principalFilter, resourceTypeFilter } = filter;
+  return (
+    (resourceTypeFilter === ResourceType.ANY || resourceTypeFilter === acl.resourceType) &&
+    (principalFilter === null || principalFilter === acl.principal) &&
+    (hostFilter === null || hostFilter === acl.host) &&
+    (operation === Operation.ANY || operation === acl.operation) &&
+    (permissionType === Permission.ANY || permissionType === acl.permissionType) &&
+    matchesPattern(filter, acl)
+  );
+}
+
+function matchesPattern({ patternTypeFilter, resourceNameFilter: name }: AclFilter, acl: Acl): boolean {
+  const { patternType, resourceName } = acl;
+  switch (patternTypeFilter) {
+    case PatternType.ANY:
+      return name === null || name === resourceName;
+    case PatternType.MATCH:
+      if (name === null || name === resourceName) return true;
+      return patternType === PatternType.LITERAL
+        ? resourceName === WILDCARD
+        : name.startsWith(resourceName);
+    default:
+      return patternTypeFilter === patternType && (name === null || name === resourceName);
+  }
+}
+
+function creationRefusal(acl: Acl): string | null {
+  const { operation, patternType, permissionType, principal, resourceName, resourceType } = acl;
+  if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME) {
+    return `The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`;
+  }
+  if (resourceName === "") return "Resource name should not be empty";
+  if (resourceType === ResourceType.ANY) return "Invalid resourceType ANY";
+  if (patternType !== PatternType.LITERAL && patternType !== PatternType.PREFIXED) {
+    return `Invalid patternType ${patternType}: an ACL is for a literal name or for a prefix.`;
+  }
+  if (operation === Operation.ANY) return "Invalid operation ANY";
+  if (permissionType === Permission.ANY) return "Invalid permissionType ANY";
+  return principal.includes(":")
+    ? null
+    : `Could not parse principal from \`${principal}\`: write it as Type:name, such as User:alice.`;
+}
+
+function fieldsOf(acl: Acl): Acl {
+  const { host, operation, patternType, permissionType, principal, resourceName, resourceType } = acl;
+  return { resourceType, resourceName, patternType, principal, host, operation, permissionType };
+}
+
+function aclText(acl: Acl): string {
+  return JSON.stringify(Object.values(fieldsOf(acl)));
+}

@@ -1,0 +1,176 @@
+import type { Logger } from "../../io/logger.ts";
+import { plainAddress } from "../../io/net.ts";
+import { AclIndex } from "./acl_index.ts";
+import type { Asker } from "./acl_index.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import {
+  ALL_OPERATIONS,
+  CLUSTER_NAME,
+  NO_OPERATIONS,
+  Operation,
+  ResourceType,
+  includesOperation,
+} from "../../core/model/acl.ts";
+import type { OperationSet } from "../../core/model/acl.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { TOPIC_NAME_LENGTH_MAX } from "../../core/model/limits.ts";
+import type { AuthorizerSettings } from "../../core/config/authorizer_settings.ts";
+import type { Principal } from "../../core/model/principal.ts";
+import { formatPrincipal } from "../../core/model/principal.ts";
+import { clientHostOf } from "../net/client_host.ts";
+
+/** What somebody must be allowed to do with a resource. */
+export interface Need {
+  readonly operation: Operation;
+  readonly type: ResourceType;
+}
+
+/** What whoever lacks a right to such a resource is told. */
+export const DENIED: Readonly<Record<Need["type"], ErrorCode>> = {
+  [ResourceType.ANY]: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  [ResourceType.TOPIC]: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  [ResourceType.GROUP]: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+  [ResourceType.CLUSTER]: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  [ResourceType.TRANSACTIONAL_ID]: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+  [ResourceType.DELEGATION_TOKEN]: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
+  [ResourceType.USER]: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+};
+
+/** Names of which a connection remembers what it may do with them; beyond it, it begins anew. */
+const REMEMBERED_NAMES_MAX = 1_000;
+
+const LOGGED_LENGTH_MAX = 500;
+const NOT_LOADED = -1;
+
+/**
+ * Authorizer: decides by the ACLs of the store's metadata, as they are when somebody asks.
+ *
+ * Owner: the Broker; none where everybody may do everything. Concurrency: none. Errors: none.
+ */
+export class Authorizer {
+  readonly #image: () => MetadataImage;
+  readonly #index: AclIndex;
+  readonly #superUsers: ReadonlySet<string>;
+  readonly #logger: Logger;
+  #followed: MetadataImage | null = null;
+  /** Grows whenever ACLs change. */
+  #generation = NOT_LOADED;
+
+  constructor(settings: AuthorizerSettings, image: () => MetadataImage, logger: Logger) {
+    this.#image = image;
+    this.#index = new AclIndex(settings);
+    this.#superUsers = settings.superUsers;
+    this.#logger = logger;
+  }
+
+  /** For as long as the principal of a connection is the same. */
+  rightsOf(principal: Principal, remoteAddress: string): Rights {
+    // "/10.0.0.1" as Kafka tells clients' addresses, without the slash.
+    const host = clientHostOf(plainAddress(remoteAddress)).slice(1);
+    return new Rights(this, principal, host);
+  }
+
+  /**
+   * What was found out before holds while this is the same. Below 0: there is no metadata yet, and nobody but
+   * super users may do anything.
+   */
+  get generation(): number {
+    const image = this.#image();
+    if (image === this.#followed) return this.#generation;
+    this.#followed = image;
+    const isFirst = this.#generation < 0 && image.position.offset >= 0;
+    if (this.#index.follow(image) || isFirst) this.#generation++;
+    return this.#generation;
+  }
+
+  isSuperUser(principal: string): boolean {
+    return this.#superUsers.has(principal);
+  }
+
+  /** By the ACLs alone. */
+  get index(): AclIndex {
+    return this.#index;
+  }
+
+  tellDenied({ host, principal }: Asker, operation: Operation, type: ResourceType, name: string): void {
+    const shown = name.length > LOGGED_LENGTH_MAX ? `${name.slice(0, LOGGED_LENGTH_MAX)}...` : name;
+    const about = `${NAMES_OF_TYPES.get(type)} ${shown}`;
+    this.#logger.info(
+      `denied: ${principal} has no right to ${NAMES_OF_OPERATIONS.get(operation)} ${about}`,
+      { host },
+    );
+  }
+}
+
+const NAMES_OF_TYPES = namesOf(ResourceType);
+const NAMES_OF_OPERATIONS = namesOf(Operation);
+
+function namesOf(codes: Readonly<Record<string, number>>): ReadonlyMap<number, string> {
+  return new Map(Object.entries(codes).map(([name, code]) => [code, name]));
+}
+
+/**
+ * Rights: what the principal of one connection may do. Answers are remembered until ACLs change, so that a
+ * producer's next request costs one lookup for each topic.
+ *
+ * Owner: the connection. Errors: none.
+ */
+export class Rights {
+  readonly principal: Principal;
+  readonly #authorizer: Authorizer;
+  readonly #asker: Asker;
+  readonly #isSuperUser: boolean;
+  #topics = new Map<string, OperationSet>();
+  #generation = NOT_LOADED;
+  #lastTopic: string | null = null;
+  #lastAllowed = NO_OPERATIONS;
+
+  constructor(authorizer: Authorizer, principal: Principal, host: string) {
+    this.principal = principal;
+    this.#authorizer = authorizer;
+    this.#asker = { principal: formatPrincipal(principal), host };
+    this.#isSuperUser = authorizer.isSuperUser(this.#asker.principal);
+  }
+
+  /** For what somebody asks to do: a denial is logged. */
+  allow(need: Need, name: string = CLUSTER_NAME): boolean {
+    if (this.has(need, name)) return true;
+    this.#authorizer.tellDenied(this.#asker, need.operation, need.type, name);
+    return false;
+  }
+
+  /** For what is left out or told less of without the right. */
+  has({ operation, type }: Need, name: string = CLUSTER_NAME): boolean {
+    return includesOperation(this.operations(type, name), operation);
+  }
+
+  operations(type: ResourceType, name: string): OperationSet {
+    if (this.#isSuperUser) return ALL_OPERATIONS;
+    const { generation } = this.#authorizer;
+    // Most clients write to one topic for long.
+    const isLast = name === this.#lastTopic && generation === this.#generation && type === ResourceType.TOPIC;
+    return isLast ? this.#lastAllowed : this.#lookUp(type, name, generation);
+  }
+
+  #lookUp(type: ResourceType, name: string, generation: number): OperationSet {
+    if (generation === NOT_LOADED) return NO_OPERATIONS;
+    const isRemembered = type === ResourceType.TOPIC && name.length <= TOPIC_NAME_LENGTH_MAX;
+    if (!isRemembered) return this.#authorizer.index.allowed(this.#asker, type, name);
+    if (generation !== this.#generation || this.#topics.size >= REMEMBERED_NAMES_MAX) {
+      this.#topics = new Map();
+      this.#generation = generation;
+    }
+    const allowed = this.#topics.get(name) ?? this.#authorizer.index.allowed(this.#asker, type, name);
+    this.#topics.set(name, allowed);
+    this.#lastTopic = name;
+    this.#lastAllowed = allowed;
+    return allowed;
+  }
+
+  /** Whether there may be a resource of the type with which it is allowed. */
+  hasSomewhere({ operation, type }: Need): boolean {
+    if (this.#isSuperUser) return true;
+    if (this.#authorizer.generation === NOT_LOADED) return false;
+    return this.#authorizer.index.isAllowedOnAny(this.#asker, type, operation);
+  }
+}

@@ -1,0 +1,118 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { TlsListening } from "../../io/net.ts";
+import { TlsIdentity } from "../../io/bun/tls_context.ts";
+import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
+import type { Problem } from "../../core/model/problem.ts";
+
+const DAY_MS = 86_400_000;
+const EXPIRY_NOTICE_MS = 14 * DAY_MS;
+const REVIEW_MS = 60_000;
+
+export interface ListenerTlsOptions {
+  readonly listener: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Those of the start, whose stores stand in for stored ones that cannot be loaded. */
+  readonly started: TlsRules;
+  /** Another object whenever the configuration has changed. */
+  readonly rulesNow: () => TlsRules;
+}
+
+/**
+ * ListenerTls: the key, the trusted certificates and the TLS rules in force for one listener, and what the
+ * operator has to know about them.
+ *
+ * Owner: a ListenerGate. Errors: the constructor throws UsageError if there is no key store that works.
+ */
+export class ListenerTls implements TlsListening {
+  readonly #options: ListenerTlsOptions;
+  readonly #identity: TlsIdentity;
+  #rules: TlsRules;
+  #reviewedAt = -Infinity;
+  #logged: { readonly reason: string; readonly atMs: number } | null = null;
+
+  constructor(options: ListenerTlsOptions) {
+    const { listener, logger, rulesNow, started } = options;
+    this.#options = options;
+    const { clientAuth, settings } = (this.#rules = rulesNow());
+    const checksPeers = clientAuth !== "none";
+    this.#identity = new TlsIdentity(settings, { checksPeers, fallback: started.settings });
+    this.#identity.onChanged = (problem) => {
+      if (problem === null) logger.info("new connections get the certificate that has changed", { listener });
+      else logger.warn(`the certificate that has changed is not used: ${problem}`, { listener });
+    };
+    const { problem } = this.#identity;
+    if (problem !== null) logger.warn(`a store set at run time is not used: ${problem}`, { listener });
+    this.sweep();
+  }
+
+  get identity(): TlsIdentity {
+    this.#follow();
+    return this.#identity;
+  }
+
+  get clientAuth(): TlsRules["clientAuth"] {
+    return this.#follow().clientAuth;
+  }
+
+  readonly onRefused = (peer: string, reason: string): void => {
+    const { listener, logger } = this.#options;
+    logger.warn(`a TLS handshake failed: ${reason}`, { listener, peer });
+  };
+
+  /**
+   * The host to advertise to a client that has reached `address`, where none is configured: the first that
+   * its check of the certificate will pass.
+   */
+  hostFor(serverName: string | null, address: string, listenerHost: string): string {
+    const candidates = [serverName ?? "", address, listenerHost];
+    return candidates.find((host) => this.#identity.isValidFor(host)) ?? address;
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    const [{ problem }, { listener }] = [this.identity, this.#options];
+    if (problem !== null) yield { kind: "config_not_in_force", reason: `listener ${listener}: ${problem}` };
+    const expiry = this.#expiryProblem();
+    if (expiry !== null) yield expiry;
+  }
+
+  sweep(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#reviewedAt < REVIEW_MS) return;
+    this.#reviewedAt = nowMs;
+    this.#logExpiry();
+  }
+
+  /** Once a day while the certificate is about to expire, or has. */
+  #logExpiry(): void {
+    const problem = this.#expiryProblem();
+    if (problem === null) return;
+    const { clock, logger } = this.#options;
+    const [{ kind, reason }, atMs] = [problem, clock.monotonicMs()];
+    if (reason === this.#logged?.reason && atMs - this.#logged.atMs < DAY_MS) return;
+    this.#logged = { reason, atMs };
+    if (kind === "certificate_expired") logger.error(reason);
+    else logger.warn(reason);
+  }
+
+  #expiryProblem(): Problem | null {
+    const { expiresAtMs, subject } = this.identity.expiry!;
+    const leftMs = expiresAtMs - this.#options.clock.wallMs();
+    if (!(leftMs < EXPIRY_NOTICE_MS)) return null;
+    const certificate = `the certificate ${subject} of listener ${this.#options.listener}`;
+    const time = new Date(expiresAtMs).toISOString();
+    const advice = "replace the key store, which needs no restart";
+    return leftMs < 0
+      ? { kind: "certificate_expired", reason: `${certificate} expired at ${time}: ${advice}` }
+      : { kind: "certificate_expires_soon", reason: `${certificate} expires at ${time}: ${advice}` };
+  }
+
+  #follow(): TlsRules {
+    const rules = this.#options.rulesNow();
+    if (rules === this.#rules) return rules;
+    this.#rules = rules;
+    this.#identity.use(rules.settings, rules.clientAuth !== "none");
+    return rules;
+  }
+}

@@ -1,0 +1,58 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Jwks } from "../../io/bun/jwks.ts";
+import { judgeClaims, parseJwt } from "../../core/model/jwt.ts";
+import type { JwtRules, TokenHolder } from "../../core/model/jwt.ts";
+import type { SaslExchange, SaslStep } from "./sasl_exchange.ts";
+
+/** What the client has to answer with one byte before the login fails (RFC 7628). */
+const INVALID_TOKEN = Buffer.from('{"status":"invalid_token"}');
+const REASON =
+  "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
+
+export type Signers = Pick<Jwks, "hasSigned" | "refresh">;
+
+/** For tests: takes exactly the tokens that say that nobody has signed them. */
+export const UNSIGNED: Signers = {
+  refresh() {},
+  hasSigned: ({ algorithm, signature }) => Promise.resolve(algorithm === "none" && signature.length === 0),
+};
+
+/** OAUTHBEARER (RFC 7628): a token that an identity provider has signed says who comes, and until when. */
+export class OauthExchange implements SaslExchange {
+  readonly #keys: Signers;
+  readonly #rules: JwtRules;
+  readonly #clock: Clock;
+  #problem: string | null = null;
+
+  constructor(keys: Signers, rules: JwtRules, clock: Clock) {
+    this.#keys = keys;
+    this.#rules = rules;
+    this.#clock = clock;
+  }
+
+  async take(message: Uint8Array): Promise<SaslStep> {
+    if (this.#problem !== null) return { kind: "failed", reason: REASON, detail: this.#problem };
+    const holder = await this.#judge(Buffer.from(message).toString());
+    if (typeof holder !== "string") {
+      const { expiresAtMs, issuedAtMs, subject: user } = holder;
+      return { kind: "done", token: new Uint8Array(0), user, issuedAtMs, expiresAtMs };
+    }
+    this.#problem = holder;
+    return { kind: "goesOn", token: INVALID_TOKEN };
+  }
+
+  /** `n,a=NAME,` then fields, each behind a byte 1: of them `auth=Bearer TOKEN` counts. */
+  async #judge(message: string): Promise<TokenHolder | string> {
+    const match = /^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[^\x01]*\x01)+)\x01$/.exec(message);
+    const [, token] = /(?:^|\x01)auth=bearer +([^\x01]+)\x01/i.exec(match?.[2] ?? "") ?? [];
+    const jwt = token === undefined ? null : parseJwt(token.trim());
+    const isUnsigned = jwt?.signature.length === 0 && this.#keys !== UNSIGNED;
+    if (jwt === null || isUnsigned) return "there is no signed token in the login";
+    // First of all: nothing that a token says is worth anything before.
+    if (!(await this.#keys.hasSigned(jwt))) return "the token is signed by none of the keys that are trusted";
+    const holder = judgeClaims(jwt.claims, this.#rules, this.#clock.wallMs());
+    if (typeof holder === "string") return `the token is not taken: ${holder}`;
+    const actsFor = match?.[1] ?? "";
+    return actsFor === "" || actsFor === holder.subject ? holder : "the client would act for somebody else";
+  }
+}

@@ -1,0 +1,377 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import { expiresAtMs } from "./closed_retention.ts";
+import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
+import type { Log } from "../log/log.ts";
+import { CLEANER_SETTINGS_DEFAULTS } from "../cleaner/log_cleaner.ts";
+import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import { recoverySummary } from "./recovery_summary.ts";
+import type { ReplicaCopies } from "../scrub/copy_stream.ts";
+import { SCRUB_SETTINGS_DEFAULTS } from "../scrub/scrub_settings.ts";
+import type { ScrubSettings } from "../scrub/scrub_settings.ts";
+import { SlicedWork } from "../segment/sliced_work.ts";
+import type { SpaceGuard } from "./space_guard.ts";
+import { tidyLogs } from "./tidy_logs.ts";
+import { enforceAndTell } from "../log/told_retention.ts";
+
+/** Kafka's names: log.retention.check.interval.ms and so on. */
+export interface DirectorySettings {
+  readonly retentionCheckIntervalMs: number;
+  /** The first look comes sooner: a broker that restarts often must delete, too. */
+  readonly retentionFirstCheckMs: number;
+  /** log.flush.offset.checkpoint.interval.ms */
+  readonly recoveryPointIntervalMs: number;
+  /** log.flush.start.offset.checkpoint.interval.ms */
+  readonly logStartIntervalMs: number;
+  /** replica.high.watermark.checkpoint.interval.ms */
+  readonly highWatermarkIntervalMs: number;
+  /** producer.id.expiration.check.interval.ms */
+  readonly producerExpirationIntervalMs: number;
+  /** How often free bytes are looked at. */
+  readonly spaceCheckIntervalMs: number;
+  /** Below this many free bytes records are refused. */
+  readonly freeBytesFloor: number;
+  /** log.segment.delete.delay.ms, where a topic does not say otherwise. */
+  readonly fileDeleteDelayMs: number;
+  /** log.flush.stall.timeout.ms */
+  readonly stallTimeoutMs: number;
+  /** log.cleaner.*. */
+  readonly cleaner: CleanerSettings;
+  readonly scrub: ScrubSettings;
+}
+
+export const DIRECTORY_SETTINGS_DEFAULTS: DirectorySettings = {
+  retentionCheckIntervalMs: 300_000,
+  retentionFirstCheckMs: 30_000,
+  recoveryPointIntervalMs: 60_000,
+  logStartIntervalMs: 60_000,
+  highWatermarkIntervalMs: 5_000,
+  producerExpirationIntervalMs: 600_000,
+  spaceCheckIntervalMs: 250,
+  // Room for checkpoints, indexes of every active segment and a metadata snapshot.
+  freeBytesFloor: 128 * 1024 * 1024,
+  fileDeleteDelayMs: 60_000,
+  stallTimeoutMs: 5_000,
+  cleaner: CLEANER_SETTINGS_DEFAULTS,
+  scrub: SCRUB_SETTINGS_DEFAULTS,
+};
+
+/** Up to this size an active segment is read as fast as its indexes and a snapshot. */
+const SHORT_BYTES_MAX = 16 * 1024;
+
+/** Between slices of recovery: who asks for a log now should not wait for those that nobody asked for. */
+const RECOVERY_PAUSE_MS = 5;
+
+/** Between its slices: retention has minutes, and should take a tenth of the processor at most. */
+const RETENTION_PAUSE_MS = 20;
+
+/** While the disk is nearly full, a lowered retention should not wait minutes for the next check. */
+const RETENTION_WHEN_FULL_MS = 5_000;
+
+/** What the metadata knows, asked by upkeep. */
+export interface PartitionSource {
+  /** Null: no such partition on this node; its directory is set aside by whoever finds that out. */
+  describe(topic: string, partition: number): { topicId: Uuid; config: LogConfig } | null;
+  highWatermarkOf(log: Log): Offset;
+  /** Absent: this node is alone. */
+  readonly copiesOf?: ReplicaCopies;
+}
+
+export interface UpkeepEntry {
+  readonly topic: string;
+  readonly partition: number;
+  readonly log: Log | null;
+  readonly needsRecovery: boolean;
+  /** While the log is not open: when retention has to look at it again, under this config. */
+  outlook: { readonly config: LogConfig; readonly expiresAtMs: number } | null;
+}
+
+export interface UpkeepOptions {
+  readonly environment: LogEnvironment;
+  readonly settings: DirectorySettings;
+  readonly logger: Logger;
+  readonly checkpoints: DirectoryCheckpoints;
+  readonly space: SpaceGuard;
+  readonly entries: () => Iterable<UpkeepEntry>;
+  readonly dirOf: (entry: UpkeepEntry) => string;
+  readonly openEntry: (entry: UpkeepEntry, topicId: Uuid, config: LogConfig) => Log;
+}
+
+/**
+ * What goes on beside the requests: retention, checkpoints, expiry of idle producers, free bytes, and
+ * the recovery of logs that nobody has asked for yet. Long passes go in slices; a pass never overlaps
+ * itself.
+ */
+export class DirectoryUpkeep {
+  readonly #options: UpkeepOptions;
+  readonly #work: SlicedWork;
+  readonly #timers: Cancel[] = [];
+  readonly #running = new Map<string, Promise<void>>();
+  /** Per log: its written offset when its indexes were last saved. */
+  readonly #saved = new WeakMap<Log, Offset>();
+  #source: PartitionSource | null = null;
+  /** By pass, since it last began. */
+  readonly #failures = new Map<string, Problem[]>();
+  #isStopped = false;
+  #recovered: Promise<void> = Promise.resolve();
+
+  constructor(options: UpkeepOptions) {
+    this.#options = options;
+    this.#work = new SlicedWork(options.environment.clock);
+  }
+
+  start(source: PartitionSource): void {
+    this.#source = source;
+    const { settings, space, checkpoints } = this.#options;
+    const { clock } = this.#options.environment;
+    space.look();
+    this.#every(settings.spaceCheckIntervalMs, () => space.look());
+    this.#every(RETENTION_WHEN_FULL_MS, () => {
+      if (space.isLow) this.#enforceRetention();
+    });
+    this.#every(settings.highWatermarkIntervalMs, () =>
+      this.#once("high watermarks", async () => {
+        await this.#forOpenLogs((log) => this.#noteHighWatermark(log));
+        await checkpoints.writeHighWatermarks();
+      }),
+    );
+    this.#every(settings.recoveryPointIntervalMs, () => void this.checkpointRecoveryPoints());
+    this.#every(settings.logStartIntervalMs, () =>
+      this.#once("log starts", async () => {
+        await this.#forOpenLogs((log) => this.#noteLogStart(log));
+        await checkpoints.writeLogStarts();
+      }),
+    );
+    this.#every(settings.producerExpirationIntervalMs, () =>
+      this.#once("producer expiration", () =>
+        this.#work.run(this.#options.entries(), ({ log }) => log?.expireProducers(clock.wallMs()))),
+    );
+    this.#timers.push(
+      clock.after(settings.retentionFirstCheckMs, () => {
+        this.#enforceRetention();
+        this.#every(settings.retentionCheckIntervalMs, () => this.#enforceRetention());
+      }),
+    );
+    this.#recovered = this.#once("recovery", () => this.#recoverRest());
+  }
+
+  /** Resolves when what an unclean stop left behind was opened, as far as that was possible. */
+  get recovered(): Promise<void> {
+    return this.#recovered;
+  }
+
+  /** What the last passes could not do. */
+  *problems(): Generator<Problem, void, undefined> {
+    for (const failures of this.#failures.values()) yield* failures;
+  }
+
+  /** Ends all passes. What is under way at the disk is waited for. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const cancel of this.#timers.splice(0)) cancel();
+    this.#work.stop();
+    await Promise.all(this.#running.values());
+  }
+
+  checkpointRecoveryPoints(): Promise<void> {
+    return this.#once("recovery points", async () => {
+      this.#failures.delete("tidy");
+      this.#failures.delete("indexes");
+      const quiet: Log[] = [];
+      await this.#forOpenLogs((log) => {
+        if (!this.#saveIndexes(log) && !log.isTidy) quiet.push(log);
+      });
+      if (quiet.length > 0) await this.#tidy(quiet);
+      await this.#forOpenLogs((log) => this.#noteRecoveryPoint(log));
+      await this.#options.checkpoints.writeRecoveryPoints();
+    });
+  }
+
+  async #tidy(quiet: readonly Log[]): Promise<void> {
+    try {
+      await tidyLogs(quiet, this.#work);
+    } catch (error) {
+      this.#tell({ topic: quiet[0]!.topic, partition: quiet[0]!.partition }, "tidy", error);
+    }
+  }
+
+  /** Not for one that is being cut: what it says is over. */
+  #forOpenLogs(action: (log: Log) => void): Promise<void> {
+    return this.#work.run(this.#options.entries(), ({ log }) => {
+      if (log?.isOpen === true) action(log);
+    });
+  }
+
+  /** Log starts as they are now: rejects with the DiskFault when they could not be written. */
+  async persistLogStarts(): Promise<void> {
+    await this.#forOpenLogs((log) => {
+      this.#noteHighWatermark(log);
+      this.#noteLogStart(log);
+    });
+    await this.#options.checkpoints.persistLogStarts();
+  }
+
+  /** Takes down all offsets of a log that was closed, for the checkpoints of a clean stop. */
+  noteOffsets({ log }: UpkeepEntry): void {
+    if (log === null) return;
+    if (log.isOnDisk) {
+      // Closing has synced all there is, which a log that was recovered and not touched since may not know.
+      const { topic, partition, syncedOffset } = log;
+      this.#options.checkpoints.setRecoveryPoint(topic, partition, syncedOffset);
+    }
+    this.#noteLogStart(log);
+    this.#noteHighWatermark(log);
+  }
+
+  #noteRecoveryPoint(log: Log): void {
+    if (!log.isOnDisk) return;
+    this.#options.checkpoints.setRecoveryPoint(log.topic, log.partition, log.recoveryPoint);
+  }
+
+  #noteLogStart(log: Log): void {
+    if (!log.isOnDisk) return;
+    const firstBase = log.sealedSegments[0]?.baseOffset ?? log.activeBaseOffset;
+    const start = log.logStartOffset > firstBase ? log.logStartOffset : null;
+    this.#options.checkpoints.setLogStart(log.topic, log.partition, start);
+  }
+
+  #noteHighWatermark(log: Log): void {
+    if (!log.isOnDisk) return;
+    const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
+    this.#options.checkpoints.setHighWatermark(log.topic, log.partition, highWatermark);
+  }
+
+  /** False: nothing was written since the last time. */
+  #saveIndexes(log: Log): boolean {
+    if (!log.isOnDisk || this.#saved.get(log) === log.writtenOffset) return false;
+    // A short one is scanned as fast as it is taken up behind a snapshot.
+    if (log.activeBytes > SHORT_BYTES_MAX) this.#guarded(log, "indexes", () => log.checkpoint());
+    this.#saved.set(log, log.writtenOffset);
+    return true;
+  }
+
+  /** The oldest segment of each log, then what is left of those that have more to delete. */
+  #enforceRetention(): void {
+    const { entries, environment } = this.#options;
+    this.#once("retention", async () => {
+      this.#failures.delete("retention");
+      const unfinished: Log[] = [];
+      await this.#work.run(entries(), (entry) => {
+        if (environment.disk.fault !== null || !this.#mayExpire(entry)) return;
+        const log = this.#opened(entry);
+        if (log !== null && this.#deleteOldest(log)) unfinished.push(log);
+      }, RETENTION_PAUSE_MS);
+      for (const log of unfinished) await this.#deleteRest(log);
+    });
+  }
+
+  /** One segment, if one is due. True: one is still due. */
+  #deleteOldest(log: Log): boolean {
+    const { clock, disk } = this.#options.environment;
+    if (!log.isOnDisk || disk.fault !== null) return false;
+    if (log.deletionSync !== null) return true;
+    let isMoreDue = false;
+    this.#guarded(log, "retention", () => {
+      const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
+      isMoreDue = enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1, false);
+    });
+    return isMoreDue;
+  }
+
+  /** A segment goes once the one before is gone for good; nobody waits for the sync that says so. */
+  async #deleteRest(log: Log): Promise<void> {
+    try {
+      while (!this.#isStopped && log.isOpen) {
+        await log.deletionSync;
+        if (this.#isStopped || !this.#deleteOldest(log)) return;
+      }
+    } catch (error) {
+      this.#tell(log, "retention", error);
+    }
+  }
+
+  /** False: the log is closed, and its files tell that it has nothing to delete yet. */
+  #mayExpire(entry: UpkeepEntry): boolean {
+    if (entry.log !== null || entry.needsRecovery) return true;
+    const config = this.#source?.describe(entry.topic, entry.partition)?.config;
+    if (config === undefined) return false;
+    const { checkpoints, environment: { clock, disk }, dirOf } = this.#options;
+    const nowMs = clock.wallMs();
+    if (entry.outlook?.config !== config) {
+      try {
+        const { logStartOffset } = checkpoints.of(entry.topic, entry.partition);
+        const cleanedUpTo = checkpoints.cleanedUpTo(entry.topic, entry.partition);
+        const closed = { disk, dir: dirOf(entry), config, logStartOffset, cleanedUpTo };
+        entry.outlook = { config, expiresAtMs: expiresAtMs(closed, nowMs) };
+      } catch (error) {
+        this.#tell(entry, "retention", error);
+        return false;
+      }
+    }
+    return entry.outlook.expiresAtMs <= nowMs;
+  }
+
+  /** Opens what an unclean stop left behind, one after the other, and tells what that came to. */
+  async #recoverRest(): Promise<void> {
+    const { entries, environment: { clock }, logger } = this.#options;
+    const unclean = [...entries()].filter(({ needsRecovery }) => needsRecovery);
+    if (unclean.length === 0) return;
+    const startedMs = clock.monotonicMs();
+    await this.#work.run(unclean, (entry) => {
+      if (entry.needsRecovery) this.#opened(entry);
+    }, RECOVERY_PAUSE_MS);
+    const tookMs = Math.round(clock.monotonicMs() - startedMs);
+    logger.info("logs recovered", { ...recoverySummary(unclean), tookMs });
+  }
+
+  #opened(entry: UpkeepEntry): Log | null {
+    if (entry.log !== null) return entry.log;
+    const known = this.#source?.describe(entry.topic, entry.partition) ?? null;
+    if (known === null) return null;
+    try {
+      return this.#options.openEntry(entry, known.topicId, known.config);
+    } catch (error) {
+      this.#tell(entry, "open", error);
+      return null;
+    }
+  }
+
+  #guarded(log: Log, what: string, action: () => void): void {
+    try {
+      action();
+    } catch (error) {
+      this.#tell(log, what, error);
+    }
+  }
+
+  /** Faults of the disk are told and outlived; anything else is a mistake of the program. */
+  #tell(where: { topic: string; partition: number }, what: string, error: unknown): void {
+    if (!(error instanceof DiskFault || error instanceof DataDirectoryError)) throw error;
+    const { partition, topic } = where;
+    const reason = error.message;
+    this.#options.logger.warn("upkeep of a log failed", { what, topic, partition, reason });
+    if (what === "open") return; // whoever opens logs knows
+    const failures = this.#failures.get(what) ?? [];
+    failures.push({ kind: "upkeep_failed", reason: `${what}: ${reason}`, topic, partition });
+    this.#failures.set(what, failures);
+  }
+
+  #every(periodMs: number, action: () => void): void {
+    this.#timers.push(this.#options.environment.clock.every(periodMs, action));
+  }
+
+  /** Starts a pass unless the same one is still under way; the promise of that one then. */
+  #once(name: string, pass: () => Promise<void>): Promise<void> {
+    const running = this.#running.get(name);
+    if (running !== undefined) return running;
+    const promise = pass().finally(() => this.#running.delete(name));
+    this.#running.set(name, promise);
+    return promise;
+  }
+}

@@ -1,0 +1,124 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import { Turn } from "../../io/turn.ts";
+import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from "../segment/segment_names.ts";
+
+export interface FolderPlace {
+  readonly disk: Disk;
+  readonly path: string;
+}
+
+/** What a file was when it was copied. */
+interface CopiedFile {
+  readonly size: number;
+  readonly modifiedMs: number;
+}
+
+const PIECE_BYTES = 1 << 20;
+
+/** Files that a log has no use for any more, or that are not in place yet. */
+const PASSING_SUFFIXES = [DELETED_SUFFIX, CLEANED_SUFFIX, ".tmp"];
+
+/**
+ * FolderCopy: the folder of a log as it is copied to another directory: first the files of sealed segments,
+ * while the log is in use, and when it is closed whatever else there is or has changed.
+ *
+ * The bytes of a sealed segment stay, while nobody compacts the log: only room behind them may still be cut
+ * off. Owner: one move. Errors: DiskFault of either disk.
+ */
+export class FolderCopy {
+  readonly #from: FolderPlace;
+  readonly #to: FolderPlace;
+  readonly #turn: Turn;
+  readonly #checkWanted: () => void;
+  readonly #copied = new Map<string, CopiedFile>();
+  #bytesCopied = 0;
+
+  /** `checkWanted` is called between pieces, and throws when the copy is not wanted any more. */
+  constructor(from: FolderPlace, to: FolderPlace, clock: Clock, checkWanted: () => void) {
+    this.#from = from;
+    this.#to = to;
+    this.#turn = new Turn(clock);
+    this.#checkWanted = checkWanted;
+  }
+
+  get bytesCopied(): number {
+    return this.#bytesCopied;
+  }
+
+  has(name: string): boolean {
+    return this.#copied.has(name);
+  }
+
+  /** Makes the folder. */
+  begin(): void {
+    this.#to.disk.makeDirectory(this.#to.path);
+  }
+
+  /** Nothing where the file is gone meanwhile. On the device when this resolves. */
+  async copy(name: string): Promise<void> {
+    const [from, to] = [`${this.#from.path}/${name}`, `${this.#to.path}/${name}`];
+    const size = this.#from.disk.fileSize(from);
+    if (size < 0) return;
+    const modifiedMs = this.#from.disk.modifiedMs(from);
+    this.#to.disk.remove(to);
+    const [source, target] = [this.#from.disk.file(from), this.#to.disk.file(to)];
+    try {
+      target.create();
+      await this.#copyBytes(source, target, size);
+      await target.sync();
+    } finally {
+      source.close();
+      target.close();
+    }
+    // Retention goes by it where records have no time.
+    this.#to.disk.setModifiedMs(to, modifiedMs);
+    this.#copied.set(name, { size, modifiedMs });
+  }
+
+  async #copyBytes(source: DiskFile, target: DiskFile, size: number): Promise<void> {
+    const piece = new Uint8Array(Math.min(size, PIECE_BYTES));
+    for (let position = 0; position < size; ) {
+      this.#checkWanted();
+      const wanted = Math.min(piece.length, size - position);
+      if (!source.isResident(position, wanted)) await source.warm(position, wanted);
+      const count = source.read(piece, 0, wanted, position);
+      if (count === 0) break; // cut off meanwhile
+      target.write([piece.subarray(0, count)], position);
+      position += count;
+      this.#bytesCopied += count;
+      if (this.#turn.isOver) await this.#turn.next();
+    }
+  }
+
+  /** The log is closed: after this the copy is equal, and on the device but for the name of its folder. */
+  async finish(): Promise<void> {
+    const { disk, path } = this.#from;
+    const names = disk.list(path).filter((name) => !PASSING_SUFFIXES.some((suffix) => name.endsWith(suffix)));
+    for (const name of names) {
+      const size = disk.fileSize(`${path}/${name}`);
+      const copied = this.#copied.get(name);
+      const isSame = copied?.size === size && copied.modifiedMs === disk.modifiedMs(`${path}/${name}`);
+      if (copied !== undefined && name.endsWith(LOG_SUFFIX) && size <= copied.size) {
+        await this.#shorten(name, size, copied);
+      } else if (!isSame) await this.copy(name);
+    }
+    const wanted = new Set(names);
+    for (const name of this.#to.disk.list(this.#to.path)) {
+      if (!wanted.has(name)) this.#to.disk.remove(`${this.#to.path}/${name}`);
+    }
+    await this.#to.disk.syncDirectoryLater(this.#to.path);
+  }
+
+  async #shorten(name: string, size: number, copied: CopiedFile): Promise<void> {
+    if (size === copied.size) return;
+    const file = this.#to.disk.file(`${this.#to.path}/${name}`);
+    try {
+      file.truncate(size);
+      await file.sync();
+    } finally {
+      file.close();
+    }
+    this.#to.disk.setModifiedMs(`${this.#to.path}/${name}`, copied.modifiedMs);
+  }
+}

@@ -1,0 +1,424 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Disk } from "../../io/disk.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
+import type { Impairment } from "../../core/model/impairment.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import type { CleanerSettings, LogCleaner } from "../cleaner/log_cleaner.ts";
+import { NO_BROKER_EPOCH } from "./clean_shutdown.ts";
+import { partitionDirectoryName } from "../log/directory_names.ts";
+import type { PartitionSource } from "./directory_upkeep.ts";
+import type { Log } from "../log/log.ts";
+import type { DirectoryFigures, LastStop, LogDirectory } from "./log_directory.ts";
+import { isReservedDirectoryId } from "./meta_properties.ts";
+import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
+import type { ScrubSettings } from "../scrub/scrub_settings.ts";
+import { LOG_SUFFIX } from "../segment/segment_names.ts";
+
+/** What a store asks of its data, be it in one directory or in several. */
+export interface LogStorage extends Pick<
+  LogDirectory,
+  | "dir" | "wasCleanlyClosed" | "lastStop" | "previousBrokerEpoch" | "hasCloseFailed" | "impairment"
+  | "recall" | "noteRun" | "start" | "problems" | "figures" | "close" | "abandon"
+  | "partitions" | "hasPartition" | "topicIdOnDisk" | "checkpointedHighWatermark"
+  | "truncationNeedsRepair" | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
+  | "configureScrub" | "isForgetting" | "persistDeletions" | "persistLogStarts"
+> {
+  readonly cleaner: Pick<LogCleaner, "configure">;
+  /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
+  openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log;
+}
+
+/** One of several, each on a disk of its own: a fault there stops this one alone. */
+export interface MemberDirectory {
+  readonly directory: LogDirectory;
+  readonly disk: Disk;
+}
+
+/** A directory that could not be opened, and why. */
+export interface LeftOut {
+  readonly dir: string;
+  readonly reason: string;
+}
+
+interface PartitionName {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+interface Member extends MemberDirectory {
+  /** Null until `identify`. */
+  id: Uuid | null;
+  /** Partitions that are to lie here and have neither a folder nor an open log yet. */
+  readonly expected: Set<string>;
+}
+
+/**
+ * LogDirectories: several data directories of one node. Each is held, recovered and closed as one alone is
+ * (LogDirectory); here is decided which of them a partition lies in.
+ *
+ * Invariants:
+ *  1  a partition lies in one directory: where its folder is, else where the metadata says, else where the
+ *     fewest are
+ *  2  nothing is opened anew for a partition whose directory is missing: its records may come back
+ *
+ * Owner: the Store. The first directory also has the metadata log. Errors: as LogDirectory.
+ */
+export class LogDirectories implements LogStorage {
+  readonly cleaner = { configure: (settings: CleanerSettings) => this.#configureCleaners(settings) };
+  readonly #members: readonly Member[];
+  /** Those that may hold partitions. */
+  readonly #holders: readonly Member[];
+  readonly #first: LogDirectory;
+  readonly #leftOut: readonly LeftOut[];
+  #missing: readonly Uuid[] = [];
+  /** A crash came between the last steps of a move: they have an equal folder elsewhere. */
+  readonly #twins: (PartitionName & { readonly directory: LogDirectory })[] = [];
+
+  /**
+   * `isFirstApart`: the first holds only the metadata log. Throws DataDirectoryError when a partition lies
+   * there, or in two of them.
+   */
+  constructor(members: readonly MemberDirectory[], leftOut: readonly LeftOut[] = [], isFirstApart = false) {
+    assert(members.length > 0, "no directories");
+    this.#leftOut = leftOut;
+    this.#members = members.map((member) => ({ ...member, id: null, expected: new Set() }));
+    this.#first = members[0]!.directory;
+    this.#holders = this.#members.slice(isFirstApart ? 1 : 0);
+    if (isFirstApart) this.#checkApart();
+    this.#findDoubles();
+  }
+
+  #checkApart(): void {
+    const { dir, partitionCount } = this.#first;
+    if (partitionCount > 0) {
+      throw new DataDirectoryError("FOREIGN", `metadata.log.dir ${dir} has partitions: add it to log.dirs`);
+    }
+    if (this.#holders.length > 0) return;
+    throw new DataDirectoryError("READ_ONLY", `none of log.dirs can be opened: ${this.#leftOut[0]!.reason}`);
+  }
+
+  #findDoubles(): void {
+    for (const [at, member] of this.#members.entries()) {
+      const { directory } = member;
+      for (const { partition, topic } of directory.partitions()) {
+        const other = this.#members.slice(0, at).find((one) => one.directory.hasPartition(topic, partition));
+        if (other === undefined) continue;
+        const name = partitionDirectoryName(topic, partition);
+        if (areTwins(other, member, name)) {
+          this.#twins.push({ directory, topic, partition });
+          continue;
+        }
+        const where = `${name} lies in ${other.directory.dir} and in ${directory.dir}`;
+        throw new DataDirectoryError("DAMAGED", `${where}: move the older of the two folders elsewhere`);
+      }
+    }
+  }
+
+  /** The ids of the directories, in their order, and of those that the metadata knows and nobody named. */
+  identify(ids: readonly Uuid[], missing: readonly Uuid[]): void {
+    assert(ids.length === this.#members.length, "an id for each directory", ids.length);
+    this.#members.forEach((member, at) => (member.id = ids[at]!));
+    this.#missing = missing;
+    for (const { directory, partition, topic } of this.#twins.splice(0)) directory.setAside(topic, partition);
+  }
+
+  /** The directory with this path. */
+  memberAt(dir: string): MemberDirectory | null {
+    return this.#members.find(({ directory }) => directory.dir === dir) ?? null;
+  }
+
+  idAt(dir: string): Uuid {
+    const member = this.#members.find(({ directory }) => directory.dir === dir);
+    assert(member !== undefined, "no such directory", dir);
+    return member.id!;
+  }
+
+  /** A partition that is not here yet goes there. */
+  prefer(topic: string, partition: number, dir: string): void {
+    const name = partitionDirectoryName(topic, partition);
+    for (const { directory, expected } of this.#members) {
+      if (directory.dir === dir) expected.add(name);
+      else expected.delete(name);
+    }
+  }
+
+  /** What was being moved when the last run ended, and where to; the unfinished copies go. */
+  async clearArrivals(): Promise<(PartitionName & { readonly dir: string })[]> {
+    const cleared = await Promise.all(this.#working().map(async (directory) => {
+      const { dir } = directory;
+      return (await directory.clearArrivals()).map(({ partition, topic }) => ({ topic, partition, dir }));
+    }));
+    return cleared.flat();
+  }
+
+  /** Where a partition lies, or is to lie from now on; `named` itself when that directory is missing. */
+  settle(topic: string, partition: number, named: Uuid | undefined): Uuid {
+    const home = this.#find(topic, partition);
+    if (home !== null) return home.id!;
+    if (named !== undefined && this.#isMissing(named)) return named;
+    const name = partitionDirectoryName(topic, partition);
+    const member = this.#holders.find(({ id }) => id === named) ??
+      this.#members.find(({ expected }) => expected.has(name)) ??
+      this.#emptiest();
+    for (const { expected } of this.#members) expected.delete(name);
+    member.expected.add(name);
+    return member.id!;
+  }
+
+  /** One that was left out may not have said which it is: it is the one that none of the others is. */
+  #isMissing(id: Uuid): boolean {
+    if (this.#missing.includes(id)) return true;
+    const isKnown = isReservedDirectoryId(id) || this.#members.some((one) => one.id === id);
+    return this.#leftOut.length > 0 && !isKnown;
+  }
+
+  /** Of those whose disk works. */
+  #emptiest(): Member {
+    const working = this.#holders.filter(({ disk }) => disk.fault === null);
+    const size = ({ directory, expected }: Member) => directory.partitionCount + expected.size;
+    return (working.length > 0 ? working : this.#holders).reduce((best, one) =>
+      (size(one) < size(best) ? one : best));
+  }
+
+  /** The ids of directories that take nothing any more. */
+  failedIds(): Uuid[] {
+    return this.#members.filter(({ disk }) => disk.fault !== null).map(({ id }) => id!);
+  }
+
+  get dir(): string {
+    return this.#first.dir;
+  }
+
+  get wasCleanlyClosed(): boolean {
+    return this.lastStop === "clean" && this.#first.lastStop !== "unclean";
+  }
+
+  /** One that is new among others says nothing; nor does metadata.log.dir, where Kafka leaves no marker. */
+  get lastStop(): LastStop {
+    const stops = this.#holders.map(({ directory }) => directory.lastStop);
+    if (stops.includes("unclean")) return "unclean";
+    return stops.includes("clean") ? "clean" : "none";
+  }
+
+  get previousBrokerEpoch(): number {
+    const [epoch, ...others] = this.#holders.map(({ directory }) => directory.previousBrokerEpoch);
+    return others.every((other) => other === epoch) ? epoch! : NO_BROKER_EPOCH;
+  }
+
+  get hasCloseFailed(): boolean {
+    return this.#directories().some(({ hasCloseFailed }) => hasCloseFailed);
+  }
+
+  get impairment(): Impairment {
+    return Math.max(...this.#directories().map(({ impairment }) => impairment)) as Impairment;
+  }
+
+  recall(lastEpoch: number): void {
+    for (const directory of this.#directories()) directory.recall(lastEpoch);
+  }
+
+  async noteRun(epoch: number): Promise<void> {
+    await Promise.all(this.#directories().map((directory) => directory.noteRun(epoch)));
+  }
+
+  start(source: PartitionSource): void {
+    for (const directory of this.#directories()) directory.start(source);
+  }
+
+  configureScrub(settings: ScrubSettings): void {
+    for (const directory of this.#directories()) directory.configureScrub(settings);
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    for (const { dir, reason } of this.#leftOut) {
+      const text = `the broker runs without this data directory, which it could not open: ${reason}`;
+      yield { kind: "disk_failed", reason: text, path: dir };
+    }
+    for (const id of this.#leftOut.length > 0 ? [] : this.#missing) {
+      const advice = "name it in log.dirs, or delete the topics that it had";
+      const reason = `the data directory with directory.id=${id} is missing: ${advice}`;
+      yield { kind: "disk_failed", reason };
+    }
+    for (const directory of this.#directories()) yield* directory.problems();
+  }
+
+  figures(): DirectoryFigures[] {
+    return this.#directories().flatMap((directory) => directory.figures());
+  }
+
+  *partitions(): Generator<{ readonly topic: string; readonly partition: number }, void, undefined> {
+    for (const directory of this.#directories()) yield* directory.partitions();
+  }
+
+  hasPartition(topic: string, partition: number): boolean {
+    return this.#find(topic, partition) !== null;
+  }
+
+  topicIdOnDisk(topic: string, partition: number): Uuid | null {
+    return this.#homeOf(topic, partition).topicIdOnDisk(topic, partition);
+  }
+
+  checkpointedHighWatermark(topic: string, partition: number): Offset | null {
+    return this.#homeOf(topic, partition).checkpointedHighWatermark(topic, partition);
+  }
+
+  openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log {
+    this.#clearReplaced(topic, partition, topicId, named);
+    const id = this.settle(topic, partition, named);
+    const member = this.#members.find((one) => one.id === id);
+    if (member === undefined) {
+      const name = partitionDirectoryName(topic, partition);
+      const advice = this.#leftOut.length > 0
+        ? "restart when its disk is mended"
+        : "name it in log.dirs, or delete the topic";
+      const why = `${name} lies in the directory ${id}, which is missing`;
+      throw new DataDirectoryError("DAMAGED", `${why}: ${advice}`);
+    }
+    const log = member.directory.openLog(topic, partition, topicId, config);
+    member.expected.delete(partitionDirectoryName(topic, partition));
+    return log;
+  }
+
+  /** The folder of a topic that was deleted does not keep its successor from where it is to lie. */
+  #clearReplaced(topic: string, partition: number, topicId: Uuid, named: Uuid | undefined): void {
+    const home = this.#find(topic, partition);
+    if (home === null || home.id === named || home.directory.findLog(topic, partition) !== null) return;
+    const found = home.directory.topicIdOnDisk(topic, partition);
+    if (found !== null && found !== topicId) home.directory.setAside(topic, partition);
+  }
+
+  truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
+    if (!log.isOpen) return Promise.reject(isMoving(log));
+    return this.#homeOf(log.topic, log.partition).truncationNeedsRepair(log, offset, committed);
+  }
+
+  truncateLog(log: Log, offset: Offset): Promise<Log> {
+    if (!log.isOpen) return Promise.reject(isMoving(log));
+    return this.#homeOf(log.topic, log.partition).truncateLog(log, offset);
+  }
+
+  restartLog(log: Log, offset: Offset): Promise<Log> {
+    if (!log.isOpen) return Promise.reject(isMoving(log));
+    return this.#homeOf(log.topic, log.partition).restartLog(log, offset);
+  }
+
+  reopenLog(log: Log): Log {
+    return this.#homeOf(log.topic, log.partition).reopenLog(log);
+  }
+
+  setAside(topic: string, partition: number): void {
+    this.#homeOf(topic, partition).setAside(topic, partition);
+  }
+
+  deleteLogs(topic: string, partitions: Iterable<number>): void {
+    const all = [...partitions];
+    let fault: unknown = null;
+    for (const { directory, expected } of this.#members) {
+      for (const partition of all) expected.delete(partitionDirectoryName(topic, partition));
+      const own = all.filter((partition) => directory.hasPartition(topic, partition));
+      if (own.length === 0) continue;
+      try {
+        directory.deleteLogs(topic, own);
+      } catch (error) {
+        fault ??= error; // the other disks go on
+      }
+    }
+    if (fault !== null) throw fault;
+  }
+
+  isForgetting(topic: string): boolean {
+    return this.#working().some((directory) => directory.isForgetting(topic));
+  }
+
+  async persistDeletions(): Promise<void> {
+    await Promise.all(this.#working().map((directory) => directory.persistDeletions()));
+  }
+
+  async persistLogStarts(): Promise<void> {
+    await Promise.all(this.#working().map((directory) => directory.persistLogStarts()));
+  }
+
+  /** The metadata log, which was closed elsewhere, is in the first. */
+  async close(brokerEpoch = NO_BROKER_EPOCH, othersClosed = true): Promise<boolean> {
+    const closed = await Promise.all(this.#directories().map((directory) =>
+      directory.close(brokerEpoch, othersClosed || directory !== this.#first)));
+    return closed.every((isClean) => isClean);
+  }
+
+  abandon(isUnchanged: boolean, keepsPageCache = false): void {
+    abandonAll(this.#directories(), isUnchanged, keepsPageCache);
+  }
+
+  #directories(): LogDirectory[] {
+    return this.#members.map(({ directory }) => directory);
+  }
+
+  /** What a failed disk cannot write any more holds up nobody on the others. */
+  #working(): LogDirectory[] {
+    const working = this.#members.filter(({ disk }) => disk.fault === null);
+    return (working.length > 0 ? working : this.#members).map(({ directory }) => directory);
+  }
+
+  /** A folder that a failed disk could not part with counts less than an open log. */
+  #find(topic: string, partition: number): Member | null {
+    let found: Member | null = null;
+    for (const member of this.#members) {
+      if (!member.directory.hasPartition(topic, partition)) continue;
+      if (member.directory.findLog(topic, partition) !== null) return member;
+      found ??= member;
+    }
+    return found;
+  }
+
+  /** What is in none of them is asked of the first, which says so. */
+  #homeOf(topic: string, partition: number): LogDirectory {
+    return (this.#find(topic, partition) ?? this.#holders[0]!).directory;
+  }
+
+  /** Together they read and write no more than one alone may. */
+  #configureCleaners(settings: CleanerSettings): void {
+    const ioBytesPerSecond = settings.ioBytesPerSecond / this.#holders.length;
+    const share = { ...settings, ioBytesPerSecond };
+    for (const directory of this.#directories()) directory.cleaner.configure(share);
+  }
+}
+
+/** Whether a partition's folder says the same in both: its topic, and how much of each segment there is. */
+function areTwins(one: MemberDirectory, other: MemberDirectory, name: string): boolean {
+  const contentOf = ({ directory, disk }: MemberDirectory) => {
+    const path = `${directory.dir}/${name}`;
+    const segments = disk.list(path).filter((file) => file.endsWith(LOG_SUFFIX));
+    const topic = disk.readAll(`${path}/${PARTITION_METADATA_FILE}`);
+    if (topic === null || segments.length === 0) return null;
+    return [...segments.map((file) => `${file} ${disk.fileSize(`${path}/${file}`)}`), ...topic].join();
+  };
+  const content = contentOf(one);
+  return content !== null && content === contentOf(other);
+}
+
+/** Lets go of all of them, whatever one says; throws the first error. */
+export function abandonAll(
+  directories: readonly LogDirectory[],
+  isUnchanged: boolean,
+  keepsPageCache = false,
+): void {
+  let first: unknown = null;
+  for (const directory of directories) {
+    try {
+      directory.abandon(isUnchanged, keepsPageCache);
+    } catch (error) {
+      first ??= error;
+    }
+  }
+  if (first !== null) throw first;
+}
+
+/** For whoever wants to cut a log that is changing places: it is asked for again. */
+function isMoving({ partition, topic }: Log): KafkaError {
+  const text = `${topic}-${partition} is moving to another directory`;
+  return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text);
+}

@@ -1,0 +1,886 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Disk, DiskLock } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { Impairment } from "../../core/model/impairment.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import {
+  CLEAN_SHUTDOWN_FILE,
+  NO_BROKER_EPOCH,
+  formatCleanShutdown,
+  parseCleanShutdown,
+} from "./clean_shutdown.ts";
+import { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
+import { LOCK_FILE, partitionDirectoryName, suffixedDirectoryName } from "../log/directory_names.ts";
+import { inspectDirectory } from "./directory_state.ts";
+import type { DirectoryState, ExpectedIdentity, FoundPartition } from "./directory_state.ts";
+import { DirectoryUpkeep } from "./directory_upkeep.ts";
+import type { DirectorySettings, PartitionSource, UpkeepEntry } from "./directory_upkeep.ts";
+import { replayJournal } from "../journal/journal_replay.ts";
+import { Log } from "../log/log.ts";
+import { LogCleaner } from "../cleaner/log_cleaner.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import type { MetaProperties } from "./meta_properties.ts";
+import {
+  PARTITION_METADATA_FILE,
+  formatPartitionMetadata,
+  parsePartitionMetadata,
+} from "../log/partition_metadata.ts";
+import { isRemembered, removeRunNote, writeRunNote } from "./run_note.ts";
+import type { ScrubSettings } from "../scrub/scrub_settings.ts";
+import { Scrubber } from "./scrubber.ts";
+import type { ScrubFigures } from "./scrubber.ts";
+import { SpaceGuard } from "./space_guard.ts";
+import type { Syncer } from "../segment/syncer.ts";
+import { removeSegments, truncateFiles } from "../log/truncate_files.ts";
+
+/** For metrics: the work that goes on in one data directory beside appends and reads. */
+export interface DirectoryFigures {
+  readonly dir: string;
+  readonly cleaner: Pick<LogCleaner, "backlogBytes" | "cleanings">;
+  readonly journal: Syncer["journaled"];
+  readonly isStalled: boolean;
+  readonly scrub: ScrubFigures;
+}
+
+export interface LogDirectoryOptions {
+  readonly dir: string;
+  readonly environment: LogEnvironment;
+  readonly logger: Logger;
+  readonly settings: DirectorySettings;
+  readonly expected: ExpectedIdentity;
+}
+
+/** "none": the directory is new. */
+export type LastStop = "clean" | "unclean" | "none";
+
+/**
+ * LogDirectory: one data directory, held by this process alone.
+ *
+ *   open      inspect without a lock -> lock -> inspect again -> replay the journal -> checkpoints -> note
+ *             and remove the clean-shutdown marker
+ *   in use    logs are opened when asked for; a directory is made at a log's first append
+ *   close     logs: sync, trim, snapshot -> journal removed -> checkpoints -> marker, last of all -> lock
+ *             file unlinked
+ *
+ * Invariants:
+ *  L1  a directory that is refused is left as it was: nothing is written before the lock is held, and
+ *      nothing but the lock file before the second look. Replaying a journal only completes what was
+ *      acknowledged
+ *  L2  the marker is durable only while every log is closed, synced and trimmed; its removal is
+ *      durable before anything else changes
+ *  L3  a partition that was not opened keeps its checkpoint entries; the marker is not written while
+ *      one that needs recovery was not opened
+ *  L4  a recovery point that is written never passes what is synced
+ *  L5  the note of a run (run_note.ts) is written only when every log is clean, recovered or remembered
+ *
+ * Owner: the Store. Concurrency: everything but `close` is synchronous; upkeep runs in slices between.
+ * Errors: DataDirectoryError from `open`, DiskFault from everything that touches files.
+ */
+export class LogDirectory {
+  readonly dir: string;
+  /** Null: not formatted. Whoever formats it reads it again with `readMeta`. */
+  meta: MetaProperties | null;
+  readonly wasCleanlyClosed: boolean;
+  readonly lastStop: LastStop;
+  /** The broker epoch of the run before, if that one closed cleanly and had one; else -1. */
+  readonly previousBrokerEpoch: number;
+  /** When it was opened, its checkpoint files named partitions that have no folder. */
+  readonly lacksFolders: boolean;
+  readonly space: SpaceGuard;
+  readonly #environment: LogEnvironment;
+  readonly #disk: Disk;
+  readonly #logger: Logger;
+  readonly #settings: DirectorySettings;
+  readonly #lock: DiskLock;
+  readonly #checkpoints: DirectoryCheckpoints;
+  readonly #upkeep: DirectoryUpkeep;
+  readonly #cleaner: LogCleaner;
+  readonly #scrubber: Scrubber;
+  #source: PartitionSource | null = null;
+  readonly #topics = new Map<string, Map<number, PartitionEntry>>();
+  #partitionCount = 0;
+  /** Truncations under way. A log that is left in the middle of one would make the stop an unclean one. */
+  readonly #replacing = new Set<Promise<Log>>();
+  #isClosed = false;
+  #hasCloseFailed = false;
+  /** The last run was killed, and the page cache has all that it wrote. */
+  #isRemembered = false;
+  #hasStrangers = false;
+  /** Folders that nothing opens, and why. */
+  readonly #unused = new Map<string, string>();
+  readonly #arrivals: FoundPartition[] = [];
+  /** Directories of deleted partitions that are still there. */
+  readonly #deleted = new Map<string, Log | null>();
+
+  /** Throws DataDirectoryError with one line that says what to do. */
+  static open(options: LogDirectoryOptions): LogDirectory {
+    const { disk } = options.environment;
+    const { dir, expected } = options;
+    // First: what may not be looked at cannot be inspected.
+    if (disk.isDirectory(dir) && !disk.isWritable(dir)) throw notWritable(dir);
+    inspectDirectory(disk, dir, expected);
+    const lockPath = `${dir}/${LOCK_FILE}`;
+    const lockFileWasThere = disk.exists(lockPath);
+    const lock = takeLock(disk, dir, lockPath);
+    try {
+      return new LogDirectory(options, lock, inspectDirectory(disk, dir, expected));
+    } catch (error) {
+      if (lockFileWasThere) lock.release();
+      else lock.unlinkAndRelease();
+      throw error;
+    }
+  }
+
+  private constructor(options: LogDirectoryOptions, lock: DiskLock, state: DirectoryState) {
+    this.dir = options.dir;
+    this.meta = state.meta;
+    this.#environment = options.environment;
+    this.#disk = options.environment.disk;
+    this.#logger = options.logger;
+    this.#settings = options.settings;
+    this.#lock = lock;
+    this.#replayJournal();
+    this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger);
+    const marker = this.#takeMarker();
+    this.wasCleanlyClosed = marker !== null;
+    this.lastStop = state.meta === null ? "none" : marker === null ? "unclean" : "clean";
+    this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
+    this.#register(state);
+    this.lacksFolders = this.#checkpoints.keepOnly((topic, index) => this.#find(topic, index) !== null);
+    const { freeBytesFloor } = options.settings;
+    this.space = new SpaceGuard(this.#environment, this.dir, freeBytesFloor, this.#logger);
+    this.#upkeep = new DirectoryUpkeep({
+      environment: this.#environment,
+      settings: options.settings,
+      logger: this.#logger,
+      checkpoints: this.#checkpoints,
+      space: this.space,
+      entries: () => this.#entries(),
+      dirOf: ({ topic, partition }) => `${this.dir}/${partitionDirectoryName(topic, partition)}`,
+      openEntry: (entry, topicId, config) => this.openLog(entry.topic, entry.partition, topicId, config),
+    });
+    this.#cleaner = new LogCleaner({
+      environment: this.#environment,
+      logger: this.#logger,
+      checkpoints: this.#checkpoints,
+      logs: () => this.logs(),
+      highWatermarkOf: (log) => this.#source?.highWatermarkOf(log) ?? log.stableOffset,
+    }, options.settings.cleaner);
+    this.#scrubber = new Scrubber({
+      ...options,
+      checkpoints: this.#checkpoints,
+      cleaner: this.#cleaner,
+      entries: () => this.#entries(),
+      find: (topic, partition) => this.#find(topic, partition),
+      persistLogStarts: () => this.persistLogStarts(),
+    }, options.settings.scrub);
+    this.#disk.onFault((fault) => {
+      this.#logger.error("disk failed: nothing is written to this directory any more", {
+        dir: this.dir,
+        stage: fault.stage,
+        path: fault.path,
+        code: fault.systemCode,
+      });
+    });
+    this.#environment.stall.start(this.dir, options.settings.stallTimeoutMs, this.#logger);
+  }
+
+  /**
+   * Before any log is opened: `lastEpoch` is that of the last run by the metadata. After a stop that killed
+   * only the process its logs need less of a recovery.
+   */
+  recall(lastEpoch: number): void {
+    this.#isRemembered = !this.wasCleanlyClosed && isRemembered(this.#disk, this.dir, this.#lock, lastEpoch);
+  }
+
+  /**
+   * For the next start, should this run be killed. Resolves once that is written, or cannot be (L5).
+   */
+  async noteRun(epoch: number): Promise<void> {
+    const isWhole = !this.#hasStrangers && (this.wasCleanlyClosed || this.#isRemembered);
+    if (!isWhole) await this.#upkeep.recovered;
+    if (this.#isClosed || (!isWhole && this.#needsRecovery())) return;
+    try {
+      writeRunNote(this.#disk, this.dir, this.#lock, epoch);
+    } catch (error) {
+      if (!(error instanceof DiskFault)) throw error; // the next start takes longer
+    }
+  }
+
+  /** See DiskLock. */
+  get pageCache(): string | null {
+    return this.#lock.pageCache;
+  }
+
+  /** Begins the background work. `source` says what the metadata knows of each partition. */
+  start(source: PartitionSource): void {
+    this.#source = source;
+    this.#upkeep.start(source);
+    this.#cleaner.start();
+    this.#scrubber.start(source);
+  }
+
+  configureScrub(settings: ScrubSettings): void {
+    this.#scrubber.configure(settings);
+  }
+
+  /** What is wrong with it now. */
+  *problems(): Generator<Problem, void, undefined> {
+    const { fault } = this.#disk;
+    if (fault !== null) yield { kind: "disk_failed", reason: fault.message, path: fault.path };
+    const { stall } = this.#environment;
+    if (stall.reason !== null) yield { kind: "disk_stalled", reason: stall.reason, path: this.dir };
+    const { reason } = this.space;
+    if (reason !== null) yield { kind: "disk_nearly_full", reason, path: this.dir };
+    for (const { failure, partition, topic } of this.#entries()) {
+      if (failure !== null) yield { kind: "partition_unreadable", reason: failure.message, topic, partition };
+    }
+    for (const [path, why] of this.#unused) yield { kind: "folder_not_used", reason: why, path };
+    yield* this.#checkpoints.problems();
+    yield* this.#upkeep.problems();
+    yield* this.#cleaner.problems();
+    yield* this.#scrubber.problems();
+  }
+
+  /** The worst impairment that any of its logs has. */
+  get impairment(): Impairment {
+    if (this.#environment.stall.isStalled) return Impairment.DISK_STALLED;
+    if (this.space.isLow) return Impairment.DISK_FULL;
+    return this.#scrubber.hasDamage ? Impairment.DAMAGED : Impairment.NONE;
+  }
+
+  figures(): DirectoryFigures[] {
+    const { stall: { isStalled }, syncer } = this.#environment;
+    const scrub = this.#scrubber.figures;
+    return [{ dir: this.dir, cleaner: this.#cleaner, journal: syncer.journaled, isStalled, scrub }];
+  }
+
+  /** The compaction of its logs. */
+  get cleaner(): LogCleaner {
+    return this.#cleaner;
+  }
+
+  /** Logs that are open now. */
+  *logs(): Generator<Log, void, undefined> {
+    for (const entry of this.#entries()) if (entry.log !== null) yield entry.log;
+  }
+
+  /** Partitions that are open or have a directory. */
+  *partitions(): Generator<{ readonly topic: string; readonly partition: number }, void, undefined> {
+    yield* this.#entries();
+  }
+
+  /** How many `partitions` gives. */
+  get partitionCount(): number {
+    return this.#partitionCount;
+  }
+
+  /** Whether it is open or has a directory. */
+  hasPartition(topic: string, partition: number): boolean {
+    return this.#find(topic, partition) !== null;
+  }
+
+  findLog(topic: string, partition: number): Log | null {
+    return this.#find(topic, partition)?.log ?? null;
+  }
+
+  /**
+   * The log of a partition, opened and, after an unclean stop, recovered if it is not open yet. One
+   * that has no directory gets it at its first append. A directory of another topic id is set aside
+   * first: it belonged to a topic that was deleted.
+   */
+  openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig): Log {
+    assert(!this.#isClosed, "log opened in a closed directory", topic, partition);
+    const known = this.#find(topic, partition);
+    if (known?.log != null) {
+      assert(known.log.topicId === topicId, "log is open under another topic id", topic, partition);
+      return known.log;
+    }
+    try {
+      return this.#open(topic, partition, topicId, config);
+    } catch (error) {
+      if (known !== null && error instanceof Error) known.failure = error;
+      throw error;
+    }
+  }
+
+  #open(topic: string, partition: number, topicId: Uuid, config: LogConfig): Log {
+    let entry = this.#find(topic, partition);
+    if (entry !== null && !this.#isOfTopic(entry, topicId)) {
+      this.setAside(topic, partition);
+      entry = null;
+    }
+    const log = Log.open({
+      ...this.#placeOf(topic, partition),
+      topicId,
+      config,
+      cleanStop: entry === null || (this.wasCleanlyClosed && !entry.isStranger),
+      isRemembered: this.#isRemembered && entry?.isStranger !== true,
+      ...this.#checkpoints.of(topic, partition),
+      ...(this.#environment.hasPeers && entry?.isStranger === false && {
+        compactedBelow: this.#checkpoints.compactedBelow(topic, partition),
+      }),
+    });
+    if (entry === null) this.#add({ ...NEW_ENTRY, topic, partition, log });
+    else {
+      entry.log = log;
+      entry.failure = null;
+      entry.isStranger = false;
+      entry.needsRecovery = false;
+    }
+    // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
+    if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
+    return log;
+  }
+
+  #placeOf(topic: string, partition: number) {
+    return {
+      environment: this.#environment,
+      dir: `${this.dir}/${partitionDirectoryName(topic, partition)}`,
+      topic,
+      partition,
+      wasCompacted: this.wasCompacted(topic, partition),
+      ...(this.#environment.hasPeers && {
+        persistRecoveryPoint: (offset: Offset) =>
+          this.#checkpoints.persistRecoveryPoint(topic, partition, offset),
+      }),
+    };
+  }
+
+  /** See Scrubber.truncationNeedsRepair. */
+  truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
+    return this.#scrubber.truncationNeedsRepair(log, offset, committed);
+  }
+
+  /**
+   * Takes everything at and beyond `offset` off a log whose leader has something else there. Resolves to
+   * the log that takes its place when the cut is on the device: nothing brings back what went. The old one
+   * is closed, and nobody appends to it from the call on. Rejects with a DiskFault; who asks for the log
+   * opens it again then.
+   */
+  truncateLog(log: Log, offset: Offset): Promise<Log> {
+    assert(offset >= log.logStartOffset, "cut off more than there is", offset, log.logStartOffset);
+    return this.#replaceLog(log, log.logStartOffset, offset, (dir) =>
+      truncateFiles(this.#disk, this.#environment.scanner, dir, offset));
+  }
+
+  /**
+   * Empties a log, which goes on at `offset`: its leader has nothing any more of where it ends. As
+   * `truncateLog`.
+   */
+  restartLog(log: Log, offset: Offset): Promise<Log> {
+    return this.#replaceLog(log, offset, offset, (dir) => removeSegments(this.#disk, dir));
+  }
+
+  /**
+   * What is there of a log whose cut was rejected. Throws DiskFault, and KafkaError when the log is of nobody
+   * any more.
+   */
+  reopenLog({ config, partition, topic, topicId }: Log): Log {
+    if (this.#isClosed || this.#find(topic, partition) === null) throw gone(topic, partition);
+    return this.openLog(topic, partition, topicId, config);
+  }
+
+  #replaceLog(
+    log: Log,
+    logStartOffset: Offset,
+    endOffset: Offset,
+    cut: (dir: string) => Promise<void>,
+  ): Promise<Log> {
+    const replacing = this.#cutAndReopen(log, logStartOffset, endOffset, cut);
+    this.#replacing.add(replacing);
+    return replacing.finally(() => this.#replacing.delete(replacing));
+  }
+
+  async #cutAndReopen(
+    log: Log,
+    logStartOffset: Offset,
+    endOffset: Offset,
+    cut: (dir: string) => Promise<void>,
+  ): Promise<Log> {
+    const { config, partition, topic, topicId } = log;
+    const entry = this.#find(topic, partition);
+    assert(entry?.log === log, "a log of another directory is cut", topic, partition);
+    try {
+      await log.close();
+      // What the journal has of it lies where other bytes will be.
+      await this.#environment.syncer.retire();
+      const startsAnew = logStartOffset !== log.logStartOffset;
+      if (entry.log === log) {
+        await this.#checkpoints.persistCut(topic, partition, endOffset, startsAnew);
+      }
+      if (entry.log === log && log.isOnDisk) await cut(log.dir);
+    } finally {
+      if (entry.log === log) markForRecovery(entry);
+    }
+    if (this.#find(topic, partition) !== entry || this.#isClosed) {
+      throw gone(topic, partition);
+    }
+    const offsets = { recoveryPoint: log.syncedOffset, logStartOffset };
+    const replacement = entry.log = Log.open({
+      ...this.#placeOf(topic, partition), ...offsets, topicId, config, cleanStop: false, isRemembered: true,
+    });
+    entry.needsRecovery = false;
+    entry.isStranger = false;
+    try {
+      await replacement.persistEmptyStart();
+    } catch (error) {
+      // Its offsets are in memory alone: whoever asks for the log gets what a restart would find.
+      replacement.discard();
+      if (entry.log === replacement) markForRecovery(entry);
+      throw error;
+    }
+    return replacement;
+  }
+
+  // Moves between directories: partition_move.ts has the order of the steps
+
+  /** Closes a log, which keeps its place until `dropLog` or `reviveLog`. Rejects with the DiskFault. */
+  async closeLog(log: Log): Promise<void> {
+    await log.close();
+    // What the journal has of it must not come back, should the partition ever return.
+    await this.#environment.syncer.retire();
+  }
+
+  /** Opens a log again that `closeLog` has closed, or failed to. Throws as `openLog`. */
+  reviveLog(log: Log): Log {
+    const entry = this.#find(log.topic, log.partition);
+    assert(entry?.log === log, "a log of another directory is opened again", log.topic, log.partition);
+    this.#checkpoints.setRecoveryPoint(log.topic, log.partition, log.syncedOffset);
+    markForRecovery(entry);
+    return this.reopenLog(log);
+  }
+
+  /** The partition lies elsewhere: its folder goes. Throws as `deleteLogs`. */
+  dropLog(log: Log): void {
+    const entry = this.#find(log.topic, log.partition);
+    if (entry !== null) entry.log = null;
+    this.deleteLogs(log.topic, [log.partition]);
+  }
+
+  /** Null: no compaction ever went over it. */
+  cleanedUpTo(topic: string, partition: number): Offset | null {
+    return this.#checkpoints.cleanedUpTo(topic, partition);
+  }
+
+  /** What is known of a closed log of another directory is on the device here when this resolves. */
+  async expectLog(log: Log, { cleanedUpTo, highWatermark }: ArrivingLog): Promise<void> {
+    const { logStartOffset, partition, syncedOffset, topic } = log;
+    this.#checkpoints.setRecoveryPoint(topic, partition, syncedOffset);
+    this.#checkpoints.setLogStart(topic, partition, logStartOffset > 0 ? logStartOffset : null);
+    this.#checkpoints.setHighWatermark(topic, partition, highWatermark);
+    if (cleanedUpTo !== null) this.#checkpoints.setCleanedUpTo(topic, partition, cleanedUpTo);
+    await this.#checkpoints.persistAll();
+  }
+
+  /** It does not come: whoever gets its name later must not inherit what was said of it. */
+  unexpectLog({ partition, topic }: Log): void {
+    if (this.#find(topic, partition) === null) this.#checkpoints.forget(topic, partition);
+  }
+
+  /** Removes what a move that did not end has left here; what it was of. */
+  async clearArrivals(): Promise<FoundPartition[]> {
+    const arrivals = this.#arrivals.splice(0);
+    for (const { directoryName } of arrivals) {
+      const path = `${this.dir}/${directoryName}`;
+      this.#unused.delete(path);
+      await this.#removeDeleted(path);
+    }
+    return arrivals;
+  }
+
+  /** Opens what came from another directory, whose files are in their place. Throws as `openLog`. */
+  takeInLog({ config, partition, topic, topicId }: Log): Log {
+    const log = Log.open({
+      ...this.#placeOf(topic, partition),
+      ...this.#checkpoints.of(topic, partition),
+      topicId,
+      config,
+      cleanStop: true,
+    });
+    this.#add({ ...NEW_ENTRY, topic, partition, log });
+    return log;
+  }
+
+  /**
+   * A directory that the metadata did not know was not closed with the others, however clean their stop was:
+   * its log is recovered.
+   */
+  distrust(topic: string, partition: number): void {
+    const entry = this.#find(topic, partition);
+    if (entry === null) return;
+    entry.isStranger = true;
+    entry.needsRecovery = true;
+    this.#hasStrangers = true;
+  }
+
+  /** Whether a log of the topic was ever compacted. */
+  wasCompacted(topic: string, partition: number): boolean {
+    return this.#checkpoints.cleanedUpTo(topic, partition) !== null;
+  }
+
+  /** The topic id that a partition's directory carries; null when there is none, or none that reads. */
+  topicIdOnDisk(topic: string, partition: number): Uuid | null {
+    const path = `${this.dir}/${partitionDirectoryName(topic, partition)}/${PARTITION_METADATA_FILE}`;
+    const bytes = this.#disk.readAll(path);
+    const metadata = bytes === null ? null : parsePartitionMetadata(bytes);
+    return metadata !== null && metadata.ok ? metadata.value.topicId : null;
+  }
+
+  /** The high watermark as the last run left it; null when it did not say. */
+  checkpointedHighWatermark(topic: string, partition: number): Offset | null {
+    return this.#checkpoints.of(topic, partition).highWatermark;
+  }
+
+  /** Deletes a partition: out of use at once, off the disk after the delay of its topic. */
+  deleteLog(topic: string, partition: number): void {
+    this.deleteLogs(topic, [partition]);
+  }
+
+  /**
+   * Deletes partitions of a topic with one sync of the directory for all. Throws the DiskFault for which some
+   * of their directories are still there: whoever opens a log in their place sets them aside first.
+   */
+  deleteLogs(topic: string, partitions: Iterable<number>): void {
+    let isRenamed = false;
+    let fault: DiskFault | null = null;
+    for (const partition of partitions) {
+      const log = this.findLog(topic, partition);
+      log?.withdraw();
+      let path: string | null = null;
+      try {
+        path = this.#putAway(topic, partition, "delete");
+      } catch (error) {
+        if (!(error instanceof DiskFault)) throw error;
+        fault ??= error; // the others go all the same
+      }
+      if (path === null) {
+        log?.closeFiles();
+        continue;
+      }
+      isRenamed = true;
+      log?.movedTo(path);
+      this.#removeAfter(path, log?.config.fileDeleteDelayMs ?? this.#settings.fileDeleteDelayMs, log);
+    }
+    if (isRenamed) this.#disk.syncDirectory(this.dir);
+    // A topic of the same name must not be taken for clean where the old one was.
+    void this.#checkpoints.writeCleaned();
+    if (fault !== null) throw fault;
+  }
+
+  /**
+   * After this a topic may be made anew under the name of a deleted one: a crash would otherwise have its
+   * logs start where the old ones did, and lose what lies below. Rejects with the DiskFault.
+   */
+  persistDeletions(): Promise<void> {
+    return this.#checkpoints.persistForgotten();
+  }
+
+  /** Whether `persistDeletions` has to come before a topic of this name. */
+  isForgetting(topic: string): boolean {
+    return this.#checkpoints.isForgetting(topic);
+  }
+
+  /** Keeps a directory that the metadata does not know, under a name that nothing opens. */
+  setAside(topic: string, partition: number): void {
+    this.findLog(topic, partition)?.discard();
+    const path = this.#putAway(topic, partition, "stray");
+    if (path === null) return;
+    this.#unused.set(path, UNUSED_KINDS.stray);
+    this.#disk.syncDirectory(this.dir);
+    this.#logger.warn("partition directory set aside: not of this metadata", { path });
+  }
+
+  /** Writes the recovery points now: after a truncation, before anything is appended again. */
+  async checkpointRecoveryPoints(): Promise<void> {
+    await this.#upkeep.checkpointRecoveryPoints();
+  }
+
+  /**
+   * Where logs start now is on the device when this resolves: what was deleted before stays deleted
+   * whatever happens next. Rejects with a DiskFault.
+   */
+  persistLogStarts(): Promise<void> {
+    return this.#upkeep.persistLogStarts();
+  }
+
+  /** Whether the disk failed `close`. A stop that only left logs for the next start to recover is none. */
+  get hasCloseFailed(): boolean {
+    return this.#hasCloseFailed;
+  }
+
+  /**
+   * Clean stop. Resolves to false when it was not clean: the next start recovers. Appends must have
+   * ended, and a log of this directory that was opened elsewhere (the metadata log) must be closed:
+   * `othersClosed` false says that this failed. The lock is given up in any case.
+   */
+  async close(brokerEpoch = NO_BROKER_EPOCH, othersClosed = true): Promise<boolean> {
+    if (this.#replacing.size > 0) await Promise.allSettled(this.#replacing);
+    assert(!this.#isClosed, "directory closed twice", this.dir);
+    this.#isClosed = true;
+    this.#hasCloseFailed = !othersClosed;
+    this.#environment.stall.stop();
+    await Promise.all([this.#upkeep.stop(), this.#scrubber.stop(), this.#cleaner.stop()]);
+    try {
+      return await this.#closeCleanly(brokerEpoch, othersClosed);
+    } finally {
+      this.#environment.syncer.stop();
+      this.#disk.closeIdle();
+      this.#lock.unlinkAndRelease();
+    }
+  }
+
+  /**
+   * Lets go of a directory that turned out not to be for this program. `isUnchanged`:
+   * nothing was written to it since `open`; the marker that was there comes back then.
+   */
+  abandon(isUnchanged: boolean, keepsPageCache = false): void {
+    assert(!this.#isClosed, "a directory that is closed is abandoned", this.dir);
+    this.#isClosed = true;
+    // A start can fail after the background work has begun, which must not outlive the lock.
+    for (const work of [this.#upkeep, this.#scrubber, this.#cleaner]) void work.stop();
+    this.#environment.stall.stop();
+    this.#environment.syncer.stop();
+    try {
+      if (isUnchanged && this.wasCleanlyClosed) {
+        const marker = formatCleanShutdown({ brokerEpoch: this.previousBrokerEpoch });
+        this.#disk.replaceFile(`${this.dir}/${CLEAN_SHUTDOWN_FILE}`, marker);
+      }
+    } finally {
+      this.#environment.syncer.stop();
+      this.#disk.closeIdle();
+      // `pageCache` names the lock file, so a new one would be another page cache.
+      if (keepsPageCache) this.#lock.release();
+      else this.#lock.unlinkAndRelease();
+    }
+  }
+
+  async #closeCleanly(brokerEpoch: number, othersClosed: boolean): Promise<boolean> {
+    try {
+      await this.#closeLogs();
+      // The delay is for readers, of whom none is left; and their files were not trimmed.
+      for (const path of [...this.#deleted.keys()]) await this.#removeDeleted(path);
+      if (othersClosed) await this.#environment.syncer.close();
+      for (const entry of this.#entries()) this.#upkeep.noteOffsets(entry);
+      await this.#checkpoints.writeAllNow();
+      if (this.#needsRecovery() || !othersClosed) return false;
+      removeRunNote(this.#disk, this.dir);
+      const path = `${this.dir}/${CLEAN_SHUTDOWN_FILE}`;
+      this.#disk.replaceFile(path, formatCleanShutdown({ brokerEpoch }));
+      return true;
+    } catch (error) {
+      if (!(error instanceof DiskFault)) throw error;
+      this.#hasCloseFailed = true;
+      this.#logger.error("not closed cleanly: the next start recovers", {
+        dir: this.dir,
+        reason: error.message,
+      });
+      return false;
+    }
+  }
+
+  #needsRecovery(): boolean {
+    for (const entry of this.#entries()) if (entry.needsRecovery) return true;
+    return false;
+  }
+
+  /** All logs, a few at a time; the first fault is thrown when every one has ended. */
+  async #closeLogs(): Promise<void> {
+    const waiting = [...this.logs()].filter((log) => log.isOpen);
+    let fault: unknown = null;
+    const closeNext = async () => {
+      for (let log = waiting.pop(); log !== undefined; log = waiting.pop()) {
+        try {
+          await log.close();
+        } catch (error) {
+          fault ??= error;
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: CLOSES_AT_ONCE }, closeNext));
+    if (fault !== null) throw fault;
+  }
+
+  #replayJournal(): void {
+    const report = replayJournal(this.#disk, this.dir);
+    if (report === null) return;
+    const { entries, restoredBytes, skippedEntries } = report;
+    this.#logger.info("journal replayed", { dir: this.dir, entries, restoredBytes, skippedEntries });
+  }
+
+  /** The broker epoch in the marker, which is gone when this returns; null: there was none. */
+  #takeMarker(): number | null {
+    const path = `${this.dir}/${CLEAN_SHUTDOWN_FILE}`;
+    const bytes = this.#disk.readAll(path);
+    if (bytes === null) return null;
+    const marker = parseCleanShutdown(bytes);
+    if (!marker.ok) this.#logger.warn("clean-shutdown marker is damaged", { path, reason: marker.reason });
+    this.#disk.remove(path);
+    this.#disk.syncDirectory(this.dir);
+    return marker.ok ? marker.value.brokerEpoch : NO_BROKER_EPOCH;
+  }
+
+  #register(state: DirectoryState): void {
+    for (const { topic, partition, kind, directoryName } of state.partitions) {
+      const path = `${this.dir}/${directoryName}`;
+      if (kind === "live") {
+        this.#add({ ...NEW_ENTRY, topic, partition, needsRecovery: !this.wasCleanlyClosed });
+      } else if (kind === "delete") {
+        this.#removeAfter(path, this.#settings.fileDeleteDelayMs, null);
+      } else {
+        this.#logger.warn("partition directory is not used", { path, kind });
+        this.#unused.set(path, UNUSED_KINDS[kind]);
+        if (kind === "future") this.#arrivals.push({ topic, partition, kind, directoryName });
+      }
+    }
+  }
+
+  #isOfTopic(entry: PartitionEntry, topicId: Uuid): boolean {
+    const path = `${this.dir}/${partitionDirectoryName(entry.topic, entry.partition)}`;
+    const found = this.topicIdOnDisk(entry.topic, entry.partition);
+    if (found !== null) return found === topicId;
+    if (!this.#disk.isDirectory(path)) return true; // a log that never had files, opened again
+    this.#logger.warn("partition.metadata is missing or damaged, and written again", { path });
+    const bytes = formatPartitionMetadata({ topicId });
+    this.#disk.replaceFile(`${path}/${PARTITION_METADATA_FILE}`, bytes);
+    return true;
+  }
+
+  /**
+   * Takes a partition whose log is closed out of use and renames its directory, which the caller syncs; the
+   * new path, or null without one. After a DiskFault the directory is known still, as one without a log.
+   */
+  #putAway(topic: string, partition: number, kind: "delete" | "stray"): string | null {
+    this.#checkpoints.forget(topic, partition);
+    const entry = this.#find(topic, partition);
+    if (entry !== null) {
+      entry.log = null;
+      entry.needsRecovery = false;
+    }
+    const from = `${this.dir}/${partitionDirectoryName(topic, partition)}`;
+    const unique = this.#environment.random.uuid();
+    const to = `${this.dir}/${suffixedDirectoryName(topic, partition, kind, unique)}`;
+    const isThere = this.#disk.exists(from);
+    if (isThere) this.#disk.rename(from, to);
+    this.#drop(topic, partition);
+    return isThere ? to : null;
+  }
+
+  /** `log`: has the files open for those who were promised a part of them. */
+  #removeAfter(path: string, delayMs: number, log: Log | null): void {
+    this.#deleted.set(path, log);
+    this.#environment.clock.after(delayMs, () => {
+      if (!this.#isClosed) void this.#removeDeleted(path);
+    });
+  }
+
+  async #removeDeleted(path: string): Promise<void> {
+    this.#deleted.get(path)?.closeFiles();
+    this.#deleted.delete(path);
+    try {
+      await this.#disk.removeLater(path);
+    } catch (error) {
+      // The next start finds it by its name.
+      this.#logger.warn("deleted partition could not be removed", { path, reason: String(error) });
+      this.#unused.set(path, "it was deleted and could not be removed: the next start tries again");
+    }
+  }
+
+  #find(topic: string, partition: number): PartitionEntry | null {
+    return this.#topics.get(topic)?.get(partition) ?? null;
+  }
+
+  #add(entry: PartitionEntry): void {
+    let partitions = this.#topics.get(entry.topic);
+    if (partitions === undefined) this.#topics.set(entry.topic, (partitions = new Map()));
+    if (!partitions.has(entry.partition)) this.#partitionCount++;
+    partitions.set(entry.partition, entry);
+  }
+
+  #drop(topic: string, partition: number): void {
+    const partitions = this.#topics.get(topic);
+    if (partitions?.delete(partition) === true) this.#partitionCount--;
+    if (partitions?.size === 0) this.#topics.delete(topic);
+  }
+
+  *#entries(): Generator<PartitionEntry, void, undefined> {
+    for (const partitions of this.#topics.values()) yield* partitions.values();
+  }
+}
+
+/** What the checkpoint files say of a log that comes from another directory. */
+export interface ArrivingLog {
+  readonly highWatermark: Offset;
+  readonly cleanedUpTo: Offset | null;
+}
+
+/** One partition of the directory, whether its log is open or not. */
+export interface PartitionEntry {
+  readonly topic: string;
+  readonly partition: number;
+  log: Log | null;
+  /** The last stop was unclean and the log was not opened since. */
+  needsRecovery: boolean;
+  outlook: UpkeepEntry["outlook"];
+  /** Why it could not be opened when that was last tried. */
+  failure: Error | null;
+  /** See `distrust`. */
+  isStranger: boolean;
+}
+
+const NEW_ENTRY = { log: null, needsRecovery: false, outlook: null, failure: null, isStranger: false };
+
+const UNUSED_KINDS = {
+  stray: "the metadata does not know it: delete it, or take off the suffix and start once with --adopt",
+  future: "it was being moved here from another directory",
+};
+
+/**
+ * Logs that are closed together share their syncs. Writing what each still lacks takes a tenth of a
+ * millisecond.
+ */
+const CLOSES_AT_ONCE = 4096;
+
+/** Its log is closed, and its files are not trusted until they are scanned. */
+function markForRecovery(entry: PartitionEntry): void {
+  entry.log = null;
+  entry.needsRecovery = true;
+  entry.isStranger = true;
+}
+
+function ignore(): void {}
+
+function gone(topic: string, partition: number): KafkaError {
+  return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${topic}-${partition} is gone`);
+}
+
+function notWritable(dir: string, cause?: unknown): DataDirectoryError {
+  return new DataDirectoryError("READ_ONLY", `${dir} cannot be written to: check its owner and mount`, cause);
+}
+
+function notLockable(dir: string, code: string, cause: unknown): DataDirectoryError {
+  const advice = "use a file system that has locks, and a Bun in which bun:ffi and the JIT are enabled";
+  return new DataDirectoryError("LOCKED", `${dir} cannot be locked (${code}): ${advice}`, cause);
+}
+
+function takeLock(disk: Disk, dir: string, path: string): DiskLock {
+  let lock: DiskLock | null;
+  try {
+    lock = disk.lock(path);
+  } catch (error) {
+    const code = error instanceof DiskFault ? error.systemCode : "";
+    if (code === "EROFS" || code === "EACCES" || code === "EPERM") throw notWritable(dir, error);
+    if (code === "ENOSYS" || code === "ENOLCK") throw notLockable(dir, code, error);
+    throw error;
+  }
+  if (lock !== null) return lock;
+  throw new DataDirectoryError(
+    "LOCKED",
+    `${dir} is in use by another process, which holds ${path}: stop it or name another directory`,
+  );
+}

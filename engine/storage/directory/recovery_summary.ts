@@ -1,0 +1,30 @@
+import type { LogFields } from "../../io/logger.ts";
+import type { Log } from "../log/log.ts";
+
+interface RecoveredEntry {
+  readonly log: Pick<Log, "recovery" | "topic" | "partition"> | null;
+  readonly needsRecovery: boolean;
+}
+
+/** Of the logs that were cut. */
+const NAMED_MAX = 20;
+
+/** What the recovery of these logs came to, in figures for one line. */
+export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
+  const sum = { logs: 0, left: 0, scannedBytes: 0, truncatedBytes: 0, deletedSegments: 0 };
+  const cut: string[] = [];
+  let mendedEpochs = 0;
+  for (const { log, needsRecovery } of entries) {
+    if (needsRecovery) sum.left++;
+    if (log === null) continue;
+    sum.logs++;
+    sum.scannedBytes += log.recovery.scannedBytes;
+    sum.truncatedBytes += log.recovery.truncatedBytes;
+    sum.deletedSegments += log.recovery.deletedSegments;
+    mendedEpochs += log.recovery.mendedEpochs;
+    const isCut = log.recovery.truncatedBytes + log.recovery.deletedSegments > 0;
+    if (isCut) cut.push(`${log.topic}-${log.partition}`);
+  }
+  if (cut.length > NAMED_MAX) cut.splice(NAMED_MAX, Infinity, "...");
+  return { ...sum, ...(cut.length > 0 && { cut: cut.join() }), ...(mendedEpochs > 0 && { mendedEpochs }) };
+}

@@ -1,0 +1,38 @@
+import type { Log } from "../log/log.ts";
+import type { SlicedWork } from "../segment/sliced_work.ts";
+
+/** Logs that share two syncs of the file system. */
+const LOGS_AT_ONCE = 1024;
+
+/**
+ * Leaves the files of logs that are quiet as a clean stop would: then that has nothing to do for them, and
+ * ten thousand logs stop as fast as one. A log that is appended to meanwhile stays as it is, and comes again.
+ *
+ *   cut what was reserved, write indexes -> sync -> snapshots of producers, which vouch for them -> sync
+ *
+ * Rejects with the DiskFault of a flush.
+ */
+export async function tidyLogs(logs: readonly Log[], work: SlicedWork): Promise<void> {
+  for (let from = 0; from < logs.length; from += LOGS_AT_ONCE) {
+    const tidied = new Map<Log, number>();
+    await work.run(logs.slice(from, from + LOGS_AT_ONCE), (log) => {
+      const changes = log.tidyFiles();
+      if (changes !== null) tidied.set(log, changes);
+    });
+    await flushAll(tidied.keys());
+    await work.run(tidied, ([log, changes]) => log.tidyProducers(changes));
+    await flushAll(tidied.keys());
+    // Stopped in between, some lack their second half.
+    if (work.isStopped) return;
+    for (const [log, changes] of tidied) log.tidied(changes);
+  }
+}
+
+/** One that is closed or deleted meanwhile needs none. */
+async function flushAll(logs: Iterable<Log>): Promise<void> {
+  await Promise.all(Array.from(logs, (log) =>
+    log.flush().catch((error: unknown) => {
+      if (log.isOpen) throw error;
+    })
+  ));
+}

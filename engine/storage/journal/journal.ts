@@ -1,0 +1,401 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Random } from "../../io/random.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
+import { FileSyncer } from "../segment/syncer.ts";
+import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer } from "../segment/syncer.ts";
+import { JournalBlock, roomForEntry } from "./journal_block.ts";
+import { JournalFile } from "./journal_file.ts";
+import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES } from "./journal_format.ts";
+import type { Crc32c } from "./journal_format.ts";
+
+export interface JournalSettings {
+  /** So many logs must want a sync at one time before they share one: fewer sync their own files. */
+  readonly sharingLogsMin: number;
+  /**
+   * So many syncs must they have wanted within `idleMs` before a journal is made, which takes a few itself.
+   * A single one of each will do: a thousand logs that sync their own files are not back within that time.
+   */
+  readonly sharedSyncsMin: number;
+  /** A log that appended more since its last sync syncs its file: the device would take all of it twice. */
+  readonly entryBytesMax: number;
+  /**
+   * How much one of the two files holds before the other has its turn. The more, the less often the files of
+   * all logs must catch up, and the longer a start after a power loss takes.
+   */
+  readonly fileBytes: number;
+  /**
+   * How much it holds when the logs in the other file are slow to catch up: a thousand of them take a second,
+   * for which everybody would have to wait (bench/load, "durable-1000p-16").
+   */
+  readonly fileBytesMax: number;
+  /** After so long without use the journal is removed, and the directory is Kafka's again. */
+  readonly idleMs: number;
+}
+
+export const JOURNAL_DEFAULTS: JournalSettings = {
+  sharingLogsMin: 3,
+  sharedSyncsMin: 24,
+  entryBytesMax: 64 * 1024,
+  fileBytes: 64 << 20,
+  fileBytesMax: 256 << 20,
+  idleMs: 1_000,
+};
+
+/** Files that catch up at one time: the threads also serve the journal's own syncs. */
+const SETTLING_AT_ONCE = 2;
+
+export interface JournalOptions {
+  readonly disk: Disk;
+  /** The data directory. */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly settings?: Partial<JournalSettings>;
+}
+
+interface WaitingJob {
+  readonly job: SyncJob;
+  readonly tail: AppendedBytes;
+  readonly waiter: SyncWaiter;
+}
+
+const NO_JOBS: readonly WaitingJob[] = [];
+
+/**
+ * Journal: one sync for all logs of a data directory that want one at the same time.
+ *
+ *   appended, in the page cache of their own files:    orders-0   orders-1   payments-0
+ *   copied into one block, written, synced once:       `------> | block | <------'
+ *   acknowledged; later, file by file:                 orders-0   orders-1   payments-0   settled
+ *
+ * Two files take turns: while one is written, the logs in the other settle, after which it is void. After a
+ * power loss `replayJournal` writes what the journal has into the files of the logs, before anybody reads
+ * them. After anything less the page cache has it all.
+ *
+ * Invariants:
+ *  N1  a job is answered "journal" only when a synced block has its bytes, and that file's `logs` its log
+ *  N2  a file is void before it is written again, and no log needs it then
+ *  N3  its directory exists, durably, before anything is answered "journal"; it goes when nothing is left
+ *  N4  what the journal cannot take (no room, a fault that does not latch) goes to the files
+ *
+ * Owner: one data directory. Concurrency: one block or turn at a time (`#run`). Errors: as a Syncer.
+ */
+export class Journal implements Syncer {
+  readonly journaled: Journaled = { blocks: 0, entries: 0, bytes: 0 };
+  readonly #options: JournalOptions;
+  readonly #settings: JournalSettings;
+  readonly #dir: string;
+  readonly #files: FileSyncer;
+  readonly #crc32c: Crc32c;
+  /** The next block, the jobs whose bytes it has already, and those whose bytes must be read back. */
+  #block: JournalBlock;
+  #entered: WaitingJob[] = [];
+  #waiting: WaitingJob[] = [];
+  /** Takes turns with the one that is written. */
+  #spareBlock: JournalBlock;
+  #tasks: (() => Promise<void>)[] = [];
+  #isRunning = false;
+  /** Logs that sync their own files now. */
+  #ownSyncs = 0;
+  /** The file that is written and the one that settles or is void; null while there is no journal. */
+  #pair: { current: JournalFile; other: JournalFile } | null = null;
+  #settling: Promise<void> | null = null;
+  #generation = 0;
+  #stopLooking: Cancel | null = null;
+  #isUsed = false;
+  #isClosed = false;
+  #isStopped = false;
+  /** Syncs that since then several logs wanted at one time, while there is no journal. */
+  #sharedSyncs = 0;
+  #sharingSinceMs = 0;
+
+  constructor(options: JournalOptions) {
+    const { native } = options.disk;
+    this.#options = options;
+    this.#settings = { ...JOURNAL_DEFAULTS, ...options.settings };
+    const { entryBytesMax, fileBytes } = this.#settings;
+    const blockBytesMax = Math.min(BLOCK_BYTES_MAX, fileBytes);
+    const largest = BLOCK_HEADER_BYTES + roomForEntry(entryBytesMax);
+    assert(largest <= blockBytesMax, "an entry larger than a block", largest, blockBytesMax);
+    this.#block = new JournalBlock(options.dir, blockBytesMax);
+    this.#spareBlock = new JournalBlock(options.dir, blockBytesMax);
+    this.#dir = `${options.dir}/${JOURNAL_DIRECTORY}`;
+    this.#files = new FileSyncer(options.disk, options.clock);
+    this.#crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+  }
+
+  sync(job: SyncJob, waiter: SyncWaiter): void {
+    const { tail } = job;
+    const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax;
+    if (isForFiles || this.#isClosed) return this.#files.sync(job, waiter);
+    const waiting = { job, tail, waiter };
+    if (this.#mayEnter(tail) && this.#block.take(tail)) this.#entered.push(waiting);
+    else this.#waiting.push(waiting);
+    this.#wake();
+  }
+
+  async retire(): Promise<void> {
+    await this.#settleOther();
+    await this.#alone(async () => {
+      if (this.#pair === null || this.#pair.current.isVoid) return;
+      await this.#settleOther();
+      this.#turn();
+    });
+    await this.#settleOther();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.retire();
+    await this.#alone(() => this.#remove());
+  }
+
+  stop(): void {
+    this.#isClosed = true;
+    this.#isStopped = true;
+    this.#files.stop();
+    this.#stopLooking?.();
+  }
+
+  // One thing at a time
+
+  #wake(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    // Others that are due in this turn of the loop join.
+    await null;
+    for (;;) {
+      const task = this.#tasks.shift();
+      const sharing = task === undefined ? this.#shareNext() : null;
+      if (task !== undefined) await task();
+      else if (sharing !== null) {
+        // Who hears of it may want the next sync, which begins at once: answers are sent meanwhile.
+        for (const { waiter } of await sharing) waiter.synced("journal");
+      } else if (this.#tasks.length === 0 && this.#waitingCount === 0) {
+        this.#isRunning = false;
+        return;
+      }
+    }
+  }
+
+  get #waitingCount(): number {
+    return this.#entered.length + this.#waiting.length;
+  }
+
+  /** Begins the next block. Null: nobody waits, or each for its own files. */
+  #shareNext(): Promise<readonly WaitingJob[]> | null {
+    const count = this.#waitingCount;
+    if (count === 0) return null;
+    if (this.#isWorthSharing(count)) return this.#share();
+    this.#syncEachAlone();
+    return null;
+  }
+
+  /** Runs `task` while no block is written. */
+  #alone(task: () => Promise<void>): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.#tasks.push(() => task().then(resolve, reject));
+    this.#wake();
+    return promise;
+  }
+
+  #isWorthSharing(jobs: number): boolean {
+    const { idleMs, sharedSyncsMin, sharingLogsMin } = this.#settings;
+    if (jobs + this.#ownSyncs < sharingLogsMin) return false;
+    if (this.#pair !== null) return true;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#sharingSinceMs > idleMs) {
+      this.#sharingSinceMs = nowMs;
+      this.#sharedSyncs = 0;
+    }
+    this.#sharedSyncs += jobs;
+    return this.#sharedSyncs >= sharedSyncsMin;
+  }
+
+  /** There is a journal, which will take it most likely, and room in the next block. */
+  #mayEnter({ from, to }: AppendedBytes): boolean {
+    return this.#pair !== null && this.#block.hasRoomFor(roomForEntry(to - from));
+  }
+
+  #syncEachAlone(): void {
+    const jobs = [...this.#entered, ...this.#waiting];
+    this.#entered = [];
+    this.#waiting = [];
+    this.#block.clear();
+    for (const job of jobs) this.#syncAlone(job);
+  }
+
+  #syncAlone({ job, tail, waiter }: WaitingJob): void {
+    if (tail.log.failure !== null) return waiter.syncFailed(tail.log.failure); // deleted while it waited
+    this.#ownSyncs++;
+    this.#files.sync(job, {
+      synced: (reached) => {
+        this.#ownSyncs--;
+        waiter.synced(reached);
+      },
+      syncFailed: (error) => {
+        this.#ownSyncs--;
+        waiter.syncFailed(error);
+      },
+    });
+  }
+
+  /** Resolves with those that a block made durable, and who have not heard of it. */
+  async #share(): Promise<readonly WaitingJob[]> {
+    const block = this.#block;
+    const entered = this.#entered;
+    let others = this.#takeWaiting();
+    this.#block = this.#spareBlock;
+    this.#entered = [];
+    try {
+      this.#pair ??= await this.#create();
+      others = withoutFailed(others);
+      for (const { tail } of others) block.readBack(tail);
+      const jobs = [...entered, ...others];
+      await this.#write(block, jobs);
+      this.#isUsed = true;
+      return jobs;
+    } catch (error) {
+      // A disk that has latched refuses there, too.
+      if (error instanceof KafkaError) for (const job of [...entered, ...others]) this.#syncAlone(job);
+      else for (const { waiter } of [...entered, ...others]) waiter.syncFailed(error as Error);
+      return NO_JOBS;
+    } finally {
+      block.clear();
+      this.#spareBlock = block;
+    }
+  }
+
+  /** Of those that did not enter the block, as many as it has room for. */
+  #takeWaiting(): WaitingJob[] {
+    const waiting = this.#waiting;
+    let bytes = 0;
+    let count = 0;
+    for (const { tail } of waiting) {
+      bytes += roomForEntry(tail.to - tail.from);
+      if (!this.#block.hasRoomFor(bytes)) break;
+      count++;
+    }
+    this.#waiting = waiting.slice(count);
+    return waiting.slice(0, count);
+  }
+
+  async #write(block: JournalBlock, jobs: readonly WaitingJob[]): Promise<void> {
+    if (!this.#pair!.current.hasRoomFor(block.pageBytes, this.#settings.fileBytes)) {
+      await this.#makeRoom(block.pageBytes);
+    }
+    const { current } = this.#pair!;
+    for (const { tail } of jobs) current.tellOf(tail.log);
+    await current.append(block.seal(current.use, this.#crc32c));
+    this.journaled.blocks++;
+    this.journaled.entries += jobs.length;
+    this.journaled.bytes += block.pageBytes;
+  }
+
+  /** The other file has its turn, once the logs in it have caught up: until then this one may grow. */
+  async #makeRoom(bytes: number): Promise<void> {
+    const { current, other } = this.#pair!;
+    const settling = this.#settleOther(); // once more, if it failed
+    if (!other.isVoid && current.hasRoomFor(bytes, this.#settings.fileBytesMax)) {
+      settling.catch(ignore);
+      return;
+    }
+    await settling;
+    this.#turn();
+  }
+
+  // Files
+
+  async #create(): Promise<{ current: JournalFile; other: JournalFile }> {
+    const { clock, dir, disk, random } = this.#options;
+    disk.makeDirectory(this.#dir);
+    const [current, other] = ["0", "1"].map((name) => {
+      const file = disk.file(`${this.#dir}/${name}`);
+      file.create("keep");
+      return new JournalFile(file, this.#settings.fileBytesMax);
+    });
+    await disk.syncDirectoryLater(this.#dir);
+    await disk.syncDirectoryLater(dir);
+    current!.begin({ generation: ++this.#generation, key: random.uuid() });
+    this.#stopLooking = clock.every(this.#settings.idleMs, () => this.#look());
+    return { current: current!, other: other! };
+  }
+
+  /** The other file, which must be void, is written from now on; the logs of this one settle. */
+  #turn(): void {
+    const { current, other } = this.#pair!;
+    other.begin({ generation: ++this.#generation, key: current.use.key });
+    this.#pair = { current: other, other: current };
+    this.#settleOther().catch(ignore);
+  }
+
+  /** Resolves when the other file is void. Rejects with a KafkaError, and may be called again then. */
+  #settleOther(): Promise<void> {
+    if (this.#pair === null) return Promise.resolve();
+    this.#settling ??= this.#settle(this.#pair.other).finally(() => this.#settling = null);
+    return this.#settling;
+  }
+
+  async #settle(file: JournalFile): Promise<void> {
+    const logs = file.logs.values();
+    const settleNext = async () => {
+      for (const log of logs) {
+        await log.settle();
+        file.logs.delete(log);
+      }
+    };
+    // All of them: one left behind would strike logs off the next use of the file.
+    const settled = await Promise.allSettled(Array.from({ length: SETTLING_AT_ONCE }, settleNext));
+    for (const outcome of settled) if (outcome.status === "rejected") throw outcome.reason;
+    if (!this.#isStopped) await file.void();
+  }
+
+  /** Now and then: a journal that nobody used since the last look goes. */
+  #look(): void {
+    const wasUsed = this.#isUsed;
+    this.#isUsed = false;
+    if (wasUsed || this.#isClosed) return;
+    this.retire().then(() => this.#alone(() => this.#remove())).catch(ignore);
+  }
+
+  async #remove(): Promise<void> {
+    const { dir, disk } = this.#options;
+    const pair = this.#pair;
+    if (pair !== null) {
+      if (!pair.current.isVoid || !pair.other.isVoid) return;
+      this.#pair = null;
+      this.#stopLooking?.();
+      // Who entered meanwhile is read back, should there be another journal.
+      this.#waiting.push(...this.#entered);
+      this.#entered = [];
+      this.#block.free();
+      this.#spareBlock.free();
+      pair.current.remove();
+      pair.other.remove();
+    } else if (!disk.exists(this.#dir)) {
+      return; // else a fault left it, with nothing in it
+    }
+    await disk.removeLater(this.#dir);
+    await disk.syncDirectoryLater(dir);
+  }
+}
+
+/** Without those of logs that were deleted while they waited: they hear of it, their files may be gone. */
+function withoutFailed(jobs: WaitingJob[]): WaitingJob[] {
+  if (jobs.every(({ tail }) => tail.log.failure === null)) return jobs;
+  return jobs.filter(({ tail, waiter }) => {
+    const { failure } = tail.log;
+    if (failure !== null) waiter.syncFailed(failure);
+    return failure === null;
+  });
+}
+
+/** A disk that failed says so to all who append; any other fault is met again by who needs the file. */
+function ignore(): void {}

@@ -1,0 +1,183 @@
+import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import { JOURNAL_DIRECTORY, parsePartitionDirectory } from "../log/directory_names.ts";
+import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../log/partition_metadata.ts";
+import { LOG_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
+import { SHARED_SYNC_MIN } from "../segment/syncer.ts";
+import { PAGE_BYTES, blockLength, pagesUpTo, readBlock, readEntries } from "./journal_format.ts";
+import type { Block, Entry, Place } from "./journal_format.ts";
+
+export interface ReplayReport {
+  readonly entries: number;
+  /** Bytes that the files of logs lacked: none unless the machine died. */
+  readonly restoredBytes: number;
+  /** Entries of logs that are gone. */
+  readonly skippedEntries: number;
+}
+
+/**
+ * Writes what an unclean stop left in the journal into the files of the logs, syncs them and removes the
+ * journal, all durably when it returns. Null: there is none. Before anything else reads or changes a log;
+ * may be interrupted anywhere and repeated.
+ *
+ * An entry goes only where its log still is: a directory of the same topic id, a segment file of the same
+ * name. Names are on the device before a journal tells of a file, so what is missing was deleted.
+ */
+export function replayJournal(
+  disk: Disk,
+  dir: string,
+  sharedFrom = SHARED_SYNC_MIN,
+): ReplayReport | null {
+  const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
+  if (!disk.isDirectory(journalDir)) return null;
+  const replay = new Replay(disk, dir);
+  const uses = disk.list(journalDir).map((name) => new JournalReader(disk, `${journalDir}/${name}`));
+  uses.sort((one, other) => one.generation - other.generation);
+  for (const use of uses) {
+    for (const entry of use.entries()) replay.apply(entry);
+    use.close();
+  }
+  replay.settle(sharedFrom);
+  disk.removeTree(journalDir);
+  disk.syncDirectory(dir);
+  return replay.report;
+}
+
+/** Whether the journal has bytes that the files of logs lack, as after a power loss. Changes nothing. */
+export function isJournalAhead(disk: Disk, dir: string): boolean {
+  const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
+  if (!disk.isDirectory(journalDir)) return false;
+  const replay = new Replay(disk, dir);
+  const uses = disk.list(journalDir).map((name) => new JournalReader(disk, `${journalDir}/${name}`));
+  try {
+    return uses.some((use) => use.entries().some((entry) => replay.lacks(entry)));
+  } finally {
+    for (const each of [...uses, replay]) each.close();
+  }
+}
+
+/** Reads the blocks of one use of a journal file, up to the first that is not whole or not of that use. */
+class JournalReader {
+  readonly #disk: Disk;
+  readonly #file: DiskFile;
+  #bytes = new Uint8Array(PAGE_BYTES);
+  readonly #first: Block | null;
+
+  constructor(disk: Disk, path: string) {
+    this.#disk = disk;
+    this.#file = disk.file(path);
+    this.#first = this.#read(0);
+  }
+
+  /** -1: it is void. */
+  get generation(): number {
+    return this.#first?.generation ?? -1;
+  }
+
+  *entries(): Generator<Entry, void, undefined> {
+    const first = this.#first;
+    for (let at = 0; ; ) {
+      const block = this.#read(at);
+      if (block === null || block.generation !== first?.generation || block.key !== first.key) return;
+      yield* readEntries(this.#bytes, block.length);
+      at += pagesUpTo(block.length);
+    }
+  }
+
+  close(): void {
+    this.#file.close();
+  }
+
+  #read(position: number): Block | null {
+    const count = this.#file.read(this.#bytes, 0, PAGE_BYTES, position);
+    const length = blockLength(this.#bytes.subarray(0, count));
+    if (length === null) return null;
+    if (length > this.#bytes.length) this.#bytes = new Uint8Array(pagesUpTo(length));
+    if (length > PAGE_BYTES || length > count) this.#file.read(this.#bytes, 0, length, position);
+    const { native } = this.#disk;
+    return readBlock(this.#bytes, (bytes, start, end) => native.crc32c(bytes, start, end));
+  }
+}
+
+class Replay {
+  readonly #disk: Disk;
+  readonly #dir: string;
+  /** By path and topic id; null: gone. */
+  readonly #files = new Map<string, DiskFile | null>();
+  #found = new Uint8Array(0);
+  #entries = 0;
+  #restoredBytes = 0;
+  #skippedEntries = 0;
+
+  constructor(disk: Disk, dir: string) {
+    this.#disk = disk;
+    this.#dir = dir;
+  }
+
+  get report(): ReplayReport {
+    return {
+      entries: this.#entries,
+      restoredBytes: this.#restoredBytes,
+      skippedEntries: this.#skippedEntries,
+    };
+  }
+
+  apply(entry: Entry): void {
+    const { bytes, position } = entry;
+    const file = this.#fileOf(entry);
+    this.#entries++;
+    if (file === null) {
+      this.#skippedEntries++;
+      return;
+    }
+    if (this.lacks(entry)) this.#restoredBytes += bytes.length;
+    // Also what is there: after a failed write-back the page cache has what the device lacks, and no sync
+    // would write it again.
+    file.write([bytes], position);
+  }
+
+  lacks(entry: Entry): boolean {
+    const { bytes, position } = entry;
+    if (this.#found.length < bytes.length) this.#found = new Uint8Array(bytes.length);
+    const count = this.#fileOf(entry)?.read(this.#found, 0, bytes.length, position);
+    return count !== undefined && Buffer.compare(this.#found.subarray(0, count), bytes) !== 0;
+  }
+
+  close(): void {
+    for (const file of this.#files.values()) file?.close();
+  }
+
+  /**
+   * Also what was found as it should be may be in the page cache only. From `sharedFrom` files on they share
+   * a sync: ten thousand of them take three seconds one by one (bench/load, "partitions").
+   */
+  settle(sharedFrom: number): void {
+    const areSynced = this.#files.size >= sharedFrom && this.#disk.syncFileSystemNow();
+    for (const file of this.#files.values()) {
+      if (!areSynced) file?.syncNow();
+      file?.close();
+    }
+  }
+
+  #fileOf(place: Place): DiskFile | null {
+    const key = `${place.topicId} ${place.path}`;
+    let file = this.#files.get(key);
+    if (file === undefined) {
+      file = this.#isThere(place) ? this.#disk.file(`${this.#dir}/${place.path}`) : null;
+      this.#files.set(key, file);
+    }
+    return file;
+  }
+
+  #isThere({ topicId, path }: Place): boolean {
+    const [directoryName = "", fileName = "", ...rest] = path.split("/");
+    const file = parseSegmentFileName(fileName);
+    const isLog = file?.kind === LOG_SUFFIX && file.state === "";
+    if (!isLog || rest.length > 0 || parsePartitionDirectory(directoryName)?.kind !== "live") return false;
+    if (!this.#disk.exists(`${this.#dir}/${path}`)) return false;
+    if (topicId === METADATA_TOPIC_ID) return true; // never deleted, never made anew
+    const stored = this.#disk.readAll(`${this.#dir}/${directoryName}/${PARTITION_METADATA_FILE}`);
+    const metadata = stored === null ? null : parsePartitionMetadata(stored);
+    return metadata !== null && metadata.ok && metadata.value.topicId === topicId;
+  }
+}

@@ -1,0 +1,274 @@
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import type { CheckpointEntry } from "./checkpoint_file.ts";
+import {
+  CLEANER_FILE,
+  LOG_START_FILE,
+  OffsetCheckpoint,
+  RECOVERY_POINT_FILE,
+  REPLICATION_FILE,
+  formatOffsetCheckpoint,
+  parseOffsetCheckpoint,
+} from "./checkpoint_file.ts";
+
+/** What the checkpoint files said of one partition at start. */
+export interface CheckpointedOffsets {
+  /** 0 when not known: scan everything. */
+  readonly recoveryPoint: Offset;
+  /** 0 when not known: the first segment's base offset decides. */
+  readonly logStartOffset: Offset;
+  /** Null when not known: the log start offset. */
+  readonly highWatermark: Offset | null;
+}
+
+/**
+ * The four checkpoint files of a data directory. A file that is missing or damaged counts as empty,
+ * which costs a longer scan and nothing else; damage is reported.
+ *
+ * Partitions whose log was not opened in this run keep what was read. Owner: LogDirectory.
+ */
+export class DirectoryCheckpoints {
+  readonly #disk: Disk;
+  readonly #dir: string;
+  readonly #logger: Logger;
+  readonly #recoveryPoints: CheckpointFile;
+  readonly #logStarts: CheckpointFile;
+  readonly #highWatermarks: CheckpointFile;
+  readonly #cleaned: CheckpointFile;
+  /** The cleaner's file was there and readable: a log that it does not name was never compacted. */
+  readonly #knowsCleaned: boolean;
+  /** Counts lines and partitions forgotten; of the first `#settled` of them the files know, too. */
+  #forgotten = 0;
+  /** By topic, what `#forgotten` was at the last of its partitions, until the files know of it. */
+  readonly #forgottenAt = new Map<string, number>();
+  #settled = 0;
+
+  constructor(disk: Disk, dir: string, logger: Logger) {
+    this.#disk = disk;
+    this.#dir = dir;
+    this.#logger = logger;
+    this.#recoveryPoints = this.#open(RECOVERY_POINT_FILE);
+    this.#logStarts = this.#open(LOG_START_FILE);
+    this.#highWatermarks = this.#open(REPLICATION_FILE);
+    this.#cleaned = this.#open(CLEANER_FILE);
+    this.#knowsCleaned = !this.#cleaned.isStale;
+  }
+
+  of(topic: string, partition: number): CheckpointedOffsets {
+    return {
+      recoveryPoint: this.#recoveryPoints.content.get(topic, partition) ?? (0 as Offset),
+      logStartOffset: this.#logStarts.content.get(topic, partition) ?? (0 as Offset),
+      highWatermark: this.#highWatermarks.content.get(topic, partition) ?? null,
+    };
+  }
+
+  /** Null: no compaction ever went over the log. */
+  cleanedUpTo(topic: string, partition: number): Offset | null {
+    return this.#cleaned.content.get(topic, partition) ?? null;
+  }
+
+  /** From where on no compaction is known to have gone over the log. */
+  compactedBelow(topic: string, partition: number): number {
+    return this.#knowsCleaned ? this.cleanedUpTo(topic, partition) ?? 0 : Infinity;
+  }
+
+  /** On the device when this resolves. Rejects with the DiskFault. */
+  persistRecoveryPoint(topic: string, partition: number, offset: Offset): Promise<void> {
+    this.setRecoveryPoint(topic, partition, offset);
+    return this.#persist(this.#recoveryPoints);
+  }
+
+  setCleanedUpTo(topic: string, partition: number, offset: Offset): void {
+    put(this.#cleaned, topic, partition, offset);
+  }
+
+  setRecoveryPoint(topic: string, partition: number, offset: Offset): void {
+    put(this.#recoveryPoints, topic, partition, offset);
+  }
+
+  /** Null: the log starts where its first segment does, which needs no entry. */
+  setLogStart(topic: string, partition: number, offset: Offset | null): void {
+    put(this.#logStarts, topic, partition, offset);
+  }
+
+  setHighWatermark(topic: string, partition: number, offset: Offset): void {
+    put(this.#highWatermarks, topic, partition, offset);
+  }
+
+  /**
+   * Drops lines of partitions that are not there: deleted just before a crash, say. A topic of the same
+   * name must not inherit them. Returns whether there were any.
+   */
+  keepOnly(isThere: (topic: string, partition: number) => boolean): boolean {
+    const before = this.#forgotten;
+    for (const file of this.#files()) {
+      const isGone = ({ topic, partition }: CheckpointEntry) => !isThere(topic, partition);
+      for (const { topic, partition } of file.content.filter(isGone)) {
+        put(file, topic, partition, null);
+        this.#forgottenAt.set(topic, ++this.#forgotten);
+      }
+    }
+    return this.#forgotten > before;
+  }
+
+  forget(topic: string, partition: number): void {
+    for (const file of this.#files()) put(file, topic, partition, null);
+    this.#forgottenAt.set(topic, ++this.#forgotten);
+  }
+
+  /**
+   * Of a log that is about to end at `endOffset`, and maybe to start elsewhere, the files say no more than
+   * that when this resolves: what they said of records that go would be taken for true of those that follow.
+   * Rejects with the DiskFault.
+   */
+  async persistCut(topic: string, partition: number, endOffset: Offset, startsAnew: boolean): Promise<void> {
+    for (const file of [this.#recoveryPoints, this.#highWatermarks]) {
+      const known = file.content.get(topic, partition) ?? 0;
+      if (known > endOffset) put(file, topic, partition, endOffset);
+      await this.#persist(file);
+    }
+    if (!startsAnew) return;
+    put(this.#logStarts, topic, partition, null);
+    await this.#persist(this.#logStarts);
+  }
+
+  /** Whether the files may still name partitions of this topic that were forgotten. */
+  isForgetting(topic: string): boolean {
+    return this.#forgottenAt.has(topic);
+  }
+
+  /** No file names what was forgotten before this call when it resolves. Rejects with the DiskFault. */
+  async persistForgotten(): Promise<void> {
+    const forgotten = this.#forgotten;
+    if (forgotten === this.#settled) return;
+    for (const file of this.#files()) await this.#persist(file);
+    this.#settled = Math.max(this.#settled, forgotten);
+    for (const [topic, at] of this.#forgottenAt) if (at <= this.#settled) this.#forgottenAt.delete(topic);
+  }
+
+  /** All files say what is known now when this resolves. Rejects with the DiskFault. */
+  async persistAll(): Promise<void> {
+    for (const file of this.#files()) await this.#persist(file);
+  }
+
+  /** Off the loop; a file whose content did not change is left alone. Never rejects. */
+  writeRecoveryPoints(): Promise<void> {
+    return this.#writeLater(this.#recoveryPoints);
+  }
+
+  writeLogStarts(): Promise<void> {
+    return this.#writeLater(this.#logStarts);
+  }
+
+  /**
+   * The log starts as they are now are on the device when this resolves. Rejects with the DiskFault. High
+   * watermarks go first: one below its log's start is an oddity that Kafka complains of.
+   */
+  async persistLogStarts(): Promise<void> {
+    await this.#persist(this.#highWatermarks);
+    await this.#persist(this.#logStarts);
+  }
+
+  /** What was cleaned is on the device when this resolves. Rejects with the DiskFault. */
+  async persistCleaned(): Promise<void> {
+    await this.#persist(this.#cleaned);
+  }
+
+  async #persist(file: CheckpointFile): Promise<void> {
+    for (;;) {
+      await file.writing;
+      if (!file.isStale) return;
+      await this.#writeLater(file);
+      if (file.failure !== null) throw file.failure;
+    }
+  }
+
+  writeHighWatermarks(): Promise<void> {
+    return this.#writeLater(this.#highWatermarks);
+  }
+
+  writeCleaned(): Promise<void> {
+    const { content, path } = this.#cleaned;
+    // A file without lines can wait for the clean stop.
+    if (content.size === 0 && !this.#disk.exists(path)) return Promise.resolve();
+    return this.#writeLater(this.#cleaned);
+  }
+
+  /** For the clean stop: waits for writes under way, then writes what is missing, on the caller's time. */
+  async writeAllNow(): Promise<void> {
+    for (const file of this.#files()) {
+      await file.writing;
+      if (!file.isStale) continue;
+      this.#disk.replaceFile(file.path, formatOffsetCheckpoint(file.content));
+      file.isStale = false;
+    }
+  }
+
+  /** Files that are older than they should be. */
+  *problems(): Generator<Problem, void, undefined> {
+    for (const { failure, path } of this.#files()) {
+      if (failure !== null) yield { kind: "checkpoint_not_written", reason: failure.message, path };
+    }
+  }
+
+  #files(): readonly CheckpointFile[] {
+    return [this.#recoveryPoints, this.#logStarts, this.#highWatermarks, this.#cleaned];
+  }
+
+  #open(name: string): CheckpointFile {
+    const path = `${this.#dir}/${name}`;
+    const bytes = this.#disk.readAll(path);
+    const empty = { path, content: new OffsetCheckpoint(), isStale: true, writing: null, failure: null };
+    if (bytes === null) return empty;
+    const parsed = parseOffsetCheckpoint(bytes);
+    if (parsed.ok) return { ...empty, content: parsed.value, isStale: false };
+    this.#logger.warn("checkpoint file is damaged and ignored", { path, reason: parsed.reason });
+    return empty;
+  }
+
+  /** One write at a time per file: what changes meanwhile is left to the next tick. */
+  #writeLater(file: CheckpointFile): Promise<void> {
+    if (file.writing !== null) return file.writing;
+    if (!file.isStale) return Promise.resolve();
+    file.isStale = false;
+    file.writing = this.#write(file).finally(() => {
+      file.writing = null;
+    });
+    return file.writing;
+  }
+
+  async #write(file: CheckpointFile): Promise<void> {
+    try {
+      await this.#disk.replaceFileLater(file.path, formatOffsetCheckpoint(file.content));
+      file.failure = null;
+    } catch (error) {
+      file.isStale = true;
+      if (!(error instanceof DiskFault)) throw error;
+      file.failure = error;
+      // The older file is still in place and still true. A latched fault is told about where it latched.
+      if (this.#disk.fault === null) {
+        this.#logger.warn("checkpoint file not written", { path: file.path, reason: error.message });
+      }
+    }
+  }
+}
+
+interface CheckpointFile {
+  readonly path: string;
+  readonly content: OffsetCheckpoint;
+  /** The file does not say what `content` says. */
+  isStale: boolean;
+  writing: Promise<void> | null;
+  /** Why the last write did not succeed. */
+  failure: DiskFault | null;
+}
+
+function put(file: CheckpointFile, topic: string, partition: number, offset: Offset | null): void {
+  if (file.content.get(topic, partition) === (offset ?? undefined)) return;
+  if (offset === null) file.content.delete(topic, partition);
+  else file.content.set(topic, partition, offset);
+  file.isStale = true;
+}

@@ -1,0 +1,972 @@
+import { assert } from "../../core/base/assert.ts";
+import { writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { Impairment } from "../../core/model/impairment.ts";
+import { isCompacted } from "../../core/config/log_config.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
+import {
+  ATTRIBUTES_AT,
+  CONTROL_BIT,
+  CRC_AT,
+  MAGIC_AT,
+  MAX_TIMESTAMP_AT,
+  stampBatch,
+} from "../../core/model/record_batch.ts";
+import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
+import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
+import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
+import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
+import type { AppendRefused, AppendResult, AppendSource } from "./append_result.ts";
+import { preparationOf, prepareBatch, prepareNow } from "./batch_preparation.ts";
+import type { Prepared } from "./batch_preparation.ts";
+import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts";
+import type { EndTransactionMarker, TransactionEnd } from "../segment/control_record.ts";
+import { planCopy } from "./copy_plan.ts";
+import type { EpochHistory } from "./epoch_history.ts";
+import { GroupCommit } from "./group_commit.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import { abortedTransactions, recordByTime } from "./log_reader.ts";
+import { LogSegments, segmentSettings } from "./log_segments.ts";
+import type { SegmentView } from "./log_segments.ts";
+import { LogTail } from "./log_tail.ts";
+import { PartitionFiles } from "./partition_files.ts";
+import { joined, totalBytes } from "../segment/pieces.ts";
+import type { DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState } from "../producers/producer_state.ts";
+import { OUT_OF_RANGE } from "../segment/read_plan.ts";
+import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
+import { blameEveryRecord } from "./record_blame.ts";
+import { floorIndex, planRead } from "./read_planner.ts";
+import { recoverLog } from "./recovery.ts";
+import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
+import { countExpired } from "./retention.ts";
+import { intactSegments } from "./damage.ts";
+import type { SegmentDamage } from "./damage.ts";
+import type { ReadableSegment } from "../segment/segment.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
+import type { TimestampHit } from "./timestamp_lookup.ts";
+import type { AbortedTransaction } from "../segment/txn_index.ts";
+import type { VerificationGuard } from "../segment/verification.ts";
+
+/** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
+const ANY_VERSION = 0;
+
+export interface LogOptions {
+  readonly environment: LogEnvironment;
+  /** `<data directory>/<topic>-<partition>`. Need not exist: it is made at the first append. */
+  readonly dir: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly topicId: Uuid;
+  readonly config: LogConfig;
+  /** The data directory was closed cleanly, so that nothing needs scanning. */
+  readonly cleanStop: boolean;
+  /** Whoever had it open was killed, and the page cache has all that was written: see recovery.ts. */
+  readonly isRemembered?: boolean;
+  /** From the checkpoint files; 0 when they do not name this log. */
+  readonly recoveryPoint: Offset;
+  readonly logStartOffset: Offset;
+  /** A compaction went over it, whatever its config says today. */
+  readonly wasCompacted?: boolean;
+  /** Compaction has left no gap from this offset on, as far as its checkpoint tells. Absent: not known. */
+  readonly compactedBelow?: number;
+  /** Makes this recovery point durable. Absent: nobody else has a replica, so no gap is taken for a loss. */
+  readonly persistRecoveryPoint?: (offset: Offset) => Promise<void>;
+  /**
+   * A scan after an unclean stop starts at the front of this log, whatever happens, and finds its epochs
+   * there: so the file of a later epoch can wait for the clean stop.
+   */
+  readonly isScannedWhole?: boolean;
+}
+
+/**
+ * Log: the records of one partition on one disk.
+ *
+ *   segments   | sealed | sealed |        active        | stage |
+ *   offsets    logStartOffset    syncedOffset  writtenOffset  logEndOffset
+ *                 readable up to stableOffset ^ (commit) or ^ (os)
+ *
+ * Invariants:
+ *  L1  logStartOffset <= syncedOffset <= writtenOffset <= logEndOffset
+ *  L2  offsets are decided, and producers checked, in the order of the calls, before anything is awaited
+ *  L3  an append is settled only when written (os) or synced (commit), the stable offset having moved
+ *  L4  after a failed write the log is as if what was not written had never been appended
+ *  L5  the recovery point never passes the synced offset, whatever the mode
+ *  L6  segments follow each other: each starts where the one before ends
+ *
+ * Owner: one per partition and process. Concurrency: everything is synchronous but settling, flushing and
+ * closing. Errors: appends are refused with a code; DiskFault and KafkaError from reading and flushing.
+ */
+export class Log {
+  readonly topic: string;
+  readonly partition: number;
+  readonly topicId: Uuid;
+  readonly dir: string;
+  /** What opening found and did. */
+  readonly recovery: RecoveryReport;
+  /** What the scrub has found, which sets it. No read returns these ranges. */
+  damage: readonly SegmentDamage[] = [];
+
+  readonly #environment: LogEnvironment;
+  #config: LogConfig;
+  readonly #commit: GroupCommit;
+  readonly #producers: ProducerState;
+  readonly #epochs: EpochHistory;
+  readonly #segments: LogSegments;
+  readonly #files: PartitionFiles;
+  readonly #tail: LogTail;
+  #logStartOffset: Offset;
+  #state: "open" | "closing" | "closed" = "open";
+  /** Counts appends, rolls and whatever else leaves a stop something to write. */
+  #changes = 0;
+  /** As of this many changes the files are as a stop leaves them. */
+  #tidyChanges = 0;
+  /** The log start moved past epochs that the checkpoint file still names. */
+  #epochsFileLags = false;
+  /** The file lacks the last epochs. A recovery finds them, until a snapshot lets it start later. */
+  #hasUnstoredEpochs = false;
+  #hasListener = false;
+  /** The last batch of the leader was refused for lack of disk space. */
+  #hasRefusedCopy = false;
+  readonly #isScannedWhole: boolean;
+  readonly #persistRecoveryPoint: LogOptions["persistRecoveryPoint"];
+
+  private constructor(options: LogOptions, recovered: RecoveredLog) {
+    const { config, dir, environment } = options;
+    this.#environment = environment;
+    this.#config = config;
+    this.dir = dir;
+    this.topic = options.topic;
+    this.partition = options.partition;
+    this.topicId = options.topicId;
+    this.#isScannedWhole = options.isScannedWhole === true;
+    this.#persistRecoveryPoint = options.persistRecoveryPoint;
+    this.recovery = recovered.report;
+    this.#producers = recovered.producers;
+    this.#epochs = recovered.epochs;
+    this.#logStartOffset = recovered.logStartOffset;
+    const endOffset = recovered.logEndOffset;
+    const isClean = options.cleanStop && recovered.scannedLogs.length === 0;
+    const recoveryPoint = isClean
+      ? endOffset
+      : Math.max(recovered.logStartOffset, Math.min(options.recoveryPoint, endOffset)) as Offset;
+    this.#commit = new GroupCommit({
+      syncer: environment.syncer,
+      topicId: options.topicId,
+      endOffset,
+      syncedOffset: recoveryPoint,
+      onSynced: () => this.#tail.stableMayHaveMoved(),
+    });
+    this.#segments = new LogSegments({ ...recovered, ...options, commit: this.#commit });
+    this.#files = new PartitionFiles(environment.disk, dir, this.topicId, this.#commit);
+    this.#finishRecovery(recovered, options.recoveryPoint);
+    this.#tail = new LogTail({
+      environment,
+      config,
+      segments: this.#segments,
+      commit: this.#commit,
+      producers: this.#producers,
+      epochs: this.#epochs,
+      endOffset,
+      beforeSnapshot: () => this.#storeNewEpochs(),
+    });
+  }
+
+  /**
+   * Opens and recovers; synchronous. Throws DiskFault, or DataDirectoryError for a log in a format that
+   * is not read.
+   */
+  static open(options: LogOptions): Log {
+    const settings = segmentSettings(options.config);
+    const compacted = isCompacted(options.config) || options.wasCompacted === true;
+    const isRemembered = options.isRemembered === true;
+    return new Log(options, recoverLog({ ...options, settings, isCompacted: compacted, isRemembered }));
+  }
+
+  // State
+
+  get config(): LogConfig {
+    return this.#config;
+  }
+
+  get epochs(): EpochHistory {
+    return this.#epochs;
+  }
+
+  get producers(): ProducerState {
+    return this.#producers;
+  }
+
+  get logStartOffset(): Offset {
+    return this.#logStartOffset;
+  }
+
+  /** The next offset to hand out. */
+  get logEndOffset(): Offset {
+    return this.#tail.endOffset;
+  }
+
+  /** Everything below is in the operating system's hands. */
+  get writtenOffset(): Offset {
+    return this.#commit.writtenOffset;
+  }
+
+  /** Everything below is on the device. */
+  get syncedOffset(): Offset {
+    return this.#commit.syncedOffset;
+  }
+
+  /** For the checkpoint: a scan after an unclean stop starts at the segment that holds it. */
+  get recoveryPoint(): Offset {
+    return Math.max(this.#commit.recoveryPoint, this.#logStartOffset) as Offset;
+  }
+
+  /** How far a single replica's high watermark may go: written in mode "os", synced in "commit". */
+  get stableOffset(): Offset {
+    return this.#tail.stableOffset;
+  }
+
+  /** First offset of the oldest transaction whose end readers cannot see yet, or null. */
+  get firstUnstableOffset(): Offset | null {
+    return this.#producers.firstUnstableOffset;
+  }
+
+  get sizeBytes(): number {
+    return this.#segments.sizeBytes;
+  }
+
+  /** Of the segment that still grows. */
+  get activeBytes(): number {
+    return this.#segments.active?.sizeBytes ?? 0;
+  }
+
+  get segments(): readonly SegmentView[] {
+    return this.#segments.views;
+  }
+
+  /** Ascending; the last is the active one. Another array when their set has changed. */
+  get readableSegments(): readonly ReadableSegment[] {
+    return this.#segments.all;
+  }
+
+  /** False until the first append of a log that has no files yet. */
+  get isOnDisk(): boolean {
+    return this.#segments.active !== null;
+  }
+
+  get isOpen(): boolean {
+    return this.#state === "open";
+  }
+
+  /** Why another replica should lead instead of this one. */
+  get impairment(): Impairment {
+    const { gate, stall } = this.#environment;
+    if (stall.isStalled) return Impairment.DISK_STALLED;
+    if (gate.reason !== null) return Impairment.DISK_FULL;
+    const isDamaged = this.damage.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
+    return isDamaged ? Impairment.DAMAGED : Impairment.NONE;
+  }
+
+  /** The disk keeps it from storing records that it was given. */
+  get isBlocked(): boolean {
+    const { gate, stall } = this.#environment;
+    if (stall.isStalled && this.stableOffset < this.logEndOffset) return true;
+    return gate.isExhausted && this.#hasRefusedCopy;
+  }
+
+  configure(config: LogConfig): void {
+    this.#config = config;
+    this.#segments.configure(config);
+    this.#tail.configure(config);
+  }
+
+  /** Called after every move of stableOffset or logStartOffset, and once at the end. One listener. */
+  onStable(listener: () => void): void {
+    assert(!this.#hasListener, "a log has one listener", this.dir);
+    this.#hasListener = true;
+    this.#tail.listener = listener;
+  }
+
+  /** See LogTail: the partition knows of other replicas, and says what is committed. */
+  shareCommits(): void {
+    this.#tail.shareCommits();
+  }
+
+  commitAlone(): void {
+    this.#tail.commitAlone();
+  }
+
+  commitTo(highWatermark: Offset): void {
+    this.#tail.commitTo(highWatermark);
+  }
+
+  // Appending
+
+  /**
+   * Whether the batch must go through `prepareNow` or `prepare` before it is appended, because its records
+   * are compressed, or its topic wants another codec. `isOwn`: its head can be believed.
+   */
+  needsPreparation(records: readonly Uint8Array[], isOwn = false): boolean {
+    return preparationOf(this.#config, records[0]!, isOwn) !== "none";
+  }
+
+  /** Judges a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
+  prepareNow(records: readonly Uint8Array[], isOwn = false): Prepared | null {
+    const preparation = preparationOf(this.#config, records[0]!, isOwn);
+    if (preparation === "none") return { ok: true, records };
+    const { codecs, disk } = this.#environment;
+    return prepareNow(records, preparation, this.#clientRules(), disk.native, codecs);
+  }
+
+  /** Any batch, off the loop unless it is small; packs anew, too. */
+  async prepare(records: readonly Uint8Array[], isOwn = false): Promise<Prepared> {
+    const prepared = this.prepareNow(records, isOwn);
+    if (prepared !== null) return prepared;
+    const preparation = preparationOf(this.#config, records[0]!, isOwn) as "inspect" | "recompress";
+    const { codecs, disk } = this.#environment;
+    return prepareBatch(records, preparation, this.#clientRules(), disk.native, codecs);
+  }
+
+  #clientRules(): AppendRules {
+    return { config: this.#config, source: "client", nowMs: this.#environment.clock.wallMs() };
+  }
+
+  /**
+   * Checks and appends exactly one batch, given as the pieces it arrived in (the first holds at least
+   * the 61-byte header, when there are so many). Offsets are decided when this returns. The bytes are
+   * stamped in place; the arrays belong to the log until `settled`. `guard`: for a transactional batch,
+   * that its coordinator was asked; null, the caller does not verify.
+   */
+  appendAsLeader(
+    records: readonly Uint8Array[],
+    leaderEpoch: LeaderEpoch,
+    source: AppendSource,
+    guard: VerificationGuard | null = null,
+  ): AppendResult {
+    return this.#appendChecked(records, leaderEpoch, source, guard, ANY_VERSION);
+  }
+
+  /** The end of a transaction: refused when its coordinator or its producer's epoch was replaced. */
+  appendMarker(end: TransactionEnd, leaderEpoch: LeaderEpoch): AppendResult {
+    const { clock, disk: { native } } = this.#environment;
+    const crc32c = (bytes: Uint8Array, from: number, to: number) => native.crc32c(bytes, from, to);
+    const batch = encodeMarker(end, clock.wallMs(), crc32c);
+    return this.#appendChecked([batch], leaderEpoch, "coordinator", null, end.transactionVersion);
+  }
+
+  /**
+   * Before a transactional batch is appended: what `appendAsLeader` wants to see, once the coordinator of
+   * the transaction has agreed. ONGOING_ONLY: it need not be asked.
+   */
+  startVerification(
+    batch: Pick<ProducerBatch, "producerId" | "producerEpoch" | "baseSequence">,
+    bumpsEpoch: boolean,
+  ): VerificationGuard | ProducerRefusal {
+    return this.#producers.startVerification(batch, bumpsEpoch, this.#environment.clock.wallMs());
+  }
+
+  #appendChecked(
+    records: readonly Uint8Array[],
+    leaderEpoch: LeaderEpoch,
+    source: AppendSource,
+    guard: VerificationGuard | null,
+    transactionVersion: number,
+  ): AppendResult {
+    const unavailable = this.#refuseNow(source);
+    if (unavailable !== null) return this.#refuse(unavailable);
+    const { clock, disk, scan } = this.#environment;
+    const head = records[0]!;
+    const batchBytes = totalBytes(records);
+    const rules = { config: this.#config, source, nowMs: clock.wallMs() };
+    const early = refuseByHeader(head, batchBytes, rules);
+    if (early !== null) return this.#refuse(early);
+    const reason = disk.native.scanBatch(records, scan);
+    const plan = planAppend(reason, scan, head[MAGIC_AT] ?? -1, batchBytes, rules);
+    if (!plan.ok) return this.#refuse(blameEveryRecord(plan, records, rules));
+    let marker: EndTransactionMarker | null = null;
+    if (scan.producerId >= 0) {
+      if ((scan.attributes & CONTROL_BIT) !== 0) {
+        marker = endTransactionMarker(joined(records, batchBytes), 0, batchBytes);
+      }
+      const verdict = this.#checkProducer(source, marker, guard, transactionVersion);
+      if (verdict?.kind === "duplicate") return this.#answerDuplicate(verdict);
+      if (verdict?.kind === "refused") {
+        return this.#refuse(refusal(verdict.errorCode, verdict.message));
+      }
+    }
+    const baseOffset = this.logEndOffset;
+    const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, leaderEpoch);
+    if (fault !== null) return this.#refuse(refusedByDisk(fault));
+    stampBatch(head, 0, baseOffset, leaderEpoch);
+    if (plan.rewritesHeader) this.#rewriteHeader(records, plan);
+    return this.#store(records, batchBytes, baseOffset, plan, marker);
+  }
+
+  /**
+   * Appends one batch with the offsets and epoch that it carries. Its offsets may leave a gap, as
+   * compaction does, but not go back. Only the first batch of an empty log may begin below the log's end:
+   * DeleteRecords can put the leader's start offset inside a batch.
+   */
+  appendAsFollower(records: readonly Uint8Array[]): AppendResult {
+    const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
+    if (unavailable !== null) return this.#refuse(unavailable);
+    const { disk, scan } = this.#environment;
+    const batchBytes = totalBytes(records);
+    const plan = planCopy(disk.native, records, scan, this.logEndOffset);
+    if (!plan.ok) return this.#refuse(plan);
+    const lastOffset = scan.baseOffset + scan.lastOffsetDelta;
+    if (scan.baseOffset < this.logEndOffset && (lastOffset < this.logEndOffset || this.sizeBytes > 0)) {
+      return this.#refuse(refusal(
+        ErrorCode.OFFSET_OUT_OF_RANGE,
+        `batch at ${scan.baseOffset}, the log ends at ${this.logEndOffset}`,
+      ));
+    }
+    const isControl = (scan.attributes & CONTROL_BIT) !== 0;
+    const marker = isControl
+      ? endTransactionMarker(joined(records, batchBytes), 0, batchBytes)
+      : null;
+    const baseOffset = scan.baseOffset as Offset;
+    const epoch = scan.leaderEpoch as LeaderEpoch;
+    const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch);
+    if (fault !== null) return this.#refuse(refusedByDisk(fault));
+    return this.#store(records, batchBytes, baseOffset, plan, marker);
+  }
+
+  #refuseNow(source: AppendSource): AppendRefusal | null {
+    if (this.#state !== "open") {
+      return refusal(ErrorCode.NOT_LEADER_OR_FOLLOWER, `the log ${this.dir} is closed`);
+    }
+    const fault = this.#environment.disk.fault ?? this.#commit.failure;
+    if (fault !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
+    const { reason } = this.#environment.gate;
+    if (reason !== null && source === "client") return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
+    return null;
+  }
+
+  /** Internal topics are small, and the cluster needs them to get out of a full disk. */
+  #refuseCopy(): AppendRefusal | null {
+    const { isExhausted, reason } = this.#environment.gate;
+    this.#hasRefusedCopy = isExhausted && !isInternalTopic(this.topic) && this.topic !== METADATA_TOPIC_NAME;
+    return this.#hasRefusedCopy ? refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason!) : null;
+  }
+
+  #refuse(refused: AppendRefusal): AppendRefused {
+    return { ...refused, logStartOffset: this.#logStartOffset };
+  }
+
+  #checkProducer(
+    source: AppendSource,
+    marker: EndTransactionMarker | null,
+    guard: VerificationGuard | null,
+    transactionVersion: number,
+  ): DuplicateBatch | ProducerRefusal | null {
+    const { scan } = this.#environment;
+    const producers = this.#producers;
+    if (marker !== null) return producers.checkMarker(scan, marker, transactionVersion);
+    if (source === "client") return producers.checkClient(scan, guard);
+    return producers.checkEpoch(scan) ?? producers.checkGuard(scan, guard);
+  }
+
+  /** The answer to the first time, and not before the first time was settled. */
+  #answerDuplicate(duplicate: DuplicateBatch): AppendResult {
+    const isStamped = this.#config.messageTimestampType === "LogAppendTime";
+    return {
+      ok: true,
+      baseOffset: duplicate.baseOffset,
+      lastOffset: duplicate.lastOffset,
+      logAppendTimeMs: isStamped ? duplicate.timestamp : NO_TIMESTAMP,
+      logStartOffset: this.#logStartOffset,
+      duplicate: true,
+      settled: this.#tail.settledOnce((duplicate.lastOffset + 1) as Offset),
+    };
+  }
+
+  /** Directory, segment and epoch for a batch that starts at `baseOffset`. A fault leaves no trace. */
+  #makeRoom(
+    batchBytes: number,
+    baseOffset: Offset,
+    maxTimestamp: TimestampMs,
+    leaderEpoch: LeaderEpoch,
+  ): DiskFault | null {
+    const segments = this.#segments;
+    const nowMs = this.#environment.clock.wallMs();
+    const lastOffset = (baseOffset + this.#environment.scan.lastOffsetDelta) as Offset;
+    try {
+      const isNew = segments.active === null;
+      if (isNew) {
+        this.#files.materialize();
+        // Compaction may have removed the first batches; the segment's name keeps the log start offset.
+        segments.start(isCompacted(this.#config) ? this.logEndOffset : baseOffset, this.#config);
+      }
+      if (baseOffset < segments.active!.baseOffset) segments.rebase(baseOffset, this.#config);
+      else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
+        // Recovery takes a gap at the end of a segment for a loss, so a copied gap begins the next one.
+        const isNear = lastOffset - this.logEndOffset <= SEGMENT_OFFSET_SPAN_MAX;
+        this.#rollTo(isNear ? this.logEndOffset : baseOffset);
+      }
+      if (leaderEpoch > this.#epochs.latestEpoch) {
+        this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
+      }
+      // Once a partition, whatever the mode: Kafka does not start on a directory that lost its topic's id.
+      if (isNew && this.#config.flushMode === "os") this.#commit.flush().catch(ignore);
+      return null;
+    } catch (error) {
+      if (error instanceof DiskFault) return error;
+      throw error;
+    }
+  }
+
+  #rewriteHeader(records: readonly Uint8Array[], plan: AppendPlan): void {
+    const head = records[0]!;
+    writeInt16(head, ATTRIBUTES_AT, plan.attributes);
+    writeInt64(head, MAX_TIMESTAMP_AT, plan.maxTimestamp);
+    const covered = [head.subarray(ATTRIBUTES_AT), ...records.slice(1)];
+    writeInt32(head, CRC_AT, this.#environment.disk.native.crc32cPieces(covered));
+  }
+
+  /** The batch in the scan result is accepted: it goes to the tail. */
+  #store(
+    records: readonly Uint8Array[],
+    batchBytes: number,
+    baseOffset: Offset,
+    plan: AppendPlan,
+    marker: EndTransactionMarker | null,
+  ): AppendResult {
+    const producer = this.#environment.scan;
+    const { maxTimestamp } = plan;
+    this.#changes++;
+    const lastOffset = (baseOffset + producer.lastOffsetDelta) as Offset;
+    const batch = { records, batchBytes, baseOffset, maxTimestamp, producer, marker };
+    const settled = this.#tail.append(batch);
+    if (settled instanceof DiskFault) return this.#refuse(refusedByDisk(settled));
+    return {
+      ok: true,
+      baseOffset,
+      lastOffset,
+      logAppendTimeMs: plan.logAppendTimeMs,
+      logStartOffset: this.#logStartOffset,
+      duplicate: false,
+      settled,
+    };
+  }
+
+  /** Writes what is staged now instead of at the end of the tick. */
+  writeStaged(): void {
+    this.#tail.writeStaged();
+  }
+
+  /** Resolves when the stable offset has reached the end as it is now. Rejects as an append does. */
+  settled(): Promise<void> {
+    return this.#tail.settledOnce(this.logEndOffset);
+  }
+
+  // Segments
+
+  /**
+   * Gives a log that is empty beyond offset 0 an empty segment, whose name is all that tells the next start
+   * (ours or Apache Kafka's) where the log goes on. Resolves when it is durable. Rejects with a DiskFault.
+   */
+  async persistEmptyStart(): Promise<void> {
+    if (this.isOnDisk || this.logEndOffset === 0) return;
+    this.#files.materialize();
+    this.#segments.start(this.logEndOffset, this.#config);
+    this.#changes++;
+    await this.#commit.flush();
+  }
+
+  /** Starts a new segment; nothing when the active one is empty. Throws DiskFault. */
+  roll(): void {
+    assert(this.#state === "open", "rolling a log that is closed", this.dir);
+    const { active } = this.#segments;
+    if (active !== null && active.sizeBytes > 0) this.#rollTo(this.logEndOffset);
+  }
+
+  #rollTo(baseOffset: Offset): void {
+    const fault = this.#tail.writeForRoll();
+    if (fault !== null) throw fault;
+    this.#changes++;
+    this.#storeNewEpochs();
+    this.#segments.roll(baseOffset, this.#config, this.#producers);
+    // Nobody may be waiting, but the recovery point should move on.
+    if (this.#config.flushMode === "os") this.#commit.flush().catch(ignore);
+  }
+
+  #assignEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
+    const before = this.#epochs.entries;
+    if (!this.#epochs.assign(epoch, startOffset)) return;
+    if (this.#isScannedWhole && before.length > 0) {
+      this.#epochsFileLags = true;
+      return;
+    }
+    // A failover begins an epoch in thousands of logs at once, and each file takes two syncs.
+    if (this.#tail.sharesCommits && before.length > 0) {
+      this.#epochsFileLags = this.#hasUnstoredEpochs = true;
+      return;
+    }
+    try {
+      this.#files.storeEpochs(this.#epochs.entries);
+    } catch (error) {
+      this.#epochs.restore(before);
+      throw error;
+    }
+  }
+
+  // Reading
+
+  /**
+   * The bytes for a fetch at `from`: no batch that ends at or beyond `upTo`. Reads no more than batch
+   * headers near both ends. Throws DiskFault, KafkaError (damage), and ColdRead unless it `mayWait`.
+   */
+  planRead(
+    from: Offset,
+    upTo: Offset,
+    maxBytes: number,
+    minOneBatch: boolean,
+    mayWait = true,
+  ): ReadPlan | OutOfRange {
+    if (from < this.#logStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
+    const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
+    if (from >= bound) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
+    const segments = this.damage.length === 0 ? this.#segments.all : this.#intactFrom(from);
+    return planRead(segments, this.#environment.scanner, {
+      from,
+      upTo: bound,
+      maxBytes,
+      minOneBatch,
+      known: this.#tail.stablePosition,
+      mayWait,
+    });
+  }
+
+  /** Of the producer snapshots, ascending. */
+  get snapshotOffsets(): readonly Offset[] {
+    return this.#segments.snapshotOffsets;
+  }
+
+  /** A reader has failed at `offset`: the scrub verifies that segment ahead of its turn. */
+  suspect(offset: Offset): void {
+    const { all } = this.#segments;
+    const segment = all[floorIndex(all, offset)];
+    if (segment === undefined) return;
+    this.#environment.suspects.add(segment.file, { topic: this.topic, partition: this.partition, offset });
+  }
+
+  /** In a cluster the error is one after which clients look for the new leader and try again. */
+  #intactFrom(from: Offset): readonly ReadableSegment[] {
+    const errorCode = this.#environment.hasPeers ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.CORRUPT_MESSAGE;
+    return intactSegments(this.#segments.all, this.damage, from, errorCode);
+  }
+
+  /** Aborted transactions that overlap [from, upTo). */
+  abortedTransactions(from: Offset, upTo: Offset): AbortedTransaction[] {
+    return abortedTransactions(this.#segments, from, upTo);
+  }
+
+  /**
+   * The first record below `upTo` whose timestamp is at or after `timestamp`. A promise when its batch
+   * is compressed and must be unpacked.
+   */
+  offsetForTimestamp(
+    timestamp: TimestampMs,
+    upTo: Offset,
+  ): TimestampHit | null | Promise<TimestampHit | null> {
+    return this.#recordByTime(upTo, timestamp);
+  }
+
+  /** The first record below `upTo` among those with the largest timestamp. */
+  offsetOfMaxTimestamp(upTo: Offset): TimestampHit | null | Promise<TimestampHit | null> {
+    return this.#recordByTime(upTo, "largest");
+  }
+
+  #recordByTime(
+    upTo: Offset,
+    timestamp: TimestampMs | "largest",
+  ): TimestampHit | null | Promise<TimestampHit | null> {
+    const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
+    const from = this.#logStartOffset;
+    return recordByTime(this.#environment, this.#segments, from, bound, timestamp);
+  }
+
+  // Deleting
+
+  /**
+   * Moves the log start offset up to `offset`, which the caller keeps at or below the high watermark; the
+   * disk space follows with the next retention. Returns the log start offset.
+   */
+  deleteRecordsBefore(offset: Offset): Offset {
+    assert(offset <= this.stableOffset, "records beyond the high watermark deleted", offset);
+    this.#moveStart(offset);
+    return this.#logStartOffset;
+  }
+
+  /**
+   * Deletes whole segments as retention.ms, retention.bytes and the log start say. Returns how many were due:
+   * more than `countMax` were not deleted. Each after the first waits for a sync of the directory, and the
+   * first may. Unless it `mayWait`, none is deleted then, and the caller comes again after `deletionSync`.
+   */
+  enforceRetention(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity, mayWait = true): number {
+    if (this.#state !== "open" || this.#segments.active === null) return 0;
+    if (this.#segments.isSwapping) {
+      this.#segments.resumeSwap().catch(ignore);
+      return 0; // the next look comes soon enough
+    }
+    const due = countExpired(this.#segments.retained(this.logEndOffset), {
+      config: this.#config,
+      logStartOffset: this.#logStartOffset,
+      highWatermark,
+      nowMs,
+    });
+    if (due === 0) return 0;
+    const count = Math.min(due, countMax);
+    if (count === this.#segments.all.length) this.#rollTo(this.logEndOffset);
+    if (!mayWait && this.#segments.prepareDeletion()) return due;
+    this.#changes++;
+    try {
+      this.#segments.deleteOldest(count, this.#config.fileDeleteDelayMs);
+    } finally {
+      this.#moveStart(this.#segments.all[0]!.baseOffset);
+    }
+    return due;
+  }
+
+  /** See LogSegments: who deletes more waits for it first. */
+  get deletionSync(): Promise<void> | null {
+    return this.#segments.deletionSync;
+  }
+
+  #moveStart(offset: Offset): void {
+    if (offset <= this.#logStartOffset) return;
+    this.#logStartOffset = offset;
+    this.#tail.writeStaged(); // an undone write must not bring old epochs back
+    if (this.#epochs.truncateFromStart(offset)) {
+      this.#tail.epochsMoved();
+      // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
+      // need not follow before the stop. To replace it takes two syncs, which others would wait for.
+      this.#epochsFileLags = true;
+    }
+    this.#tail.tellListener();
+  }
+
+  #storeEpochs(): void {
+    this.#files.storeEpochs(this.#epochs.entries);
+    this.#epochsFileLags = this.#hasUnstoredEpochs = false;
+  }
+
+  #storeNewEpochs(): void {
+    if (this.#hasUnstoredEpochs) this.#storeEpochs();
+  }
+
+  // Compaction
+
+  /** Segments that do not grow any more, ascending; another array when their set has changed. */
+  get sealedSegments(): readonly SealedSegment[] {
+    return this.#segments.sealed;
+  }
+
+  /** Where the segment starts that still grows. */
+  get activeBaseOffset(): Offset {
+    return this.#segments.active?.baseOffset ?? this.logEndOffset;
+  }
+
+  /** Before a compaction: ends the last one, should a fault have kept it from that. Rejects with a fault. */
+  resumeSwap(): Promise<void> {
+    return this.#segments.resumeSwap();
+  }
+
+  /**
+   * Replaces neighbouring segments by the one that a compaction made of them (LogSegments.swap). False:
+   * they are not all there any more. Rejects with a DiskFault.
+   */
+  async swapSegments(
+    old: readonly SealedSegment[],
+    cleaned: SealedSegment,
+    contentEnd: Offset,
+  ): Promise<boolean> {
+    const isShared = this.#persistRecoveryPoint !== undefined;
+    if (isShared && !await this.#moveRecoveryPointTo(cleaned.nextOffset)) return false;
+    if (this.#state !== "open") return false;
+    this.#changes++;
+    return this.#segments.swap(old, cleaned, contentEnd, this.#config.fileDeleteDelayMs);
+  }
+
+  /** A replica's recovery tells the gaps of compaction from lost writes by the recovery point. */
+  async #moveRecoveryPointTo(offset: Offset): Promise<boolean> {
+    if (this.isOpen && this.recoveryPoint < offset) {
+      await this.flush();
+      await this.#environment.syncer.retire();
+    }
+    if (!this.isOpen || this.recoveryPoint < offset) return false;
+    await this.#persistRecoveryPoint!(this.recoveryPoint);
+    return true;
+  }
+
+  /** Forgets producers that were idle for longer than producer.id.expiration.ms. Returns how many. */
+  expireProducers(nowMs: TimestampMs): number {
+    return this.#producers.expire(nowMs);
+  }
+
+  // Durability and the end
+
+  /** Everything appended so far is durable when this resolves. Rejects with a DiskFault. */
+  flush(): Promise<void> {
+    this.writeStaged();
+    return this.#commit.flush();
+  }
+
+  /**
+   * Writes what exists in memory only, index entries and producers, so that a scan after an unclean stop
+   * starts here and not at the front of the active segment. Its syncs run aside: nobody waits for them.
+   * Throws DiskFault.
+   */
+  checkpoint(): void {
+    if (this.#state !== "open") return;
+    this.writeStaged();
+    this.#storeNewEpochs();
+    this.#segments.checkpoint(this.#producers, this.#logStartOffset);
+  }
+
+  /** The files are as a clean stop leaves them: it has nothing to write. */
+  get isTidy(): boolean {
+    return this.#changes === this.#tidyChanges;
+  }
+
+  /**
+   * Makes them so while the log is open, for one that is quiet, in steps between which the caller flushes:
+   * see tidy_logs.ts. Returns the changes that `tidied` is to confirm, or null when this is not the time.
+   * Throws DiskFault.
+   */
+  tidyFiles(): number | null {
+    const isTime = this.#state === "open" && this.isOnDisk && !this.isTidy && !this.#segments.isSwapping;
+    if (!isTime) return null;
+    this.writeStaged();
+    if (this.#epochsFileLags) this.#storeEpochs();
+    this.#segments.trim();
+    return this.#changes;
+  }
+
+  /** The second step, once the first one is on the device; nothing when the log has changed since. */
+  tidyProducers(changes: number): void {
+    if (this.#state !== "open" || this.#changes !== changes) return;
+    this.#segments.keepProducers(this.#producers, this.#logStartOffset);
+  }
+
+  /** Both are on the device. */
+  tidied(changes: number): void {
+    this.#tidyChanges = changes;
+  }
+
+  /**
+   * Sync, trim, snapshot: after this the directory needs no scan. Appends are refused from the call on.
+   * Rejects with the DiskFault that prevented it; the log is closed all the same.
+   */
+  async close(): Promise<void> {
+    assert(this.#state === "open", "closing a log that is closed", this.dir);
+    this.writeStaged();
+    this.#state = "closing";
+    try {
+      await this.#segments.ended();
+      if (this.#epochsFileLags) this.#storeEpochs();
+      const hasFiles = !this.isTidy && this.#segments.active !== null;
+      if (hasFiles) this.#segments.finish();
+      await this.#segments.ended();
+      await this.#commit.flush();
+      if (hasFiles) {
+        this.#segments.finishProducers(this.#producers, this.#logStartOffset);
+        await this.#commit.flush();
+      }
+    } catch (error) {
+      // A full disk can still sync. Else a journal would keep this log's bytes, and never be retired.
+      this.#commit.touchDirectory(this.dir);
+      await this.#commit.flush().catch(ignore);
+      throw error;
+    } finally {
+      this.#release(CLOSED);
+      this.closeFiles();
+    }
+  }
+
+  /** Lets go of everything without a word: what waits is rejected, nothing is written any more. */
+  discard(): void {
+    this.withdraw();
+    this.closeFiles();
+  }
+
+  /**
+   * Like `discard`, for a log that is deleted: ranges handed out stay readable until `closeFiles`, which is
+   * due when the files go. The caller tells by `movedTo` where they are meanwhile.
+   */
+  withdraw(): void {
+    if (this.#state === "closed") return;
+    this.#commit.forgetAll();
+    this.#release(new KafkaError(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      `${this.topic}-${this.partition} was deleted`,
+    ));
+  }
+
+  movedTo(dir: string): void {
+    this.#segments.movedTo(dir);
+  }
+
+  closeFiles(): void {
+    assert(this.#state === "closed", "files of an open log closed", this.dir);
+    this.#segments.close();
+    this.#files.close();
+  }
+
+  #release(reason: KafkaError): void {
+    this.#state = "closed";
+    this.#commit.fail(reason);
+    this.#segments.stop();
+    this.#tail.close(reason);
+  }
+
+  /**
+   * What recovery kept must be on the device before anybody reads it in mode "commit". What lies below the
+   * recovery point is: most logs of a large directory end there, and need no sync.
+   */
+  #finishRecovery(recovered: RecoveredLog, recoveryPoint: Offset): void {
+    const hasScanned = recovered.scannedLogs.length > 0;
+    for (const file of recovered.writtenFiles) this.#commit.touchFile(file);
+    for (const { file } of recovered.remembered) this.#commit.touchFile(file);
+    for (const file of recovered.indexFiles) this.#commit.touchDerived(file);
+    if (recovered.namesChanged) this.#commit.touchDirectory(this.dir);
+    if (hasScanned) this.#changes++;
+    // Without a recovery point no sync is known. A journal is replayed only where the topic's id is found.
+    if (hasScanned && recoveryPoint === 0) this.#files.touchFound();
+    if (recovered.epochsChanged && this.#environment.disk.isDirectory(this.dir)) {
+      this.#files.storeEpochs(this.#epochs.entries);
+    }
+    if (this.#config.flushMode === "commit") {
+      if (hasScanned && recovered.logEndOffset > recoveryPoint) {
+        for (const { files } of recovered.remembered) files.log.syncNow();
+        for (const file of recovered.scannedLogs) file.syncNow();
+        this.#files.syncNames();
+      } else if (hasScanned && recovered.active !== null) {
+        // It may have been cut, of which no journal tells: a crash could bring back what followed. Or it was
+        // just made, and has no name on the device.
+        this.#commit.touchFile(recovered.active.file);
+        // Sealed by whoever was killed, and perhaps not cut on the device.
+        for (const file of recovered.scannedLogs) this.#commit.touchFile(file);
+        this.#files.touchNames();
+      }
+      this.#commit.assumeSynced();
+    } else if (hasScanned) {
+      for (const file of recovered.scannedLogs) this.#commit.touchFile(file);
+      this.#files.touchNames();
+    }
+  }
+}
+
+/** One for all logs: to make an error takes a twentieth of the time that a short log needs to close. */
+const CLOSED = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
+
+function refusedByDisk(fault: DiskFault): AppendRefusal {
+  return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
+}
+
+/** A failed flush has latched the disk: everybody who appends hears of it. */
+function ignore(): void {}

@@ -1,0 +1,142 @@
+import type { Native } from "../../../native/native.ts";
+import { RecordWalk } from "../../../native/record_walk.ts";
+import { SCAN_BAD_OFFSET_DELTA, SCAN_OK, scanReasonText } from "../../../native/scan.ts";
+import type { BatchScan } from "../../../native/scan.ts";
+import { BLOCK_DAMAGED, UNPACKS_TO_MORE } from "../../../native/unpack.ts";
+import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import { blocksOf } from "../../io/codecs/packed_blocks.ts";
+import { Codec, CompressionError } from "../../core/model/compression.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
+import { refusal, refuseClientRecords } from "./append_plan.ts";
+import type { AppendRefusal, AppendRules } from "./append_plan.ts";
+import { joined, totalBytes } from "../segment/pieces.ts";
+
+/**
+ * What a compressed batch's records say, walked as they are unpacked: a refusal, or null once its head
+ * tells the truth. `scan` is that of the batch's head, and knows afterwards what a scan of the uncompressed
+ * batch would.
+ */
+export interface Inspection {
+  readonly batch: readonly Uint8Array[];
+  readonly scan: BatchScan;
+  readonly rules: AppendRules;
+  readonly native: Native;
+  readonly codecs: Codecs;
+}
+
+/** Off the loop, in any size. */
+export async function inspectRecords(inspection: Inspection): Promise<AppendRefusal | null> {
+  const { codecs, native, scan } = inspection;
+  let walk = startWalk(scan);
+  try {
+    const reason = await unpackBeside(inspection, walk);
+    if (reason === BLOCK_DAMAGED) return refuseDamage(DAMAGED_BLOCK);
+    if (reason === UNPACKS_TO_MORE) {
+      walk = startWalk(scan);
+      await codecs.decompressInPieces(scan.codec as Codec, packedRecords(inspection.batch), (piece) =>
+        native.walkRecords(walk, piece, 0, piece.length) === SCAN_OK);
+    }
+  } catch (error) {
+    return refuseDamage(error);
+  }
+  return judge(inspection, walk);
+}
+
+/** In one go on a native thread, where there are some and they know the codec; else UNPACKS_TO_MORE. */
+function unpackBeside({ batch, native, scan }: Inspection, walk: RecordWalk): Promise<number> {
+  const codec = scan.codec as Codec;
+  if (!native.capabilities.unpacks || !isOfBlocks(codec)) return Promise.resolve(UNPACKS_TO_MORE);
+  return new Promise((resolve, reject) => {
+    const packed = packedPieces(batch);
+    const job = { packed, walk, findBlocks: blocksOf(codec), done: resolve, failed: reject };
+    if (!native.unpackBeside(job)) resolve(UNPACKS_TO_MORE);
+  });
+}
+
+/** Within the call. "undecided": it unpacks to more than `unpackedBytesMax`. */
+export function inspectNow(
+  inspection: Inspection,
+  unpackedBytesMax: number,
+): AppendRefusal | null | "undecided" {
+  const { codecs, native, scan } = inspection;
+  const walk = startWalk(scan);
+  const codec = scan.codec as Codec;
+  const packed = packedRecords(inspection.batch);
+  try {
+    if (native.capabilities.unpacks && isOfBlocks(codec)) {
+      const reason = native.unpackAndWalk(walk, packed, blocksOf(codec), unpackedBytesMax);
+      if (reason === BLOCK_DAMAGED) return refuseDamage(DAMAGED_BLOCK);
+      if (reason === UNPACKS_TO_MORE) return "undecided";
+    } else {
+      const plain = codecs.decompressNow(codec, packed, unpackedBytesMax);
+      native.walkRecords(walk, plain, 0, plain.length);
+    }
+  } catch (error) {
+    if (error instanceof CompressionError && error.code === "TOO_LARGE") return "undecided";
+    return refuseDamage(error);
+  }
+  return judge(inspection, walk);
+}
+
+/** Its streams are blocks within a framing. */
+export function isOfBlocks(codec: Codec): boolean {
+  return codec === Codec.snappy || codec === Codec.lz4;
+}
+
+const DAMAGED_BLOCK = new CompressionError("CORRUPT", "compressed records are damaged");
+
+function startWalk(scan: BatchScan): RecordWalk {
+  const walk = new RecordWalk();
+  walk.start(scan.baseTimestamp, scan.recordsCount);
+  return walk;
+}
+
+/** Not CORRUPT_MESSAGE: a client would send the same bytes again and again. */
+export function refuseDamage(error: unknown): AppendRefusal {
+  if (!(error instanceof CompressionError)) throw error;
+  const errorCode = error.code === "TOO_LARGE" ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD;
+  return refusal(errorCode, error.message);
+}
+
+function judge(inspection: Inspection, walk: RecordWalk): AppendRefusal | null {
+  const { rules, scan } = inspection;
+  const reason = walk.finish();
+  if (reason !== SCAN_OK) return refuseWalk(reason, walk.badRecord);
+  if (walk.firstUneven >= 0) return refuseWalk(SCAN_BAD_OFFSET_DELTA, walk.firstUneven);
+  scan.walked = true;
+  scan.walkedMaxTimestamp = walk.maxTimestamp;
+  scan.walkedMinTimestamp = walk.minTimestamp;
+  scan.firstNullKey = walk.firstNullKey;
+  scan.hasNullKey = walk.firstNullKey >= 0;
+  const refused = refuseClientRecords(scan, rules);
+  if (refused !== null) return refused;
+  correctHead(inspection, walk.maxTimestamp);
+  return null;
+}
+
+function refuseWalk(reason: number, batchIndex: number): AppendRefusal {
+  const message = scanReasonText(reason);
+  const said = `not valid once unpacked: ${message}`;
+  return refusal(ErrorCode.INVALID_RECORD, said, batchIndex < 0 ? undefined : [{ batchIndex, message }]);
+}
+
+/** Older clients leave the largest timestamp out: no search would find the batch, nor would it expire. */
+function correctHead({ batch, native, scan }: Inspection, maxTimestamp: number): void {
+  if (scan.maxTimestamp === maxTimestamp) return;
+  const head = batch[0]!;
+  writeInt64(head, MAX_TIMESTAMP_AT, maxTimestamp);
+  writeInt32(head, CRC_AT, native.crc32cPieces([head.subarray(ATTRIBUTES_AT), ...batch.slice(1)]));
+}
+
+/** The compressed records of a batch, as one array. */
+export function packedRecords(batch: readonly Uint8Array[]): Uint8Array {
+  const pieces = packedPieces(batch);
+  return joined(pieces, totalBytes(pieces));
+}
+
+function packedPieces(batch: readonly Uint8Array[]): readonly Uint8Array[] {
+  const pieces = [batch[0]!.subarray(BATCH_HEADER_BYTES), ...batch.slice(1)];
+  return pieces.filter(({ length }) => length > 0);
+}

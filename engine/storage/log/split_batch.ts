@@ -1,0 +1,201 @@
+import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import { VarintCursor, sizeOfVarint, writeVarint } from "../../core/base/varint.ts";
+import type { Codec, Codecs } from "../../core/model/compression.ts";
+import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
+import * as batch from "../../core/model/record_batch.ts";
+import { RecordsError } from "../../core/model/records.ts";
+import type { Crc32c } from "../../core/model/records.ts";
+import { joined } from "../segment/pieces.ts";
+import { EXACT_TIMESTAMP_MAX, finish } from "./clean_batch.ts";
+
+/** Unpacked records of one part, or a single larger one: packed on the loop, in a few milliseconds. */
+const PART_BYTES = 1024 * 1024;
+/** Sequences go from 0 to 2^31 - 1, and around. */
+const SEQUENCES = 2 ** 31;
+
+/**
+ * One compressed batch as several, as if its producer had sent smaller ones: a batch of a megabyte may unpack
+ * to more than there is memory for. Of what it unpacks to, a part at a time is in memory.
+ *
+ *   stored    | head | records ............................ |
+ *   parts     | head | records | head | records | head | records |
+ *
+ * Offsets, sequences and times stay as they were.
+ *
+ * For whoever looks into the records of any batch. Throws RecordsError, CompressionError.
+ */
+export async function splitBatch(stored: Uint8Array, codecs: Codecs, crc32c: Crc32c): Promise<Uint8Array> {
+  const splitting = new Splitting(stored, codecs, crc32c);
+  const codec = (batch.attributesOf(stored, 0) & batch.CODEC_MASK) as Codec;
+  // An exception thrown while a piece is taken would be nobody's.
+  let failure: unknown = null;
+  await codecs.decompressInPieces(codec, stored.subarray(batch.RECORDS_AT), (piece) => {
+    try {
+      splitting.take(piece);
+    } catch (error) {
+      failure = error;
+    }
+    return failure === null;
+  });
+  if (failure !== null) throw failure;
+  return splitting.finish();
+}
+
+class Splitting {
+  readonly #stored: Uint8Array;
+  readonly #codecs: Codecs;
+  readonly #crc32c: Crc32c;
+  readonly #parts: Uint8Array[] = [];
+  #partsBytes = 0;
+  /** Unpacked, and in no part yet; it begins with a record. */
+  #pieces: Uint8Array[] = [];
+  #pieceBytes = 0;
+  /** Bytes with which the next part can be made. */
+  #wanted = PART_BYTES;
+  #recordCount = 0;
+
+  constructor(stored: Uint8Array, codecs: Codecs, crc32c: Crc32c) {
+    this.#stored = stored;
+    this.#codecs = codecs;
+    this.#crc32c = crc32c;
+  }
+
+  take(piece: Uint8Array): void {
+    this.#pieces.push(piece.slice());
+    this.#pieceBytes += piece.length;
+    if (this.#pieceBytes >= this.#wanted) this.#cut(false);
+  }
+
+  finish(): Uint8Array {
+    this.#cut(true);
+    if (this.#pieceBytes > 0 || this.#recordCount !== batch.recordsCountOf(this.#stored, 0)) {
+      throw new RecordsError("the records of a batch end elsewhere than its head says");
+    }
+    return joined(this.#parts, this.#partsBytes);
+  }
+
+  /** Makes a part of the whole records at hand. */
+  #cut(isLast: boolean): void {
+    const bytes = joined(this.#pieces, this.#pieceBytes);
+    const part = new Part(bytes);
+    while (part.next());
+    this.#recordCount += part.count;
+    const rest = bytes.subarray(part.end);
+    this.#pieces = [rest];
+    this.#pieceBytes = rest.length;
+    this.#wanted = Math.max(PART_BYTES, part.nextBytes);
+    if (part.count > 0) this.#add(this.#sealed(part, isLast));
+  }
+
+  #add(part: Uint8Array): void {
+    this.#parts.push(part);
+    this.#partsBytes += part.length;
+  }
+
+  #sealed(part: Part, isLast: boolean): Uint8Array {
+    const stored = this.#stored;
+    // Together the parts cover what the batch did: a compaction may have taken its first and last records.
+    const first = this.#parts.length === 0 ? 0 : part.firstDelta;
+    const last = isLast ? batch.lastOffsetDeltaOf(stored, 0) : part.lastDelta;
+    const attributes = batch.attributesOf(stored, 0);
+    const packed = this.#codecs.compressNow((attributes & batch.CODEC_MASK) as Codec, part.rebased(first));
+    const sealed = new Uint8Array(batch.BATCH_HEADER_BYTES + packed.length);
+    sealed.set(stored.subarray(0, batch.BATCH_HEADER_BYTES));
+    sealed.set(packed, batch.RECORDS_AT);
+    writeInt64(sealed, batch.BASE_OFFSET_AT, batch.baseOffsetOf(stored, 0) + first);
+    writeInt32(sealed, batch.LAST_OFFSET_DELTA_AT, last - first);
+    writeInt32(sealed, batch.RECORDS_COUNT_AT, part.count);
+    const sequence = batch.baseSequenceOf(stored, 0);
+    if (sequence !== batch.NO_SEQUENCE) {
+      writeInt32(sealed, batch.BASE_SEQUENCE_AT, (sequence + first) % SEQUENCES);
+    }
+    const baseTimestamp = batch.baseTimestampOf(stored, 0);
+    const maxTimestamp = baseTimestamp + part.maxTimestampDelta;
+    const isOfBroker = (attributes & batch.TIMESTAMP_TYPE_BIT) !== 0;
+    const isExact = baseTimestamp !== NO_TIMESTAMP && Math.abs(maxTimestamp) <= EXACT_TIMESTAMP_MAX;
+    if (!isOfBroker && isExact) writeInt64(sealed, batch.MAX_TIMESTAMP_AT, maxTimestamp);
+    return finish(sealed, this.#crc32c);
+  }
+}
+
+/** Numbers per record: its end, where its offset delta lies, where that ends, its offset delta. */
+const COLUMNS = 4;
+
+/** The whole records at the start of `bytes`. */
+class Part {
+  readonly #bytes: Uint8Array;
+  readonly #cursor: VarintCursor;
+  readonly #records: number[] = [];
+  maxTimestampDelta = -Infinity;
+  /** Of the last whole record. */
+  end = 0;
+  /** Bytes of the record behind it, which is cut off; 0: not even its length is there. */
+  nextBytes = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+    this.#cursor = new VarintCursor(bytes, 0, bytes.length);
+  }
+
+  get count(): number {
+    return this.#records.length / COLUMNS;
+  }
+
+  get firstDelta(): number {
+    return this.#records[COLUMNS - 1]!;
+  }
+
+  get lastDelta(): number {
+    return this.#records.at(-1)!;
+  }
+
+  next(): boolean {
+    const cursor = this.#cursor;
+    cursor.at = this.end;
+    const length = cursor.readVarint();
+    if (cursor.bad) return false;
+    const start = cursor.at;
+    const end = start + length;
+    if (length < 1) throw new RecordsError(`a record of ${length} bytes`);
+    if (end > this.#bytes.length) {
+      this.nextBytes = end - this.end;
+      return false;
+    }
+    cursor.at = start + 1; // attributes
+    const timestampDelta = cursor.readVarlong();
+    const deltaAt = cursor.at;
+    const delta = cursor.readVarint();
+    if (cursor.bad || cursor.at > end || (this.count > 0 && delta <= this.lastDelta)) {
+      throw new RecordsError("a record is malformed");
+    }
+    if (timestampDelta > this.maxTimestampDelta) this.maxTimestampDelta = timestampDelta;
+    this.#records.push(end, deltaAt, cursor.at, delta);
+    this.end = end;
+    return true;
+  }
+
+  /** The records with offsets that count from `first` on, which makes none of them longer. */
+  rebased(first: number): Uint8Array {
+    const bytes = this.#bytes;
+    const rebased = new Uint8Array(this.end);
+    const cursor = new VarintCursor(bytes, 0, this.end);
+    let to = 0;
+    for (let at = 0, start = 0; at < this.#records.length; at += COLUMNS) {
+      const end = this.#records[at]!;
+      const deltaAt = this.#records[at + 1]!;
+      const deltaEnd = this.#records[at + 2]!;
+      const delta = this.#records[at + 3]! - first;
+      cursor.at = start;
+      cursor.readVarint(); // the record's length
+      const headBytes = deltaAt - cursor.at;
+      const tailBytes = end - deltaEnd;
+      to = writeVarint(rebased, to, headBytes + sizeOfVarint(delta) + tailBytes);
+      rebased.set(bytes.subarray(cursor.at, deltaAt), to);
+      to = writeVarint(rebased, to + headBytes, delta);
+      rebased.set(bytes.subarray(deltaEnd, end), to);
+      to += tailBytes;
+      start = end;
+    }
+    return rebased.subarray(0, to);
+  }
+}

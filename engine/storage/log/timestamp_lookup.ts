@@ -1,0 +1,240 @@
+import { assert } from "../../core/base/assert.ts";
+import { Codec, CompressionError } from "../../core/model/compression.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import { packedLegacyOf, readLegacy, readWrapped } from "../../core/model/legacy_message.ts";
+import type { LegacyRecord } from "../../core/model/legacy_message.ts";
+import { NO_EPOCH, NO_TIMESTAMP } from "../../core/model/offsets.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
+import {
+  BATCH_HEADER_BYTES,
+  CODEC_MASK,
+  MAGIC_V2,
+  TIMESTAMP_TYPE_BIT,
+  batchBytesOf,
+  magicOf,
+} from "../../core/model/record_batch.ts";
+import { readRecords } from "../../core/model/records.ts";
+import type { HeaderScanner } from "../segment/header_scanner.ts";
+import type { ReadableSegment } from "../segment/segment.ts";
+import { positionOf } from "../segment/segment_lookup.ts";
+import { splitBatch } from "./split_batch.ts";
+
+/** A record found by its time. */
+export interface TimestampHit {
+  readonly offset: Offset;
+  readonly timestamp: TimestampMs;
+  /** -1 when unknown. */
+  readonly leaderEpoch: LeaderEpoch;
+}
+
+/** Records of one batch that are looked at together, in memory; a batch with more comes in parts. */
+const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;
+
+export interface TimestampQuery {
+  /** The segments of this moment, by offset: asked for again after every wait. */
+  readonly segments: () => readonly ReadableSegment[];
+  readonly scanner: HeaderScanner;
+  readonly timestamp: TimestampMs;
+  /** Records outside [from, upTo) do not count. */
+  readonly from: Offset;
+  readonly upTo: Offset;
+  readonly codecs: Codecs;
+}
+
+/**
+ * The first record in [from, upTo) whose timestamp is at or after the one asked for. Headers are walked
+ * from where the time index points; only the batch that may hold it is read. A promise only when that
+ * batch is compressed.
+ */
+export function findTimestamp(
+  query: TimestampQuery,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  const { scanner, from } = query;
+  for (const segment of query.segments()) {
+    if (segment.baseOffset >= query.upTo) return null;
+    if (segment.readableEnd <= from) continue;
+    if (segment.largestTimestamp().timestamp < query.timestamp) continue;
+    const near = Math.max(segment.offsetBefore(query.timestamp), from) as Offset;
+    if (positionOf(segment, near, scanner) < 0) continue;
+    do {
+      if (scanner.baseOffset >= query.upTo) return null;
+      if (scanner.maxTimestamp < query.timestamp) continue;
+      const batch = readBatch(segment, scanner);
+      const after = (scanner.lastOffset + 1) as Offset;
+      const found = findInBatch(batch, query);
+      if (found instanceof Promise) {
+        // The header's largest timestamp is the producer's word: no record may live up to it.
+        return found.then((hit) => hit ?? findTimestamp({ ...query, from: after }));
+      }
+      if (found !== null) return found;
+    } while (scanner.next());
+  }
+  return null;
+}
+
+/**
+ * The first of the records with the largest timestamp in [from, upTo). A promise when a batch that must
+ * be looked into is compressed. `upTo` lies between batches, `from` may lie inside one.
+ */
+export function findMaxTimestamp(
+  bounds: Omit<TimestampQuery, "timestamp">,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  const { scanner, from, upTo } = bounds;
+  let timestamp = NO_TIMESTAMP;
+  let batch: BatchBytes | null = null;
+  /** The batch that the log start cuts in two: its header tells of more than what is left of it. */
+  let cut: BatchBytes | null = null;
+  for (const segment of bounds.segments()) {
+    if (segment.readableEnd <= from || segment.baseOffset >= upTo) continue;
+    const largest = segment.largestTimestamp();
+    if (largest.timestamp <= timestamp) continue;
+    // The index knows it for a whole segment; at the bounds headers must be walked.
+    const isWhole = segment.baseOffset >= from && segment.readableEnd <= upTo &&
+      largest.offset < segment.readableEnd;
+    const start = isWhole ? largest.offset : Math.max(segment.baseOffset, from) as Offset;
+    const position = positionOf(segment, start, scanner);
+    if (position < 0) continue;
+    do {
+      if (scanner.baseOffset >= upTo) break;
+      // Where the first records of a compressed message of an earlier format lie, its head does not tell.
+      const mayBeCut = !isWhole && scanner.position === position && scanner.magic < MAGIC_V2;
+      if (scanner.baseOffset < from || mayBeCut) {
+        cut = readBatch(segment, scanner);
+      } else if (scanner.maxTimestamp > timestamp) {
+        timestamp = scanner.maxTimestamp;
+        batch = readBatch(segment, scanner);
+      }
+    } while (!isWhole && scanner.next());
+  }
+  const whole = batch === null ? null : findInBatch(batch, { ...bounds, timestamp });
+  if (cut === null || cut.maxTimestamp < timestamp) return whole;
+  return laterOf(largestInBatch(cut, bounds), whole);
+}
+
+/** The one with the larger timestamp; `one` when they are equal. */
+function laterOf(
+  one: TimestampHit | null | Promise<TimestampHit | null>,
+  other: TimestampHit | null | Promise<TimestampHit | null>,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  if (one instanceof Promise || other instanceof Promise) {
+    return Promise.all([one, other]).then(([first, second]) => laterOf(first, second));
+  }
+  if (one === null || other === null) return one ?? other;
+  return other.timestamp > one.timestamp ? other : one;
+}
+
+interface BatchBytes {
+  /** A batch, or a message of an earlier format. */
+  readonly bytes: Uint8Array;
+  readonly attributes: number;
+  readonly baseOffset: Offset;
+  readonly maxTimestamp: TimestampMs;
+  readonly leaderEpoch: LeaderEpoch;
+}
+
+function readBatch(segment: ReadableSegment, scanner: HeaderScanner): BatchBytes {
+  const bytes = new Uint8Array(scanner.sizeBytes);
+  const count = segment.file.read(bytes, 0, bytes.length, scanner.position);
+  assert(count === bytes.length, "log file shrank while read", segment.file.path);
+  return {
+    bytes,
+    attributes: scanner.attributes,
+    baseOffset: scanner.baseOffset,
+    maxTimestamp: scanner.maxTimestamp,
+    leaderEpoch: scanner.leaderEpoch,
+  };
+}
+
+function findInBatch(
+  batch: BatchBytes,
+  query: TimestampQuery,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  return inBatch(batch, query, (records) => {
+    for (const hit of records) if (hit.timestamp >= query.timestamp) return hit;
+    return null;
+  });
+}
+
+function largestInBatch(
+  batch: BatchBytes,
+  bounds: Omit<TimestampQuery, "timestamp">,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  return inBatch(batch, bounds, (records) => {
+    let largest: TimestampHit | null = null;
+    for (const hit of records) {
+      if (largest === null || hit.timestamp > largest.timestamp) largest = hit;
+    }
+    return largest;
+  });
+}
+
+/** Looks through the batch's records within the bounds, unpacking them off the loop when need be. */
+function inBatch(
+  batch: BatchBytes,
+  bounds: Omit<TimestampQuery, "timestamp">,
+  look: (records: Iterable<TimestampHit>) => TimestampHit | null,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  if (magicOf(batch.bytes, 0) < MAGIC_V2) return inLegacy(batch, bounds, look);
+  // Stamped by the broker: all records carry the batch's time.
+  if ((batch.attributes & TIMESTAMP_TYPE_BIT) !== 0) {
+    const offset = Math.max(batch.baseOffset, bounds.from) as Offset;
+    if (offset >= bounds.upTo) return null;
+    return look([{ offset, timestamp: batch.maxTimestamp, leaderEpoch: batch.leaderEpoch }]);
+  }
+  const packed = batch.bytes.subarray(BATCH_HEADER_BYTES);
+  const codec = (batch.attributes & CODEC_MASK) as Codec;
+  if (codec === Codec.none) return look(hitsIn(batch, packed, bounds));
+  return bounds.codecs.decompress(codec, packed, UNPACKED_BYTES_MAX).then(
+    (unpacked) => look(hitsIn(batch, unpacked, bounds)),
+    (error: unknown) => {
+      const isTooLarge = error instanceof CompressionError && error.code === "TOO_LARGE";
+      if (isTooLarge) return inParts(batch, bounds, look);
+      throw error;
+    },
+  );
+}
+
+/** What `look` finds in each part, and among that. */
+async function inParts(
+  batch: BatchBytes,
+  bounds: Omit<TimestampQuery, "timestamp">,
+  look: (records: Iterable<TimestampHit>) => TimestampHit | null,
+): Promise<TimestampHit | null> {
+  const { codecs } = bounds;
+  const parts = await splitBatch(batch.bytes, codecs, () => 0); // nobody asks for their CRC
+  const codec = (batch.attributes & CODEC_MASK) as Codec;
+  const found: TimestampHit[] = [];
+  for (let at = 0; at < parts.length; at += batchBytesOf(parts, at)) {
+    const bytes = parts.subarray(at, at + batchBytesOf(parts, at));
+    const unpacked = await codecs.decompress(codec, bytes.subarray(BATCH_HEADER_BYTES), UNPACKED_BYTES_MAX);
+    const hit = look(hitsIn({ ...batch, bytes }, unpacked, bounds));
+    if (hit !== null) found.push(hit);
+  }
+  return look(found);
+}
+
+function inLegacy(
+  { bytes }: BatchBytes,
+  bounds: Omit<TimestampQuery, "timestamp">,
+  look: (records: Iterable<TimestampHit>) => TimestampHit | null,
+): TimestampHit | null | Promise<TimestampHit | null> {
+  const within = (records: readonly LegacyRecord[]) =>
+    look(records.filter(({ offset }) => offset >= bounds.from && offset < bounds.upTo)
+      .map(({ offset, timestamp }) => ({ offset, timestamp, leaderEpoch: NO_EPOCH })));
+  const packed = packedLegacyOf(bytes, 0, bytes.length);
+  if (packed === null) return within([readLegacy(bytes, 0, bytes.length)]);
+  return bounds.codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX)
+    .then((unpacked) => within(readWrapped(bytes, 0, unpacked)));
+}
+
+function* hitsIn(
+  batch: BatchBytes,
+  unpacked: Uint8Array,
+  bounds: Omit<TimestampQuery, "timestamp">,
+): Generator<TimestampHit, void, undefined> {
+  const { leaderEpoch } = batch;
+  for (const { offset, timestamp } of readRecords(batch.bytes, 0, unpacked)) {
+    if (offset >= bounds.upTo) return;
+    if (offset >= bounds.from) yield { offset, timestamp, leaderEpoch };
+  }
+}

@@ -1,0 +1,33 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Partition } from "./partition.ts";
+
+/** "late": some replica in service still has them. "gone": another one leads by now. */
+export type Deletion = "done" | "late" | "gone";
+
+/** Whether no replica in service has records below `offset`, once that is so or the time is over. */
+export function whenDeleted(
+  clock: Clock,
+  partition: Partition,
+  offset: Offset,
+  waitMsMax: number,
+): Promise<Deletion> {
+  const outcome = (): Deletion =>
+    !partition.isLed ? "gone" : partition.lowWatermark >= offset ? "done" : "late";
+  const now = outcome();
+  if (now !== "late" || waitMsMax <= 0) return Promise.resolve(now);
+  return new Promise((resolve) => {
+    const finish = (found: Deletion) => {
+      cancelWait();
+      cancelTimer();
+      resolve(found);
+    };
+    const cancelWait = partition.wait({
+      onProgress: () => {
+        const found = outcome();
+        if (found !== "late") finish(found);
+      },
+    });
+    const cancelTimer = clock.after(waitMsMax, () => finish(outcome()));
+  });
+}

@@ -1,0 +1,302 @@
+import { assert } from "../../core/base/assert.ts";
+import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
+
+const NEVER = -Infinity as MonotonicMs;
+const STUCK_REPEATS_MIN = 5;
+
+/** A follower as its fetches tell of it. */
+interface Follower {
+  /** One past the last record that it has: it asks for what follows. */
+  offset: Offset;
+  logStartOffset: Offset;
+  /** Of the broker that fetched; -1: it did not say. Null: none has. */
+  brokerEpoch: number | null;
+  /** When it last had all that there was at some moment: that moment. */
+  caughtUpMs: MonotonicMs;
+  lastFetchMs: MonotonicMs;
+  /** Where this log ended when it fetched last. */
+  endAtLastFetch: Offset;
+  /** Its last fetch asked for more than the one before, and it has not been proposed for removal since. */
+  hasAdvanced: boolean;
+  /** Consecutive fetches that asked again for records which were there at the fetch before. */
+  repeats: number;
+  source: FetchSource | null;
+}
+
+/** A partition in a follower's fetch session, whose requests do not name it again while it is idle. */
+export interface FetchSource {
+  /** Of the session's last request; -Infinity once the partition has left the session. */
+  readonly askedAtMs: MonotonicMs;
+}
+
+/** What a follower says with a fetch. */
+export interface FollowerFetch {
+  readonly brokerId: number;
+  readonly brokerEpoch: number;
+  readonly offset: Offset;
+  readonly logStartOffset: Offset;
+  readonly source?: FetchSource;
+}
+
+/** The partition as the metadata has it. */
+export interface ReplicaState {
+  readonly replicas: readonly number[];
+  readonly isr: readonly number[];
+  readonly partitionEpoch: number;
+  /** min.insync.replicas, capped at the number of replicas. */
+  readonly minIsr: number;
+}
+
+/** Where the log stands, and when. */
+export interface LogEnds {
+  readonly nowMs: MonotonicMs;
+  /** All below is safe here. */
+  readonly durable: Offset;
+  readonly written: Offset;
+}
+
+export interface LeadershipOptions extends ReplicaState {
+  readonly nodeId: number;
+  /** Where the log ended when this node began to lead. */
+  readonly epochStart: Offset;
+  readonly highWatermark: Offset;
+  readonly nowMs: MonotonicMs;
+  /** replica.lag.time.max.ms */
+  readonly lagMsMax: number;
+  /**
+   * Whether this incarnation of a broker is in service: the controller would not take another one
+   * (KIP-903).
+   */
+  readonly isEligible: (brokerId: number, brokerEpoch: number) => boolean;
+}
+
+/** A set that the controller is to grant. */
+export interface ProposedIsr {
+  readonly isr: readonly number[];
+  readonly partitionEpoch: number;
+  /** Of the broker that caught up; -1 for those that it was never heard of. */
+  readonly brokerEpochOf: (brokerId: number) => number;
+}
+
+/**
+ * Leadership: what the leader of a partition knows of its replicas, in one leader epoch.
+ *
+ *   this node    |======================|===|      durable, written
+ *   follower 2   |==================|              in sync
+ *   follower 3   |=========|                       catching up
+ *     high watermark ^ the least of those in sync, of those proposed to be, and of those that will soon be
+ *
+ * Invariants:
+ *  E1  the high watermark never goes back, and stands while fewer than `minIsr` are in sync (KIP-966)
+ *  E2  who was proposed for the set counts as in it, who was proposed to leave it does so, too, until the
+ *      controller refuses or the metadata has the change
+ *  E3  nobody joins who has not reached the high watermark and the beginning of this epoch
+ *  E4  nobody joins who has stopped fetching, or whose fetches get no further
+ *
+ * Owner: one Partition while it leads. Concurrency: none; time is given. Errors: none.
+ */
+export class Leadership {
+  readonly #options: LeadershipOptions;
+  readonly #followers = new Map<number, Follower>();
+  #state: ReplicaState;
+  #proposed: readonly number[] | null = null;
+  #highWatermark: Offset;
+  /** Where the log ended when it was last looked at. */
+  #written: Offset;
+
+  constructor(options: LeadershipOptions) {
+    this.#options = options;
+    this.#state = options;
+    this.#highWatermark = options.highWatermark;
+    this.#written = options.epochStart;
+    this.#followReplicas(options.nowMs);
+  }
+
+  get highWatermark(): Offset {
+    return this.#highWatermark;
+  }
+
+  get isr(): readonly number[] {
+    return this.#state.isr;
+  }
+
+  get hasEnoughInSync(): boolean {
+    return this.#state.isr.length >= this.#state.minIsr;
+  }
+
+  /** Until then nobody can tell where the log ends for readers: the leader before may have shown more. */
+  get hasReachedEpoch(): boolean {
+    return this.#highWatermark >= this.#options.epochStart;
+  }
+
+  /** The metadata went on. An older state says nothing new. */
+  follow(state: ReplicaState, nowMs: MonotonicMs): void {
+    if (state.partitionEpoch > this.#state.partitionEpoch) this.#proposed = null;
+    if (state.partitionEpoch >= this.#state.partitionEpoch) this.#state = state;
+    this.#followReplicas(nowMs);
+  }
+
+  hasFollower(brokerId: number): boolean {
+    return this.#followers.has(brokerId);
+  }
+
+  /**
+   * A follower that asks for `offset` has all below it. One that was replaced says nothing any more. True:
+   * its log starts further on than before, or this fetch has overwritten what another session reported.
+   */
+  fetched(fetch: FollowerFetch, { nowMs, written }: LogEnds): boolean {
+    const { brokerEpoch, brokerId, logStartOffset, offset, source = null } = fetch;
+    const follower = this.#followers.get(brokerId);
+    assert(follower !== undefined, "a stranger follows", brokerId);
+    const isReplaced = brokerEpoch !== -1 && brokerEpoch < (follower.brokerEpoch ?? -1);
+    if (isReplaced) return false;
+    if (offset >= written) follower.caughtUpMs = nowMs;
+    // A late fetch on an abandoned connection sets the offset back until the live session reports again.
+    else if (follower.offset >= written) follower.caughtUpMs = this.#askedAtMs(follower);
+    else if (offset >= follower.endAtLastFetch && follower.lastFetchMs > follower.caughtUpMs) {
+      follower.caughtUpMs = follower.lastFetchMs;
+    }
+    // A new process has a backlog: that the last one was near must not make the high watermark wait for it.
+    const isRestarted = follower.brokerEpoch !== null && brokerEpoch > follower.brokerEpoch;
+    if (isRestarted && offset < written && !this.#counts(brokerId)) follower.caughtUpMs = NEVER;
+    const hasDeleted = logStartOffset > follower.logStartOffset;
+    const isOtherSource = source !== follower.source && (follower.source?.askedAtMs ?? NEVER) > NEVER;
+    follower.hasAdvanced = offset > follower.offset;
+    const isRepeat = offset === follower.offset && offset < follower.endAtLastFetch;
+    follower.repeats = isRepeat ? follower.repeats + 1 : 0;
+    follower.source = source;
+    follower.offset = offset;
+    follower.logStartOffset = logStartOffset;
+    follower.brokerEpoch = brokerEpoch;
+    follower.lastFetchMs = nowMs;
+    follower.endAtLastFetch = written;
+    return hasDeleted || isOtherSource;
+  }
+
+  /** The follower keeps asking for the same records, as it does when it finds them damaged. */
+  isStuck(brokerId: number): boolean {
+    return (this.#followers.get(brokerId)?.repeats ?? 0) >= STUCK_REPEATS_MIN;
+  }
+
+  /** Whether this source gave the follower's last offset. If not, its session has to report again. */
+  isReportedBy(brokerId: number, source: FetchSource): boolean {
+    return this.#followers.get(brokerId)?.source === source;
+  }
+
+  /** Moves the high watermark as far as it may go. True: it moved. Called after every write. */
+  advance(ends: LogEnds): boolean {
+    this.#noteWrite(ends);
+    if (!this.hasEnoughInSync) return false; // E1
+    let least = ends.durable;
+    for (const [id, follower] of this.#followers) {
+      if (follower.offset >= least) continue;
+      const counts = this.#counts(id) || this.#isNear(follower, ends) && this.#mayJoin(id, follower);
+      if (counts) least = follower.offset;
+    }
+    if (least <= this.#highWatermark) return false;
+    this.#highWatermark = least;
+    return true;
+  }
+
+  /** What the in-sync set should be; null when it is right, or a proposal is pending. */
+  propose(ends: LogEnds): ProposedIsr | null {
+    if (this.#proposed !== null) return null;
+    const { isr, partitionEpoch } = this.#state;
+    const stay = isr.filter((id) => {
+      const follower = this.#followers.get(id);
+      return follower === undefined ? id === this.#options.nodeId : this.#isNear(follower, ends);
+    });
+    const join = [...this.#followers]
+      .filter(([id, follower]) => !isr.includes(id) && this.#hasReached(id, follower, ends));
+    if (stay.length === isr.length && join.length === 0) return null;
+    for (const [id, follower] of this.#followers) {
+      if (isr.includes(id) && !stay.includes(id)) follower.hasAdvanced = false;
+    }
+    this.#proposed = [...stay, ...join.map(([id]) => id)];
+    return {
+      isr: this.#proposed,
+      partitionEpoch,
+      brokerEpochOf: (id) => this.#followers.get(id)?.brokerEpoch ?? -1,
+    };
+  }
+
+  /** The controller has changed nothing. */
+  refused(): void {
+    this.#proposed = null;
+  }
+
+  /** Followers in sync that have what is at `from`, the one that is nearest to the log's end first. */
+  followersWith(from: Offset): readonly number[] {
+    return [...this.#followers]
+      .filter(([id, { brokerEpoch, logStartOffset, offset }]) =>
+        this.#state.isr.includes(id) && brokerEpoch !== null && logStartOffset <= from && from <= offset)
+      .sort(([, one], [, other]) => other.offset - one.offset || other.caughtUpMs - one.caughtUpMs)
+      .map(([id]) => id);
+  }
+
+  /** Where the log starts everywhere: records below it are gone from every replica in service. */
+  lowWatermark(logStartOffset: Offset): Offset {
+    let least = logStartOffset;
+    for (const [id, { brokerEpoch, logStartOffset: start }] of this.#followers) {
+      if (start < least && this.#options.isEligible(id, brokerEpoch ?? -1)) least = start;
+    }
+    return least;
+  }
+
+  /** Who had everything until now was near until now, however long ago it asked. */
+  #noteWrite({ nowMs, written }: LogEnds): void {
+    if (written === this.#written) return;
+    for (const follower of this.#followers.values()) {
+      if (follower.offset >= this.#written) follower.caughtUpMs = nowMs;
+    }
+    this.#written = written;
+  }
+
+  /** E2 */
+  #counts(id: number): boolean {
+    return this.#state.isr.includes(id) || this.#proposed?.includes(id) === true;
+  }
+
+  #isNear({ caughtUpMs, offset }: Follower, { nowMs, written }: LogEnds): boolean {
+    return offset === written || nowMs - caughtUpMs <= this.#options.lagMsMax;
+  }
+
+  /** E3, E4 */
+  #hasReached(id: number, follower: Follower, ends: LogEnds): boolean {
+    const { epochStart, lagMsMax } = this.#options;
+    const hasReached = follower.offset >= this.#highWatermark && follower.offset >= epochStart;
+    // Below min.insync.replicas the high watermark stands still, so it alone proves nothing.
+    const isFetching = ends.nowMs - this.#askedAtMs(follower) <= lagMsMax &&
+      (follower.hasAdvanced || this.#isNear(follower, ends));
+    return hasReached && isFetching && this.#mayJoin(id, follower);
+  }
+
+  #askedAtMs({ lastFetchMs, source }: Follower): MonotonicMs {
+    return Math.max(lastFetchMs, source?.askedAtMs ?? NEVER) as MonotonicMs;
+  }
+
+  #mayJoin(id: number, { brokerEpoch }: Follower): boolean {
+    return brokerEpoch !== null && this.#options.isEligible(id, brokerEpoch);
+  }
+
+  /** Who is new has the whole lag to come near, as everybody has when the leader is new. */
+  #followReplicas(nowMs: MonotonicMs): void {
+    const { replicas } = this.#state;
+    for (const id of this.#followers.keys()) if (!replicas.includes(id)) this.#followers.delete(id);
+    for (const id of replicas) {
+      if (id === this.#options.nodeId || this.#followers.has(id)) continue;
+      const isInSync = this.#state.isr.includes(id);
+      this.#followers.set(id, {
+        offset: 0 as Offset,
+        logStartOffset: 0 as Offset,
+        brokerEpoch: null,
+        caughtUpMs: isInSync ? nowMs : NEVER,
+        lastFetchMs: NEVER,
+        endAtLastFetch: Infinity as Offset,
+        hasAdvanced: false,
+        repeats: 0,
+        source: null,
+      });
+    }
+  }
+}

@@ -1,0 +1,561 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import { assert } from "../../core/base/assert.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import { SETTLED } from "../log/append_result.ts";
+import type { AppendResult, AppendSource, Appended } from "../log/append_result.ts";
+import type { Prepared } from "../log/batch_preparation.ts";
+import type { TransactionEnd } from "../segment/control_record.ts";
+import type { EpochEnd } from "../log/epoch_history.ts";
+import type { Log } from "../log/log.ts";
+import { totalBytes } from "../segment/pieces.ts";
+import { isOutOfRange } from "../segment/read_plan.ts";
+import type { FileRange } from "../segment/read_plan.ts";
+import type { ProducerBatch, ProducerRefusal } from "../producers/producer_state.ts";
+import type { TimestampHit } from "../log/timestamp_lookup.ts";
+import type { VerificationGuard } from "../segment/verification.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { NO_OFFSET } from "../../core/model/offsets.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { CommitWaiters } from "./commit_waiters.ts";
+import { Leadership } from "./leadership.ts";
+import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
+import { Traffic } from "./traffic.ts";
+
+/** What readers see: "written" is for followers, who need what is not committed yet. */
+export type Isolation = "uncommitted" | "committed" | "written";
+
+/** How a partition with several replicas is led. */
+export interface LeadingOptions extends ReplicaState {
+  readonly nodeId: number;
+  readonly clock: Clock;
+  readonly lagMsMax: number;
+  readonly isEligible: LeadershipOptions["isEligible"];
+  /** As this node last knew it, for a partition that it has not served since its start. */
+  readonly highWatermark: Offset | null;
+  /** A replica that is not in sync has fetched: it may be by now. */
+  readonly onOutsider: (partition: Partition) => void;
+}
+
+/** What one partition contributes to a fetch answer. */
+export interface FetchPlan {
+  readonly errorCode: ErrorCode;
+  readonly ranges: readonly FileRange[];
+  readonly byteCount: number;
+  readonly highWatermark: Offset;
+  readonly lastStableOffset: Offset;
+  readonly logStartOffset: Offset;
+  /** Null unless isolation is "committed". */
+  readonly abortedTransactions: readonly AbortedProducer[] | null;
+}
+
+export interface AbortedProducer {
+  readonly producerId: number;
+  readonly firstOffset: Offset;
+}
+
+export interface PartitionWaiter {
+  /** High watermark, last stable offset, log start or leader epoch moved, or the partition went away. */
+  onProgress(): void;
+}
+
+/** Hears of each end of a transaction in a partition, once it is stable. */
+export type TransactionEndListener = (
+  producerId: number,
+  producerEpoch: number,
+  committed: boolean,
+) => void;
+
+const NO_RANGES: readonly FileRange[] = [];
+
+/**
+ * Partition: a log, who leads it, and who waits for it.
+ *
+ *   alone       the high watermark is the log's stable offset: nothing is read that could still vanish
+ *   leading     it is what all in-sync replicas have; appends are committed when it has passed them
+ *   following   it is what the leader said, as far as the log goes; only the leader's records are appended
+ *
+ * Invariants:
+ *  P1  logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset
+ *  P2  a waiter hears of every move of the high watermark, before the append that moved it is settled
+ *
+ * Owner: the store. The log is opened and closed by others; `retire` is the end of the partition.
+ */
+export class Partition {
+  readonly topic: string;
+  readonly topicId: Uuid;
+  readonly index: number;
+  #log: Log;
+  #leaderEpoch: LeaderEpoch;
+  /** Null: this replica is the only one, and everything takes the short way; or another one leads. */
+  #leadership: Leadership | null = null;
+  #leading: LeadingOptions | null = null;
+  #isFollowing = false;
+  /** Of a partition with several replicas. */
+  #sharedHighWatermark: Offset | null = null;
+  readonly #commits = new CommitWaiters();
+  #isGone = false;
+  /** Of its whole topic. */
+  readonly traffic: Traffic;
+  readonly #waiters = new Set<PartitionWaiter>();
+  readonly #endListeners = new Set<TransactionEndListener>();
+  /** Appends that are being prepared, in order: later ones queue behind. */
+  #preparing: Promise<unknown> | null = null;
+
+  /** `leaderEpoch` as the metadata says. */
+  constructor(log: Log, leaderEpoch: LeaderEpoch, traffic = new Traffic()) {
+    this.#log = log;
+    this.traffic = traffic;
+    this.topic = log.topic;
+    this.topicId = log.topicId;
+    this.index = log.partition;
+    this.#leaderEpoch = leaderEpoch;
+    log.onStable(() => this.#logMoved());
+  }
+
+  /** Another one after a cut. */
+  get log(): Log {
+    return this.#log;
+  }
+
+  get leaderEpoch(): LeaderEpoch {
+    return this.#leaderEpoch;
+  }
+
+  get highWatermark(): Offset {
+    return this.#sharedHighWatermark ?? this.#log.stableOffset;
+  }
+
+  /**
+   * Where read_committed readers end: below the first transaction whose outcome they cannot see, or at the
+   * log's start where that has been deleted in part.
+   */
+  get lastStableOffset(): Offset {
+    const { firstUnstableOffset, logStartOffset } = this.#log;
+    const { highWatermark } = this;
+    if (firstUnstableOffset === null) return highWatermark;
+    return Math.min(highWatermark, Math.max(firstUnstableOffset, logStartOffset)) as Offset;
+  }
+
+  /** Deleted, or its log was closed: every call answers NOT_LEADER_OR_FOLLOWER. */
+  get isGone(): boolean {
+    return this.#isGone || !this.log.isOpen;
+  }
+
+  /** For good: a log that is cut is closed for a while only. */
+  get isRetired(): boolean {
+    return this.#isGone;
+  }
+
+  /** This node answers clients for it. */
+  get isLed(): boolean {
+    return !this.#isFollowing && !this.isGone;
+  }
+
+  /**
+   * A newer epoch from the metadata. It enters the epoch history with the first batch written under it,
+   * so that a restart of ten thousand partitions writes nothing.
+   */
+  becomeLeader(leaderEpoch: LeaderEpoch): void {
+    assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
+    this.#leaderEpoch = leaderEpoch;
+    this.#isFollowing = false;
+    this.#leadership = null;
+    // A closed log may be under truncation, so `replaceLog` commits what remains of it.
+    if (this.#log.isOpen) this.#commitAlone();
+    this.#wake();
+  }
+
+  /** The only replica commits all that it has stored. */
+  #commitAlone(): void {
+    if (this.#sharedHighWatermark === null) return;
+    this.#sharedHighWatermark = null;
+    this.#log.commitAlone();
+    this.#commits.commitWhenSettled();
+  }
+
+  /** Leads one replica of several, from a new epoch on or with another state of the same one. */
+  lead(leaderEpoch: LeaderEpoch, options: LeadingOptions): void {
+    assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
+    this.#leading = options;
+    if (leaderEpoch === this.#leaderEpoch && this.#leadership !== null) {
+      this.#leadership.follow(options, options.clock.monotonicMs());
+      this.#advance();
+      this.#wake();
+      return;
+    }
+    this.#leaderEpoch = leaderEpoch;
+    this.#isFollowing = false;
+    this.#begin(options, this.#share(options.highWatermark));
+  }
+
+  /** The epoch starts where the log ends. */
+  #begin(options: LeadingOptions, highWatermark: Offset): void {
+    const nowMs = options.clock.monotonicMs();
+    const epochStart = this.#log.logEndOffset;
+    this.#leadership = new Leadership({ ...options, epochStart, highWatermark, nowMs });
+    this.#advance();
+    this.#wake();
+  }
+
+  /** Another replica leads: what is parked here is answered so. `highWatermark` as for `lead`. */
+  follow(leaderEpoch: LeaderEpoch, highWatermark: Offset | null): void {
+    assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
+    if (leaderEpoch === this.#leaderEpoch && this.#isFollowing) return;
+    this.#leaderEpoch = leaderEpoch;
+    this.#share(highWatermark);
+    this.#leadership = null;
+    this.#isFollowing = true;
+    const reason = `${this.topic}-${this.index} has another leader`;
+    this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
+    this.#wake();
+  }
+
+  get isFollowing(): boolean {
+    return this.#isFollowing;
+  }
+
+  /** What followers told, while this node leads one of several replicas. */
+  get leadership(): Leadership | null {
+    return this.#leadership;
+  }
+
+  /** What one replica alone had stored was committed; of several, only what was known to be. */
+  #share(recalled: Offset | null): Offset {
+    if (this.#sharedHighWatermark === null) {
+      const { logStartOffset, stableOffset } = this.#log;
+      const known = Math.min(recalled ?? stableOffset, stableOffset);
+      this.#sharedHighWatermark = Math.max(known, logStartOffset) as Offset;
+      this.#log.shareCommits();
+    }
+    return this.#sharedHighWatermark;
+  }
+
+  #logMoved(): void {
+    this.#advance();
+    this.#wake();
+  }
+
+  /** Which followers count for the high watermark may have changed. */
+  isrMoved(): void {
+    this.#advance();
+  }
+
+  /** After anything that a follower, the log or the controller has moved. */
+  #advance(): void {
+    if (this.#leadership?.advance(this.logEnds) === true) this.#commitTo(this.#leadership.highWatermark);
+  }
+
+  get logEnds(): LogEnds {
+    const { stableOffset: durable, writtenOffset: written } = this.#log;
+    return { nowMs: this.#leading!.clock.monotonicMs(), durable, written };
+  }
+
+  /** P2 */
+  #commitTo(highWatermark: Offset): void {
+    if (highWatermark <= this.#sharedHighWatermark!) return;
+    this.#sharedHighWatermark = highWatermark;
+    this.#log.commitTo(highWatermark);
+    this.#wake();
+    this.#commits.committed(highWatermark);
+  }
+
+  /** A follower has read up to where it asks, unless its log parts from this one. */
+  fetchedBy(follower: FollowerFetch): void {
+    if (this.#leadership?.hasFollower(follower.brokerId) !== true) return;
+    const isNews = this.#leadership.fetched(follower, this.logEnds);
+    this.#advance();
+    if (isNews) this.#wake();
+    if (this.#leadership.isr.includes(follower.brokerId)) return;
+    if (this.#leadership.isStuck(follower.brokerId)) this.#log.suspect(follower.offset);
+    this.#leading!.onOutsider(this);
+  }
+
+  /** Records below it are gone from every replica in service. */
+  get lowWatermark(): Offset {
+    const { logStartOffset } = this.log;
+    return this.#leadership?.lowWatermark(logStartOffset) ?? logStartOffset;
+  }
+
+  /** Resolves when all in-sync replicas have what was appended: what acks=all and coordinators wait for. */
+  committed(appended: Appended): Promise<void> {
+    if (this.#leadership === null) return appended.settled;
+    if (appended.lastOffset < this.#sharedHighWatermark!) return SETTLED;
+    return this.#commits.wait(appended, () => this.#log.logEndOffset);
+  }
+
+  /** Too few are in sync for an append that is to be committed: NOT_ENOUGH_REPLICAS. */
+  get lacksReplicas(): boolean {
+    return this.#leadership?.hasEnoughInSync === false;
+  }
+
+  // Following
+
+  /** Appends one batch of the leader's, as it is. */
+  replicate(records: readonly Uint8Array[]): AppendResult {
+    if (this.#isGone || !this.#isFollowing) return this.#refuseGone();
+    this.traffic.replicationBytesIn += totalBytes(records);
+    return this.#log.appendAsFollower(records);
+  }
+
+  /** What the leader says is committed, and where its log begins. */
+  followOffsets(highWatermark: Offset, logStartOffset: Offset): void {
+    if (!this.#isFollowing) return;
+    this.#commitTo(Math.min(highWatermark, this.#log.stableOffset) as Offset);
+    const start = Math.min(logStartOffset, this.#log.stableOffset) as Offset;
+    if (start > this.#log.logStartOffset) this.#log.deleteRecordsBefore(start);
+  }
+
+  /** The log was cut: this one has taken its place. Meanwhile this node may have begun to lead. */
+  replaceLog(log: Log): void {
+    this.#log.producers.orphanGuards();
+    this.#log = log;
+    log.onStable(() => this.#logMoved());
+    if (!this.#isFollowing && this.#leadership === null) this.#commitAlone();
+    if (this.#sharedHighWatermark === null) return;
+    log.shareCommits();
+    const { logEndOffset, logStartOffset } = log;
+    const highWatermark = Math.min(this.#sharedHighWatermark, logEndOffset);
+    this.#sharedHighWatermark = Math.max(highWatermark, logStartOffset) as Offset;
+    log.commitTo(this.#sharedHighWatermark);
+    if (this.#leadership !== null) this.#begin(this.#leading!, this.#sharedHighWatermark);
+  }
+
+  /** Synchronous: offsets are decided when it returns. See Log.appendAsLeader. */
+  append(
+    records: readonly Uint8Array[],
+    source: AppendSource,
+    guard: VerificationGuard | null = null,
+  ): AppendResult {
+    if (this.#isGone || this.#isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
+    const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard);
+    if (!result.ok || result.duplicate) return result;
+    const { traffic } = this;
+    traffic.batchesIn++;
+    traffic.messagesIn += result.lastOffset - result.baseOffset + 1;
+    traffic.bytesIn += totalBytes(records);
+    return result;
+  }
+
+  /**
+   * Ends a transaction here, with or without data of it. INVALID_PRODUCER_EPOCH: the producer has gone
+   * on; TRANSACTION_COORDINATOR_FENCED: another coordinator has; NOT_ENOUGH_REPLICAS: it could not commit.
+   */
+  appendMarker(end: TransactionEnd): AppendResult {
+    if (this.#isGone || this.#isFollowing) return this.#refuseGone();
+    if (this.lacksReplicas) {
+      const message = "fewer replicas are in sync than min.insync.replicas";
+      const { logStartOffset } = this.log;
+      return { ok: false, errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message, logStartOffset };
+    }
+    const result = this.log.appendMarker(end, this.#leaderEpoch);
+    if (result.ok && this.#endListeners.size > 0) {
+      void this.committed(result).then(() => this.#tellEnd(end), ignore);
+    }
+    return result;
+  }
+
+  /** Called for every marker from now on, when it is stable and before its append is settled. */
+  onTransactionEnd(listener: TransactionEndListener): Cancel {
+    this.#endListeners.add(listener);
+    return () => this.#endListeners.delete(listener);
+  }
+
+  #tellEnd({ producerId, producerEpoch, committed }: TransactionEnd): void {
+    for (const listener of this.#endListeners) listener(producerId, producerEpoch, committed);
+  }
+
+  /** See Log.startVerification. */
+  startVerification(
+    batch: Pick<ProducerBatch, "producerId" | "producerEpoch" | "baseSequence">,
+    bumpsEpoch: boolean,
+  ): VerificationGuard | ProducerRefusal {
+    return this.log.startVerification(batch, bumpsEpoch);
+  }
+
+  /** Nobody will append with it. */
+  dropVerification(producerId: number, guard: VerificationGuard): void {
+    this.log.producers.dropVerification(producerId, guard);
+  }
+
+  /**
+   * For batches of clients: like `append`, but compressed batches are unpacked and judged first, large ones
+   * off the loop. Appends to one partition keep the order of the calls, whichever of them had to wait.
+   * `isOwn`: this process has encoded it, so that its head is right.
+   */
+  appendInOrder(
+    records: readonly Uint8Array[],
+    guard: VerificationGuard | null = null,
+    isOwn = false,
+  ): AppendResult | Promise<AppendResult> {
+    if (this.#preparing === null) {
+      if (!this.log.needsPreparation(records, isOwn)) return this.append(records, "client", guard);
+      const prepared = this.log.prepareNow(records, isOwn);
+      if (prepared !== null) return this.#appendPrepared(prepared, guard);
+    }
+    const before = this.#preparing;
+    const result = this.#prepareAndAppend(records, guard, isOwn, before);
+    const settled = result.then(ignore, ignore);
+    this.#preparing = settled;
+    void settled.then(() => {
+      if (this.#preparing === settled) this.#preparing = null;
+    });
+    return result;
+  }
+
+  async #prepareAndAppend(
+    records: readonly Uint8Array[],
+    guard: VerificationGuard | null,
+    isOwn: boolean,
+    before: Promise<unknown> | null,
+  ): Promise<AppendResult> {
+    const prepared = await this.log.prepare(records, isOwn);
+    await before;
+    return this.#appendPrepared(prepared, guard);
+  }
+
+  #appendPrepared(prepared: Prepared, guard: VerificationGuard | null): AppendResult {
+    if (!prepared.ok) return { ...prepared, logStartOffset: this.log.logStartOffset };
+    return this.append(prepared.records, "client", guard);
+  }
+
+  /**
+   * `maxBytes` 0 or more; with `minOneBatch` the first batch comes whole even when larger. Throws DiskFault,
+   * and ColdRead unless it `mayWait`.
+   */
+  planRead(
+    from: Offset,
+    maxBytes: number,
+    isolation: Isolation,
+    minOneBatch: boolean,
+    mayWait = true,
+  ): FetchPlan {
+    if (!this.isLed) return this.#refusedPlan(ErrorCode.NOT_LEADER_OR_FOLLOWER);
+    return this.planReplicaRead(from, maxBytes, isolation, minOneBatch, mayWait);
+  }
+
+  /** The same for who also reads from a follower: up to what that knows to be committed (KIP-392). */
+  planReplicaRead(
+    from: Offset,
+    maxBytes: number,
+    isolation: Isolation,
+    minOneBatch: boolean,
+    mayWait = true,
+  ): FetchPlan {
+    if (this.isGone) return this.#refusedPlan(ErrorCode.NOT_LEADER_OR_FOLLOWER);
+    const { highWatermark, lastStableOffset, log } = this;
+    const upTo = this.#bound(isolation);
+    try {
+      const plan = log.planRead(from, upTo, maxBytes, minOneBatch, mayWait);
+      if (isOutOfRange(plan)) return this.#refusedPlan(ErrorCode.OFFSET_OUT_OF_RANGE);
+      return {
+        errorCode: ErrorCode.NONE,
+        ranges: plan.ranges,
+        byteCount: plan.byteCount,
+        highWatermark,
+        lastStableOffset,
+        logStartOffset: log.logStartOffset,
+        abortedTransactions: isolation === "committed"
+          ? this.#abortedIn(plan.startOffset, plan.endOffset, plan.byteCount)
+          : null,
+      };
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error;
+      if (error.errorCode !== ErrorCode.CORRUPT_MESSAGE) return this.#refusedPlan(error.errorCode);
+      log.suspect(from);
+      // Another replica will repair this one, and consumers retry after a storage error.
+      const mayRetry = this.#sharedHighWatermark !== null && isolation !== "written";
+      return this.#refusedPlan(mayRetry ? ErrorCode.KAFKA_STORAGE_ERROR : error.errorCode);
+    }
+  }
+
+  /**
+   * Where `epoch` ends. The current one counts even before anything was written under it: it ends the log,
+   * and begins where all others end. A replica with records of an epoch in between could not know otherwise
+   * that they are of nobody any more.
+   */
+  endOffsetFor(epoch: LeaderEpoch): EpochEnd | null {
+    const { epochs, logEndOffset: endOffset } = this.log;
+    if (epoch === this.#leaderEpoch) return { epoch, endOffset };
+    const { latestEpoch } = epochs;
+    const isUnwritten = epoch >= 0 && epoch > latestEpoch && epoch < this.#leaderEpoch;
+    if (!isUnwritten) return epochs.endOffsetFor(epoch, endOffset);
+    // A log without records cannot tell of which epoch those were that it has deleted.
+    const isEmpty = latestEpoch < 0 || this.log.logStartOffset === endOffset;
+    return { epoch: isEmpty ? epoch : latestEpoch, endOffset };
+  }
+
+  offsetForTimestamp(
+    timestamp: TimestampMs,
+    isolation: Isolation,
+  ): TimestampHit | null | Promise<TimestampHit | null> {
+    return this.log.offsetForTimestamp(timestamp, this.#bound(isolation));
+  }
+
+  offsetOfMaxTimestamp(isolation: Isolation): TimestampHit | null | Promise<TimestampHit | null> {
+    return this.log.offsetOfMaxTimestamp(this.#bound(isolation));
+  }
+
+  /** Offset -1 stands for the high watermark. Null: beyond it. Else the new log start offset. */
+  deleteRecordsBefore(offset: Offset): Offset | null {
+    const { highWatermark } = this;
+    const target = offset === NO_OFFSET ? highWatermark : offset;
+    if (target < 0 || target > highWatermark) return null;
+    return this.log.deleteRecordsBefore(target);
+  }
+
+  /** Called after every progress from now on, until cancelled; once more when the partition goes. */
+  wait(waiter: PartitionWaiter): Cancel {
+    this.#waiters.add(waiter);
+    return () => this.#waiters.delete(waiter);
+  }
+
+  /** The end: wakes every waiter for the last time. Closing or discarding the log is the caller's. */
+  retire(): void {
+    this.#isGone = true;
+    const reason = `${this.topic}-${this.index} is not here any more`;
+    this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
+    this.#wake();
+    this.#waiters.clear();
+    this.#endListeners.clear();
+  }
+
+  #wake(): void {
+    for (const waiter of this.#waiters) waiter.onProgress();
+  }
+
+  #bound(isolation: Isolation): Offset {
+    if (isolation === "uncommitted") return this.highWatermark;
+    return isolation === "committed" ? this.lastStableOffset : this.#log.writtenOffset;
+  }
+
+  #abortedIn(from: Offset, upTo: Offset, byteCount: number): AbortedProducer[] {
+    if (byteCount === 0) return [];
+    return this.log.abortedTransactions(from, upTo)
+      .map(({ producerId, firstOffset }) => ({ producerId, firstOffset }));
+  }
+
+  #refusedPlan(errorCode: ErrorCode): FetchPlan {
+    const { highWatermark, lastStableOffset, log } = this;
+    return {
+      errorCode,
+      ranges: NO_RANGES,
+      byteCount: 0,
+      highWatermark,
+      lastStableOffset,
+      logStartOffset: log.logStartOffset,
+      abortedTransactions: null,
+    };
+  }
+
+  #refuseGone(): AppendResult {
+    return {
+      ok: false,
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      message: `${this.topic}-${this.index} is not here any more`,
+      logStartOffset: this.log.logStartOffset,
+    };
+  }
+}
+
+function ignore(): void {}

@@ -1,0 +1,238 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import type { Crc32c } from "../../core/model/records.ts";
+import { encodeProducerSnapshot, parseProducerSnapshot } from "./producer_snapshot.ts";
+import type { ProducerState } from "./producer_state.ts";
+import { DELETED_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../segment/segment_names.ts";
+
+export interface EncodedSnapshot {
+  readonly offset: Offset;
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * ProducerSnapshots: the `.snapshot` files of one log.
+ *
+ * Invariants:
+ *  N1  `#offsets` ascends and names exactly the snapshot files in use; doubted ones are not in use
+ *  N2  a file that cannot be read is removed and an older one used: the rest is replayed from the log
+ *
+ * Owner: one Log.
+ */
+export class ProducerSnapshots {
+  readonly #disk: Disk;
+  readonly #dir: string;
+  readonly #crc32c: Crc32c;
+  readonly #isAlwaysWhole: boolean;
+  #offsets: Offset[];
+  /** Files of a crashed run: only when the same is to be written are they used again. */
+  readonly #doubted = new Set<Offset>();
+  /** The one within the active segment, if any. */
+  #checkpointed: Offset | null = null;
+  /** Handles of the files written here: each may still wait for a sync when its file goes. */
+  readonly #written = new Map<Offset, DiskFile>();
+
+  /** `isAlwaysWhole`: with what Kafka's snapshots forget, after a clean stop, too. */
+  constructor(disk: Disk, dir: string, offsets: readonly Offset[], crc32c: Crc32c, isAlwaysWhole = false) {
+    this.#disk = disk;
+    this.#dir = dir;
+    this.#crc32c = crc32c;
+    this.#isAlwaysWhole = isAlwaysWhole;
+    this.#offsets = [...offsets].sort((one, other) => one - other);
+  }
+
+  get offsets(): readonly Offset[] {
+    return this.#offsets;
+  }
+
+  get latestOffset(): Offset | undefined {
+    return this.#offsets.at(-1);
+  }
+
+  /**
+   * Loads the newest readable snapshot in (above, upTo] into `producers`; without one they start empty
+   * at `above`. Returns the notes of what was unreadable.
+   */
+  load(producers: ProducerState, above: Offset, upTo: Offset, nowMs: TimestampMs): string[] {
+    const notes: string[] = [];
+    for (let index = this.#offsets.length - 1; index >= 0; index--) {
+      const offset = this.#offsets[index]!;
+      if (offset > upTo) continue;
+      if (offset <= above) break;
+      const path = this.#path(offset);
+      const snapshot = parseProducerSnapshot(this.#disk.readAll(path) ?? NOTHING, this.#crc32c);
+      if (snapshot.ok) {
+        producers.load(snapshot.value, offset, nowMs);
+        return notes;
+      }
+      notes.push(`${path} removed: ${snapshot.reason}`);
+      this.#remove(offset);
+      this.#offsets.splice(index, 1);
+    }
+    producers.load([], above, nowMs);
+    return notes;
+  }
+
+  /**
+   * Writes the state as of `producers.endOffset`, unless there is a snapshot of that offset. Returns the
+   * file when it was written by this process: it may still need a sync.
+   */
+  take(producers: ProducerState): DiskFile | null {
+    const offset = producers.endOffset;
+    const latest = this.latestOffset;
+    if (latest !== undefined && latest >= offset) {
+      if (this.#checkpointed === offset) this.#checkpointed = null; // from now on it belongs here
+      return this.#written.get(offset) ?? null;
+    }
+    const bytes = this.#encode(producers, false);
+    if (this.#doubted.delete(offset)) {
+      const stored = this.#disk.readAll(this.#path(offset));
+      if (stored !== null && Buffer.compare(stored, bytes) === 0) {
+        this.#offsets.push(offset);
+        return null;
+      }
+    }
+    return this.#write({ offset, bytes });
+  }
+
+  #write({ offset, bytes }: EncodedSnapshot): DiskFile {
+    const file = this.#disk.file(this.#path(offset));
+    file.create("keep");
+    file.truncate(0);
+    file.write([bytes], 0);
+    this.#offsets.push(offset);
+    this.#written.set(offset, file);
+    return file;
+  }
+
+  /**
+   * The state of this moment, to be written by `checkpoint` later; null when it is on disk already.
+   * `isWhole`: for a start after an unclean stop, when clients send again what was not answered.
+   */
+  encode(producers: ProducerState, isWhole: boolean): EncodedSnapshot | null {
+    const offset = producers.endOffset;
+    const latest = this.latestOffset;
+    if (latest !== undefined && latest >= offset) return null;
+    return { offset, bytes: this.#encode(producers, isWhole) };
+  }
+
+  #encode(producers: ProducerState, isWhole: boolean): Uint8Array {
+    return encodeProducerSnapshot(producers.snapshot(isWhole || this.#isAlwaysWhole), this.#crc32c);
+  }
+
+  /**
+   * Writes a snapshot within the active segment; it replaces the last one of this kind. Whoever finds it
+   * may believe the index entries below it, so the caller has synced those.
+   */
+  checkpoint(snapshot: EncodedSnapshot): void {
+    const latest = this.latestOffset;
+    if (latest !== undefined && latest >= snapshot.offset) return; // a roll was faster
+    this.#write(snapshot);
+    const before = this.#checkpointed;
+    this.#checkpointed = snapshot.offset;
+    if (before === null) return;
+    this.#offsets = this.#offsets.filter((each) => each !== before);
+    this.#remove(before);
+  }
+
+  /** The newest offset in (above, upTo] whose file can be read, or null. */
+  newestReadable(above: Offset, upTo: Offset): Offset | null {
+    for (const offset of this.#offsets.toReversed()) {
+      if (offset > upTo) continue;
+      if (offset <= above) break;
+      const bytes = this.#disk.readAll(this.#path(offset)) ?? NOTHING;
+      if (parseProducerSnapshot(bytes, this.#crc32c).ok) return offset;
+    }
+    return null;
+  }
+
+  /** The newest from which producers are known as well as they were; null: none is. */
+  newestWhole(): Offset | null {
+    for (const offset of this.#offsets.toReversed()) {
+      const bytes = this.#disk.readAll(this.#path(offset)) ?? NOTHING;
+      const snapshot = parseProducerSnapshot(bytes, this.#crc32c);
+      if (snapshot.ok && snapshot.value.every(({ earlier }) => earlier !== undefined)) return offset;
+    }
+    return null;
+  }
+
+  /** Takes the files above `offset` out of use: they may describe what is no longer there. */
+  doubtAbove(offset: Offset): void {
+    for (const doubtful of this.#offsets) if (doubtful > offset) this.#doubted.add(doubtful);
+    this.#offsets = this.#offsets.filter((each) => each <= offset);
+  }
+
+  /** Removes the doubted files that were not written again. */
+  removeDoubted(): void {
+    for (const offset of this.#doubted) this.#remove(offset);
+    this.#doubted.clear();
+  }
+
+  /** Removes the files above `offset`: they describe what is no longer there. */
+  removeAbove(offset: Offset): void {
+    for (const stale of this.#offsets.filter((each) => each > offset)) {
+      this.#remove(stale);
+    }
+    this.#offsets = this.#offsets.filter((each) => each <= offset);
+  }
+
+  /** Removes the files that are of no use any more once the log starts at `offset`. */
+  removeUpTo(offset: Offset): void {
+    for (const stale of this.#offsets.filter((each) => each <= offset)) {
+      this.#remove(stale);
+    }
+    this.#offsets = this.#offsets.filter((each) => each > offset);
+  }
+
+  /** Removes the files that belong to no segment, but keeps the newest beyond the last base offset. */
+  removeStrays(baseOffsets: ReadonlySet<Offset>, lastBaseOffset: Offset): void {
+    const newest = this.latestOffset;
+    for (const offset of [...this.#offsets]) {
+      if (baseOffsets.has(offset)) continue;
+      if (offset === newest && offset > lastBaseOffset) continue;
+      this.#remove(offset);
+      this.#offsets.splice(this.#offsets.indexOf(offset), 1);
+    }
+  }
+
+  /** The handle that `take` returned for this offset, which may still wait for its sync. */
+  writtenFile(offset: Offset): DiskFile | undefined {
+    return this.#written.get(offset);
+  }
+
+  /**
+   * The snapshot that goes with a deleted segment gets its `.deleted` name, and is the caller's from now on;
+   * null when there is none.
+   */
+  markDeleted(offset: Offset): DiskFile | null {
+    const index = this.#offsets.indexOf(offset);
+    if (index < 0) return null;
+    const path = this.#path(offset);
+    assert(this.#disk.exists(path), "a snapshot file vanished", offset);
+    const file = this.#written.get(offset) ?? this.#disk.file(path);
+    file.renameTo(path + DELETED_SUFFIX);
+    this.#offsets.splice(index, 1);
+    this.#written.delete(offset);
+    return file;
+  }
+
+  /** Lets go of the descriptors. */
+  close(): void {
+    for (const file of this.#written.values()) file.close();
+    this.#written.clear();
+  }
+
+  #remove(offset: Offset): void {
+    const file = this.#written.get(offset);
+    this.#written.delete(offset);
+    if (file === undefined) this.#disk.remove(this.#path(offset));
+    else file.remove();
+  }
+
+  #path(offset: Offset): string {
+    return segmentPath(this.#dir, offset, SNAPSHOT_SUFFIX);
+  }
+}
+
+const NOTHING = new Uint8Array(0);

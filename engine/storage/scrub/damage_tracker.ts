@@ -1,0 +1,111 @@
+import type { Offset } from "../../core/model/offsets.ts";
+import type { EpochLine } from "../log/epoch_checkpoint.ts";
+import { agreesWithEpochs } from "./batch_head.ts";
+import type { BatchHead } from "./batch_head.ts";
+import type { DamagedRange } from "../log/damage.ts";
+
+type OpenRange = Omit<DamagedRange, "endPosition" | "to">;
+
+/** The last batch that was believed. */
+interface Accepted {
+  readonly head: BatchHead;
+  readonly position: number;
+  /** Where the batch before it ended. */
+  readonly expected: Offset;
+  readonly agreesWithEpochs: boolean;
+  /** It disagrees with the epoch history, and the batch before it does not. */
+  readonly isEpochSuspect: boolean;
+}
+
+const OUT_OF_ORDER = "an offset is out of order";
+
+/**
+ * Turns what a scan meets in one segment, in the order of the bytes, into damaged ranges. It judges the two
+ * fields that no checksum covers:
+ *
+ *  - Offsets must ascend within the segment's span. Gaps are legal, because compaction makes them; so an
+ *    offset that became too high shows only at the next batch.
+ *  - A leader epoch is damaged if the batch alone disagrees with the epoch history. If its neighbours
+ *    disagree too, the history is wrong, and no copy of the batches would help.
+ */
+export class DamageTracker {
+  readonly #endOffset: Offset;
+  readonly #epochs: readonly EpochLine[];
+  readonly #ranges: DamagedRange[] = [];
+  #next: Offset;
+  #open: OpenRange | null = null;
+  #last: Accepted | null = null;
+
+  constructor(baseOffset: Offset, endOffset: Offset, epochs: readonly EpochLine[]) {
+    this.#next = baseOffset;
+    this.#endOffset = endOffset;
+    this.#epochs = epochs;
+  }
+
+  /** Whether the checksum of a batch is worth computing. Inside damage, most that looks like one is not. */
+  mayBeBatch(head: BatchHead): boolean {
+    return this.#open === null || this.#fits(head);
+  }
+
+  /** A batch with a valid checksum. */
+  batch(head: BatchHead, position: number): void {
+    const isBelieved = head.baseOffset >= this.#next || this.#settleOverlap(head);
+    if (!isBelieved || !this.#fits(head)) return this.damaged(position, OUT_OF_ORDER);
+    const agrees = agreesWithEpochs(this.#epochs, head);
+    if (agrees) this.#blameEpoch();
+    const isEpochSuspect = !agrees && this.#last?.agreesWithEpochs !== false;
+    this.#close(position, head.baseOffset);
+    this.#last = { head, position, expected: this.#next, agreesWithEpochs: agrees, isEpochSuspect };
+    this.#next = (head.lastOffset + 1) as Offset;
+  }
+
+  /** No valid batch starts at `position`. */
+  damaged(position: number, reason: string, isUnreadable = false): void {
+    this.#blameEpoch();
+    this.#last = null;
+    this.#open ??= { position, from: this.#next, reason, isUnreadable };
+    if (isUnreadable && !this.#open.isUnreadable) this.#open = { ...this.#open, reason, isUnreadable };
+  }
+
+  finish(sizeBytes: number): readonly DamagedRange[] {
+    this.#blameEpoch();
+    this.#close(sizeBytes, this.#endOffset);
+    return this.#ranges;
+  }
+
+  #fits({ baseOffset, lastOffset }: BatchHead): boolean {
+    return this.#next <= baseOffset && baseOffset <= lastOffset && lastOffset < this.#endOffset;
+  }
+
+  /**
+   * `head` begins below the end of the last batch. That one is suspect if it followed a gap and would have
+   * room before `head`. False: it cannot be told which of the two is wrong, so `head` is not believed either.
+   */
+  #settleOverlap(head: BatchHead): boolean {
+    const last = this.#last;
+    if (last === null) return false;
+    const endWithoutGap = last.expected + last.head.lastOffset - last.head.baseOffset + 1;
+    if (last.head.baseOffset === last.expected || head.baseOffset < endWithoutGap) return false;
+    const followsDamage = this.#ranges.at(-1)?.endPosition === last.position;
+    this.#reject(OUT_OF_ORDER);
+    return head.baseOffset === endWithoutGap && !followsDamage;
+  }
+
+  #blameEpoch(): void {
+    if (this.#last?.isEpochSuspect === true) this.#reject("a leader epoch contradicts the epoch history");
+  }
+
+  /** Takes back the last batch. A range that it had ended goes on. */
+  #reject(reason: string): void {
+    const { expected, position } = this.#last!;
+    const isAdjacent = this.#ranges.at(-1)?.endPosition === position;
+    this.#open = isAdjacent ? this.#ranges.pop()! : { position, from: expected, reason, isUnreadable: false };
+    this.#next = expected;
+    this.#last = null;
+  }
+
+  #close(endPosition: number, to: Offset): void {
+    if (this.#open !== null) this.#ranges.push({ ...this.#open, endPosition, to });
+    this.#open = null;
+  }
+}

@@ -1,0 +1,72 @@
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { ATTRIBUTES_AT, crcOf } from "../../core/model/record_batch.ts";
+import type { CleaningPace } from "../log/clean_pace.ts";
+import type { Log } from "../log/log.ts";
+import { headAt } from "./batch_head.ts";
+import { copyBatches } from "./copy_stream.ts";
+import type { CopySource } from "./copy_stream.ts";
+import type { DamagedRange } from "../log/damage.ts";
+
+export interface PatchTask {
+  readonly disk: Disk;
+  readonly log: Log;
+  readonly file: DiskFile;
+  readonly range: DamagedRange;
+  readonly isCompacted: boolean;
+  readonly primary: CopySource;
+  readonly fallbacks: readonly CopySource[];
+  readonly pace: CleaningPace;
+  /** Throws CleaningAborted once the file is not part of the log any more. */
+  readonly guard: () => void;
+}
+
+/** A patch is held in memory until all of it is verified. */
+const PATCH_BYTES_MAX = 32 * 1024 * 1024;
+
+/**
+ * Overwrites a damaged range in place with the same batches from another replica. Nothing else in the file
+ * changes and the indexes stay valid, so a crash at any point leaves the range repaired or still damaged.
+ *
+ * False, with nothing written: the range cannot be patched, mostly because the replicas were compacted
+ * differently. Rejects with NoGoodCopy, CleaningAborted or a DiskFault.
+ */
+export async function patchRange(task: PatchTask): Promise<boolean> {
+  const { disk, file, guard, log, pace, range } = task;
+  const sizeBytes = range.endPosition - range.position;
+  if (range.isUnreadable || sizeBytes > PATCH_BYTES_MAX) return false;
+  const damaged = await pace.during(readDamaged(task));
+  const patch = new Uint8Array(sizeBytes);
+  let filled = 0;
+  const from = Math.max(range.from, log.logStartOffset) as Offset;
+  const request = { ...task, native: disk.native, from, to: range.to, knowsLength: true };
+  for await (const run of copyBatches(request)) {
+    for (const { bytes } of run) {
+      if (filled + bytes.length > sizeBytes || isAnotherBatch(damaged.subarray(filled), bytes)) return false;
+      patch.set(bytes, filled);
+      filled += bytes.length;
+    }
+  }
+  if (filled < sizeBytes) return false;
+  guard();
+  file.write([patch], range.position);
+  await pace.during(file.sync());
+  return true;
+}
+
+async function readDamaged({ disk, file, range: { endPosition, position } }: PatchTask): Promise<Uint8Array> {
+  const reader = disk.directReader(file.path);
+  try {
+    return await reader.read(position, endPosition - position);
+  } finally {
+    reader.close();
+  }
+}
+
+/** Damage seldom changes both a batch's checksum and what it covers while it leaves the length alone. */
+function isAnotherBatch(damaged: Uint8Array, copy: Uint8Array): boolean {
+  const head = headAt(damaged, 0);
+  if (head === null || head.isLegacy || head.sizeBytes !== copy.length) return false;
+  if (crcOf(damaged, 0) === crcOf(copy, 0)) return false;
+  return Buffer.compare(damaged.subarray(ATTRIBUTES_AT, copy.length), copy.subarray(ATTRIBUTES_AT)) !== 0;
+}

@@ -1,0 +1,183 @@
+import type { DiskFile } from "../../io/disk.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { CONTROL_BIT, TRANSACTIONAL_BIT, attributesOf, producerIdOf } from "../../core/model/record_batch.ts";
+import { CleanedOutput } from "../cleaner/clean_output.ts";
+import { CleaningAborted } from "../log/clean_pace.ts";
+import type { CleaningPace } from "../log/clean_pace.ts";
+import { endTransactionMarker } from "../segment/control_record.ts";
+import type { Log } from "../log/log.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import { segmentSettings } from "../log/log_segments.ts";
+import { isOutOfRange } from "../segment/read_plan.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
+import { TXN_ENTRY_BYTES, decodeTxnEntry } from "../segment/txn_index.ts";
+import type { AbortedTransaction } from "../segment/txn_index.ts";
+import { NoGoodCopy, copyBatches } from "./copy_stream.ts";
+import type { CopiedBatch, Copy, CopySource } from "./copy_stream.ts";
+
+export interface RecopyTask {
+  readonly environment: LogEnvironment;
+  readonly log: Log;
+  /** Of the damaged segment. */
+  readonly file: DiskFile;
+  /** Compaction may have gone over this replica or another. */
+  readonly isCompacted: boolean;
+  readonly highWatermark: () => Offset;
+  readonly primary: CopySource;
+  readonly fallbacks: readonly CopySource[];
+  readonly pace: CleaningPace;
+  /** Resolves when the checkpoint files explain the gaps that the new segments may have. */
+  readonly beforeSwap: () => Promise<void>;
+}
+
+/** The first offset of each producer's open transaction. */
+type OpenTransactions = Map<number, Offset>;
+
+const BUFFER_BYTES = 256 * 1024;
+/** Indexes hold positions in 31 bits. */
+const SEGMENT_BYTES_MAX = 2 ** 31 - 1;
+
+/**
+ * Replaces a damaged segment with one that is written from another replica's batches, by compaction's
+ * crash-safe swap. The old segment stays until the new one is complete, verified and durable. Where the other
+ * replica is damaged too, the batches come from a third or from this one.
+ *
+ * In a compacted log all committed segments are replaced, the damaged one last. Parts of two replicas do not
+ * go together there: one may have removed a tombstone or a transaction marker whose records the other still
+ * has, and a deleted key or an aborted record would come back.
+ *
+ * Rejects with NoGoodCopy, CleaningAborted or a DiskFault; the log is whole then, and as damaged as before.
+ */
+export async function recopySegment(task: RecopyTask): Promise<void> {
+  const { file, isCompacted, log, pace } = task;
+  if (log.readableSegments.at(-1)?.file === file) log.roll();
+  await pace.during(log.flush());
+  await pace.during(log.resumeSwap());
+  const damaged = log.sealedSegments.find((segment) => segment.file === file);
+  if (damaged === undefined) throw new CleaningAborted("the damaged segment is gone");
+  if (!isCompacted) return replace(task, damaged, null);
+  const upTo = Math.max(task.highWatermark(), damaged.nextOffset);
+  const segments = log.sealedSegments
+    .filter(({ nextOffset }) => nextOffset > log.logStartOffset && nextOffset <= upTo);
+  const open: OpenTransactions = new Map();
+  let openAtDamage = open;
+  for (const segment of segments) {
+    if (segment !== damaged) {
+      await replace(task, segment, open);
+      continue;
+    }
+    openAtDamage = new Map(open);
+    for await (const run of batchesOf(task, segment)) for (const copied of run) abortedBy(open, copied);
+  }
+  await replace(task, damaged, openAtDamage);
+}
+
+/** `open` null: the batches are the same as before, and so is the transaction index. */
+async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransactions | null): Promise<void> {
+  const { environment, log, pace } = task;
+  const { disk } = environment;
+  guard(task, old);
+  if (disk.freeBytes(log.dir) < old.readableBytes) throw new DiskFault("repair", old.file.path, "ENOSPC");
+  const output = new CleanedOutput({
+    environment,
+    dir: log.dir,
+    baseOffset: old.baseOffset,
+    settings: { ...segmentSettings(log.config), reserve: "nothing", zeroesAhead: false },
+    bufferBytes: BUFFER_BYTES,
+  });
+  let sealed: SealedSegment | null = null;
+  try {
+    if (open === null) copyTransactionIndex(old, output);
+    for await (const run of batchesOf(task, old)) {
+      if (environment.gate.isExhausted) throw new DiskFault("repair", old.file.path, "ENOSPC");
+      for (const copied of run) add(output, copied, open);
+    }
+    sealed = output.seal(old.nextOffset);
+    // Retention falls back on it where records carry no time.
+    disk.setModifiedMs(sealed.file.path, disk.modifiedMs(old.file.path));
+    for (const file of output.writtenFiles) await pace.during(file.sync());
+    await pace.during(task.beforeSwap());
+    const isSwapped = await log.swapSegments([old], sealed, output.endOffset);
+    if (!isSwapped) throw new CleaningAborted("the log changed during its repair");
+  } finally {
+    if (sealed === null || !log.sealedSegments.includes(sealed)) output.discard();
+  }
+}
+
+function add(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions | null): void {
+  const { bytes, head } = copied;
+  if (output.sizeBytes + bytes.length > SEGMENT_BYTES_MAX) {
+    throw new NoGoodCopy("the other replica's copy fits into one segment only once it is compacted further");
+  }
+  const aborted = open === null ? null : abortedBy(open, copied);
+  if (aborted !== null) output.addAborted(aborted);
+  output.add(bytes, 0, bytes.length, head.lastOffset, head.maxTimestamp);
+}
+
+function copyTransactionIndex(old: SealedSegment, output: CleanedOutput): void {
+  const index = old.abortedTransactions();
+  for (let at = 0; at + TXN_ENTRY_BYTES <= index.length; at += TXN_ENTRY_BYTES) {
+    output.addAborted(decodeTxnEntry(index, at));
+  }
+}
+
+async function* batchesOf(task: RecopyTask, segment: SealedSegment): AsyncGenerator<readonly CopiedBatch[]> {
+  const { environment, fallbacks, isCompacted, log, primary } = task;
+  const runs = copyBatches({
+    log, primary,
+    native: environment.disk.native,
+    from: Math.max(segment.baseOffset, log.logStartOffset) as Offset,
+    to: segment.nextOffset,
+    isCompacted,
+    knowsLength: false,
+    fallbacks: [...fallbacks, (offset, maxBytes) => ownCopy(log, offset, maxBytes)],
+  });
+  for await (const run of runs) {
+    guard(task, segment);
+    if ((run[0]?.head.baseOffset ?? Infinity) < segment.baseOffset) {
+      throw new NoGoodCopy(`the other replica has no batch that starts at offset ${segment.baseOffset}`);
+    }
+    yield run;
+  }
+}
+
+function guard({ log, pace }: RecopyTask, segment: SealedSegment): void {
+  pace.check();
+  if (log.isOpen && log.sealedSegments.includes(segment)) return;
+  throw new CleaningAborted("the log changed during its repair");
+}
+
+/** The log itself leaves out the ranges that are known to be damaged. */
+async function ownCopy(log: Log, offset: Offset, maxBytes: number): Promise<Copy> {
+  try {
+    const plan = log.isOpen ? log.planRead(offset, log.logEndOffset, maxBytes, true) : null;
+    const range = plan === null || isOutOfRange(plan) ? undefined : plan.ranges[0];
+    if (range === undefined) return "unavailable";
+    const { file, length, position } = range;
+    await file.warm(position, length);
+    const bytes = new Uint8Array(length);
+    return bytes.subarray(0, file.read(bytes, 0, length, position));
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return "damaged";
+  }
+}
+
+/** Follows the transactions through a batch. Returns the transaction that it aborts, if any. */
+function abortedBy(open: OpenTransactions, { bytes, head }: CopiedBatch): AbortedTransaction | null {
+  const attributes = head.isLegacy ? 0 : attributesOf(bytes, 0);
+  if ((attributes & TRANSACTIONAL_BIT) === 0) return null;
+  const producerId = producerIdOf(bytes, 0);
+  const firstOffset = open.get(producerId);
+  if ((attributes & CONTROL_BIT) === 0) {
+    if (firstOffset === undefined) open.set(producerId, head.baseOffset);
+    return null;
+  }
+  open.delete(producerId);
+  const isAbort = endTransactionMarker(bytes, 0, bytes.length)?.isAbort === true;
+  if (firstOffset === undefined || !isAbort) return null;
+  // A Map keeps the order of insertion, so its first value is the oldest open transaction.
+  const lastStableOffset = open.values().next().value ?? (head.lastOffset + 1) as Offset;
+  return { producerId, firstOffset, lastOffset: head.lastOffset, lastStableOffset };
+}

@@ -1,0 +1,137 @@
+import type { Native } from "../../../native/native.ts";
+import { DIRECT_BLOCK_BYTES } from "../../io/disk.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
+import type { EpochLine } from "../log/epoch_checkpoint.ts";
+import { hasValidChecksum, headAt } from "./batch_head.ts";
+import type { BatchHead } from "./batch_head.ts";
+import type { DamagedRange } from "../log/damage.ts";
+import { DamageTracker } from "./damage_tracker.ts";
+
+/** One segment, as far as it was written when its scan began. */
+export interface ScanTarget {
+  readonly baseOffset: Offset;
+  /** All its offsets are below. */
+  readonly endOffset: Offset;
+  readonly sizeBytes: number;
+  readonly epochs: readonly EpochLine[];
+}
+
+/** Bytes of the segment, valid until the next call; fewer where the file ends. Rejects with a DiskFault. */
+export type ReadBytes = (position: number, length: number) => Promise<Uint8Array>;
+
+/** Read at a time. Verifying it holds the event loop for some tens of microseconds. */
+export const SCAN_CHUNK_BYTES = 256 * 1024;
+
+/** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
+const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
+
+/** What a device, or a file system with checksums of its own, says of a bad block. */
+const BAD_BLOCK_CODES: ReadonlySet<string> = new Set(["EIO", "EBADMSG", "ENODATA", "EUCLEAN"]);
+
+/**
+ * Verifies every batch of a segment. Behind damage it searches byte by byte for the next valid batch, so a
+ * range covers no more than what is lost. Rejects as `read` does, except for bad blocks, which are damage.
+ */
+export function scanSegment(
+  native: Native,
+  target: ScanTarget,
+  read: ReadBytes,
+): Promise<readonly DamagedRange[]> {
+  return new SegmentScan(native, target, read).run();
+}
+
+class SegmentScan {
+  readonly #native: Native;
+  readonly #sizeBytes: number;
+  readonly #read: ReadBytes;
+  readonly #tracker: DamageTracker;
+  #window: Uint8Array = new Uint8Array(0);
+  #windowStart = 0;
+  /** A chunk could not be read. Up to its end, reads take no more than they need. */
+  #carefulUntil = 0;
+  #hasBadBlock = false;
+
+  constructor(native: Native, { baseOffset, endOffset, epochs, sizeBytes }: ScanTarget, read: ReadBytes) {
+    this.#native = native;
+    this.#sizeBytes = sizeBytes;
+    this.#read = read;
+    this.#tracker = new DamageTracker(baseOffset, endOffset, epochs);
+  }
+
+  async run(): Promise<readonly DamagedRange[]> {
+    const tracker = this.#tracker;
+    for (let position = 0; position < this.#sizeBytes;) {
+      const headBytes = Math.min(BATCH_HEADER_BYTES, this.#sizeBytes - position);
+      if (!this.#has(position, headBytes) && !await this.#load(position, headBytes)) {
+        this.#noteDamage(position, "the file ends early");
+        position += DIRECT_BLOCK_BYTES - position % DIRECT_BLOCK_BYTES;
+        continue;
+      }
+      const head = headAt(this.#window, position - this.#windowStart);
+      if (head === null || position + head.sizeBytes > this.#sizeBytes || !tracker.mayBeBatch(head)) {
+        this.#noteDamage(position++, "no batch starts there");
+        continue;
+      }
+      const isValid = this.#has(position, head.sizeBytes)
+        ? this.#isValid(head, position)
+        : await this.#loadAndVerify(head, position);
+      if (isValid) tracker.batch(head, position);
+      else this.#noteDamage(position, "a checksum does not match");
+      position += isValid ? head.sizeBytes : 1;
+    }
+    return tracker.finish(this.#sizeBytes);
+  }
+
+  #noteDamage(position: number, reason: string): void {
+    if (this.#hasBadBlock) this.#tracker.damaged(position, "the disk cannot read it", true);
+    else this.#tracker.damaged(position, reason);
+    this.#hasBadBlock = false;
+  }
+
+  #isValid(head: BatchHead, position: number): boolean {
+    return hasValidChecksum(this.#native, this.#window, position - this.#windowStart, head);
+  }
+
+  /** In chunks: a damaged length may claim a gigabyte. */
+  async #loadAndVerify(head: BatchHead, position: number): Promise<boolean> {
+    if (head.isLegacy) {
+      if (head.sizeBytes > LEGACY_BYTES_MAX || !await this.#load(position, head.sizeBytes)) return false;
+      return this.#isValid(head, position);
+    }
+    const expected = crcOf(this.#window, position - this.#windowStart);
+    const end = position + head.sizeBytes;
+    let crc = 0;
+    for (let at = position + ATTRIBUTES_AT; at < end;) {
+      if (!this.#has(at, 1) && !await this.#load(at, 1)) return false;
+      const upTo = Math.min(end, this.#windowStart + this.#window.length);
+      crc = this.#native.crc32c(this.#window, at - this.#windowStart, upTo - this.#windowStart, crc);
+      at = upTo;
+    }
+    return crc === expected;
+  }
+
+  #has(position: number, length: number): boolean {
+    return position >= this.#windowStart && position + length <= this.#windowStart + this.#window.length;
+  }
+
+  /** False: `needed` bytes from `position` on cannot be read. */
+  async #load(position: number, needed: number): Promise<boolean> {
+    const isCareful = position < this.#carefulUntil;
+    const reach = position + Math.max(needed, isCareful ? 0 : SCAN_CHUNK_BYTES);
+    const end = Math.min(Math.ceil(reach / DIRECT_BLOCK_BYTES) * DIRECT_BLOCK_BYTES, this.#sizeBytes);
+    this.#windowStart = position;
+    this.#window = new Uint8Array(0);
+    try {
+      this.#window = await this.#read(position, end - position);
+      return this.#window.length >= needed;
+    } catch (error) {
+      if (!(error instanceof DiskFault) || !BAD_BLOCK_CODES.has(error.systemCode)) throw error;
+      this.#hasBadBlock = isCareful;
+      if (isCareful) return false;
+      this.#carefulUntil = end;
+      return this.#load(position, needed);
+    }
+  }
+}

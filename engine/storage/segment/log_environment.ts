@@ -1,0 +1,88 @@
+import { BatchScan } from "../../../native/scan.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Random } from "../../io/random.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import { HeaderScanner } from "./header_scanner.ts";
+import { IndexCache } from "./index_cache.ts";
+import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../producers/producer_state.ts";
+import { Suspects } from "./suspects.ts";
+import { StagePool } from "./stage_pool.ts";
+import { StallWatch } from "./stall_watch.ts";
+import { FileSyncer } from "./syncer.ts";
+import type { Syncer } from "./syncer.ts";
+import { TailWriter } from "./tail_writer.ts";
+
+/** Closed while the disk is nearly full: clients are refused with the reason, the broker itself is not. */
+export interface AppendGate {
+  reason: string | null;
+  /** So little is left that followers stop copying, too. */
+  isExhausted: boolean;
+}
+
+/** What all logs of one data directory share. Made once, by whoever opens the directory. */
+export interface LogEnvironment {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** For lookups by time inside compressed batches. */
+  readonly codecs: Codecs;
+  readonly syncer: Syncer;
+  readonly indexCache: IndexCache;
+  readonly tailWriter: TailWriter;
+  readonly stagePool: StagePool;
+  /** For one walk or scan at a time, never across an await. */
+  readonly scanner: HeaderScanner;
+  readonly scan: BatchScan;
+  readonly gate: AppendGate;
+  readonly stall: StallWatch;
+  readonly suspects: Suspects;
+  /** producer.id.expiration.ms, which may change while running. */
+  readonly producerExpirationMs: () => number;
+  /** What of a log a start after a kill may have to scan. */
+  readonly unrememberedBytesMax: number;
+  /**
+   * Other brokers may answer for what lies here, and give it back: clients send again what a clean stop left
+   * without an answer.
+   */
+  readonly hasPeers: boolean;
+}
+
+/** It takes about 15 ms (bench/load, scenario "life"). */
+const UNREMEMBERED_BYTES_MAX = 32 << 20;
+
+export interface LogEnvironmentOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly codecs: Codecs;
+  /** Absent: one fdatasync per file. */
+  readonly syncer?: Syncer;
+  /** Absent: a day, as in Kafka. */
+  readonly producerExpirationMs?: () => number;
+  /** Absent: UNREMEMBERED_BYTES_MAX. */
+  readonly unrememberedBytesMax?: number;
+  /** Absent: false. */
+  readonly hasPeers?: boolean;
+}
+
+export function createLogEnvironment(options: LogEnvironmentOptions): LogEnvironment {
+  return {
+    disk: options.disk,
+    clock: options.clock,
+    random: options.random,
+    codecs: options.codecs,
+    syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),
+    indexCache: new IndexCache(),
+    tailWriter: new TailWriter(options.clock),
+    stagePool: new StagePool(),
+    scanner: new HeaderScanner(),
+    scan: new BatchScan(),
+    gate: { reason: null, isExhausted: false },
+    suspects: new Suspects(options.clock),
+    stall: new StallWatch(options.disk, options.clock),
+    producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),
+    unrememberedBytesMax: options.unrememberedBytesMax ?? UNREMEMBERED_BYTES_MAX,
+    hasPeers: options.hasPeers ?? false,
+  };
+}

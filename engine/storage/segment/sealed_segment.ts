@@ -1,0 +1,204 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Disk } from "../../io/disk.ts";
+import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { firstTimestampOf } from "./first_timestamp.ts";
+import type { IndexCache, SealedIndexFile } from "./index_cache.ts";
+import {
+  OFFSET_ENTRY_BYTES,
+  entryPosition,
+  findOffsetEntry,
+  likelyPosition,
+  offsetAtPosition,
+} from "./offset_index.ts";
+import type { ReadableSegment, TimestampOffset } from "./segment.ts";
+import type { SegmentFiles } from "./segment_files.ts";
+import { DELETED_SUFFIX } from "./segment_names.ts";
+import type { SegmentFileState } from "./segment_names.ts";
+import {
+  TIME_ENTRY_BYTES,
+  entryTimestamp,
+  findTimeEntry,
+  timeEntryOffset,
+} from "./time_index.ts";
+
+export interface SealedSegmentOptions {
+  readonly files: SegmentFiles;
+  readonly cache: IndexCache;
+  readonly nextOffset: Offset;
+  readonly sizeBytes: number;
+  /** False saves looking for a file that is seldom there. */
+  readonly hasTxnIndex: boolean;
+}
+
+const NOTHING = new Uint8Array(0);
+
+/**
+ * SealedSegment: a segment that will never grow again. Its indexes are mapped on first use.
+ *
+ * Invariants:
+ *  S1  nothing of it changes, but for its names when it is deleted or takes the place of others
+ *  S2  nextOffset is the base of the segment after it
+ *
+ * Owner: one Log. Opening one costs nothing: sizes are asked for when somebody looks something up.
+ */
+export class SealedSegment implements ReadableSegment {
+  readonly baseOffset: Offset;
+  readonly nextOffset: Offset;
+  readonly files: SegmentFiles;
+  readonly readableBytes: number;
+  readonly #cache: IndexCache;
+  readonly #hasTxnIndex: boolean;
+  #offsetIndex: SealedIndexFile | null = null;
+  #timeIndex: SealedIndexFile | null = null;
+  #txnBytes: Uint8Array | null = null;
+  #largest: TimestampOffset | null = null;
+  #firstTimestamp: TimestampMs | null = null;
+
+  constructor(options: SealedSegmentOptions) {
+    assert(options.nextOffset >= options.files.baseOffset, "segment ends before it starts");
+    this.files = options.files;
+    this.baseOffset = options.files.baseOffset;
+    this.nextOffset = options.nextOffset;
+    this.readableBytes = options.sizeBytes;
+    this.#cache = options.cache;
+    this.#hasTxnIndex = options.hasTxnIndex;
+  }
+
+  get readableEnd(): Offset {
+    return this.nextOffset;
+  }
+
+  get file(): SegmentFiles["log"] {
+    return this.files.log;
+  }
+
+  positionBefore(offset: Offset): number {
+    const bytes = this.#offsetBytes();
+    const count = bytes.length / OFFSET_ENTRY_BYTES;
+    const entry = findOffsetEntry(bytes, count, this.baseOffset, offset);
+    if (entry < 0) return 0;
+    const position = entryPosition(bytes, entry);
+    return position >= 0 && position < this.readableBytes ? position : 0;
+  }
+
+  likelyPosition(offset: Offset): number {
+    const bytes = this.#offsetBytes();
+    const position = likelyPosition(bytes, bytes.length / OFFSET_ENTRY_BYTES, this.baseOffset, offset);
+    return position < this.readableBytes ? position : -1;
+  }
+
+  offsetBeyond(position: number): Offset {
+    const bytes = this.#offsetBytes();
+    const offset = offsetAtPosition(bytes, bytes.length / OFFSET_ENTRY_BYTES, this.baseOffset, position);
+    return offset < 0 ? this.readableEnd : offset;
+  }
+
+  #offsetBytes(): Uint8Array {
+    this.#offsetIndex ??= wholeEntries(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
+    return this.#cache.bytes(this.#offsetIndex);
+  }
+
+  offsetBefore(timestamp: TimestampMs): Offset {
+    const bytes = this.#timeBytes();
+    const entry = findTimeEntry(bytes, bytes.length / TIME_ENTRY_BYTES, timestamp);
+    return entry < 0 ? this.baseOffset : timeEntryOffset(bytes, entry, this.baseOffset);
+  }
+
+  largestTimestamp(): TimestampOffset {
+    if (this.#largest === null) {
+      const bytes = this.#timeBytes();
+      const last = bytes.length / TIME_ENTRY_BYTES - 1;
+      this.#largest = last < 0
+        ? { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
+        : {
+          timestamp: entryTimestamp(bytes, last),
+          offset: timeEntryOffset(bytes, last, this.baseOffset),
+        };
+    }
+    return this.#largest;
+  }
+
+  /** The largest timestamp of its first batch; -1: it has none. */
+  firstTimestamp(): TimestampMs {
+    this.#firstTimestamp ??= firstTimestampOf(this.file, this.readableBytes);
+    return this.#firstTimestamp;
+  }
+
+  get offsetIndexBytes(): number {
+    return this.files.offsetIndex.size();
+  }
+
+  get timeIndexBytes(): number {
+    return this.files.timeIndex.size();
+  }
+
+  abortedTransactions(): Uint8Array {
+    if (!this.#hasTxnIndex) return NOTHING;
+    if (this.#txnBytes === null) {
+      const file = this.files.txnIndex;
+      const bytes = new Uint8Array(file.size());
+      const count = file.read(bytes, 0, bytes.length, 0);
+      this.#txnBytes = bytes.subarray(0, count);
+    }
+    return this.#txnBytes;
+  }
+
+  /**
+   * Gives the files their `.deleted` names; the handles stay good for readers that hold ranges. Goes on where
+   * a DiskFault ended it.
+   */
+  markDeleted(disk: Disk): void {
+    this.unmap();
+    for (const file of this.files) {
+      if (file.path.endsWith(DELETED_SUFFIX)) continue;
+      const path = file.path + DELETED_SUFFIX;
+      if (disk.exists(file.path)) file.renameTo(path);
+      else file.moved(path); // what takes its name later is another's
+    }
+  }
+
+  /**
+   * Gives the files of a cleaning the next ending on their way: `.cleaned`, `.swap`, none. Goes on where a
+   * DiskFault ended it.
+   */
+  moveOn(disk: Disk, from: SegmentFileState, to: SegmentFileState): void {
+    this.unmap();
+    for (const file of this.files) {
+      if (!file.path.endsWith(from)) continue;
+      const path = file.path.slice(0, file.path.length - from.length) + to;
+      if (disk.exists(file.path)) file.renameTo(path);
+      else file.moved(path);
+    }
+  }
+
+  /** Removes the files for good, off the loop. */
+  async removeLater(): Promise<void> {
+    this.unmap();
+    for (const file of this.files) await file.removeLater();
+    this.files.close();
+  }
+
+  unmap(): void {
+    if (this.#offsetIndex !== null) this.#cache.drop(this.#offsetIndex);
+    if (this.#timeIndex !== null) this.#cache.drop(this.#timeIndex);
+    this.#offsetIndex = null;
+    this.#timeIndex = null;
+  }
+
+  close(): void {
+    this.unmap();
+    this.files.close();
+  }
+
+  #timeBytes(): Uint8Array {
+    this.#timeIndex ??= wholeEntries(this.files.timeIndex, TIME_ENTRY_BYTES);
+    return this.#cache.bytes(this.#timeIndex);
+  }
+}
+
+/** A map over whole entries only: a broken last one is nothing. */
+function wholeEntries(file: SegmentFiles["log"], entryBytes: number): SealedIndexFile {
+  const size = file.size();
+  return { file, sizeBytes: size - (size % entryBytes) };
+}

@@ -1,0 +1,77 @@
+import { KafkaError } from "../../core/model/errors.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { HeaderScanner } from "./header_scanner.ts";
+import type { ReadableSegment } from "./segment.ts";
+
+/**
+ * Where the first batch whose last offset is at least `offset` starts; -1 when the segment has none.
+ * Leaves `scanner` on that batch; `recordsBytes` as in HeaderScanner.start. The index only says where to
+ * begin: an entry that does not lead to a batch at or below the offset is not believed, and the walk starts
+ * at the front. Throws KafkaError CORRUPT_MESSAGE for damage in the way.
+ */
+export function positionOf(
+  segment: ReadableSegment,
+  offset: Offset,
+  scanner: HeaderScanner,
+  recordsBytes = 0,
+): number {
+  const end = segment.readableBytes;
+  const marked = scanner.bookmarks.positionOf(segment, offset);
+  const likely = marked >= 0 && marked < end ? marked : segment.likelyPosition(offset);
+  if (likely >= 0) {
+    scanner.startAt(segment.file, likely, end, recordsBytes);
+    const isThere = scanner.next() && isAtOrBelow(segment, offset, scanner);
+    if (isThere && scanner.lastOffset >= offset) return likely;
+  }
+  const from = segment.positionBefore(offset);
+  scanner.start(segment.file, from, end, recordsBytes);
+  if (from > 0) {
+    const believed = scanner.next() && isAtOrBelow(segment, offset, scanner);
+    if (!believed) scanner.start(segment.file, 0, end);
+    else if (scanner.lastOffset >= offset) return scanner.position;
+  }
+  while (scanner.next()) {
+    if (scanner.lastOffset < offset) continue;
+    const { baseOffset, position } = scanner;
+    if (baseOffset <= offset) return position;
+    requireTrueGap(segment, offset, position, scanner);
+    scanner.startAt(segment.file, position, end, recordsBytes);
+    scanner.next();
+    return position;
+  }
+  if (scanner.ended !== "end") throw damaged(segment, scanner);
+  requireTrueGap(segment, offset, end, scanner);
+  return -1;
+}
+
+/**
+ * No batch has `offset`, and the next is at `position`. Compaction leaves that; but so does a damaged offset,
+ * which no checksum covers, and a reader would skip records. Then the batches around are out of order.
+ */
+function requireTrueGap(segment: ReadableSegment, offset: Offset, position: number, scanner: HeaderScanner) {
+  const { baseOffset, file, readableBytes, readableEnd } = segment;
+  const from = offset > baseOffset ? segment.positionBefore((offset - 1) as Offset) : 0;
+  scanner.start(file, from, readableBytes);
+  for (let least: number = baseOffset; scanner.next(); least = scanner.lastOffset + 1) {
+    const { baseOffset: first, lastOffset: last } = scanner;
+    if (first < least || last < first || last >= readableEnd) throw outOfOrder(segment, scanner);
+    if (scanner.position > position) return;
+  }
+}
+
+function isAtOrBelow(segment: ReadableSegment, offset: Offset, { baseOffset }: HeaderScanner): boolean {
+  return baseOffset >= segment.baseOffset && baseOffset <= offset;
+}
+
+export function outOfOrder({ file }: ReadableSegment, scanner: HeaderScanner): KafkaError {
+  const text = `${file.path} is damaged near byte ${scanner.position}: offsets are out of order`;
+  return new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
+}
+
+function damaged(segment: ReadableSegment, scanner: HeaderScanner): KafkaError {
+  return new KafkaError(
+    ErrorCode.CORRUPT_MESSAGE,
+    `${segment.file.path} is damaged at byte ${scanner.nextPosition}: no batch header`,
+  );
+}

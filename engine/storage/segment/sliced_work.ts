@@ -1,0 +1,58 @@
+import type { Cancel, Clock } from "../../io/clock.ts";
+import { SLICE_MS } from "../../io/turn.ts";
+
+/**
+ * Does a long piece of upkeep in slices, with the loop free in between. `stop` ends all that is under
+ * way: its promises resolve, what was left is not done.
+ */
+export class SlicedWork {
+  readonly #clock: Clock;
+  readonly #pending = new Set<() => void>();
+  #isStopped = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** What was run since may have been cut short. */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /**
+   * Calls `action` for each item as it is reached. An error of an action rejects the promise. `pauseMs`
+   * between two slices: for what has time, so that it takes a small part of the processor.
+   */
+  run<Item>(items: Iterable<Item>, action: (item: Item) => void, pauseMs = 0): Promise<void> {
+    const iterator = items[Symbol.iterator]();
+    return new Promise((resolve, reject) => {
+      let cancel: Cancel = () => {};
+      const stop = () => {
+        cancel();
+        this.#pending.delete(stop);
+        resolve();
+      };
+      const slice = () => {
+        try {
+          const until = this.#clock.monotonicMs() + SLICE_MS;
+          do {
+            const next = iterator.next();
+            if (next.done === true) return stop();
+            action(next.value);
+          } while (this.#clock.monotonicMs() < until);
+        } catch (error) {
+          this.#pending.delete(stop);
+          return reject(error);
+        }
+        cancel = this.#clock.after(pauseMs, slice);
+      };
+      this.#pending.add(stop);
+      slice();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const stop of [...this.#pending]) stop();
+  }
+}

@@ -1,0 +1,67 @@
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+
+/** A stall is noticed at most a tenth of the timeout late. */
+const CHECKS_PER_TIMEOUT = 10;
+
+/**
+ * Notices when an fsync of a data directory does not return. Nothing fails because of it: the fsync may still
+ * succeed, and the stall is over when it does.
+ *
+ * Owner: the LogEnvironment of the directory; the LogDirectory starts and stops it.
+ */
+export class StallWatch {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  readonly #listeners = new Set<() => void>();
+  #reason: string | null = null;
+  #cancel: Cancel | null = null;
+
+  constructor(disk: Disk, clock: Clock) {
+    this.#disk = disk;
+    this.#clock = clock;
+  }
+
+  get isStalled(): boolean {
+    return this.#reason !== null;
+  }
+
+  /** Null while the disk is not stalled. */
+  get reason(): string | null {
+    return this.#reason;
+  }
+
+  start(dir: string, timeoutMs: number, logger: Logger): void {
+    this.#cancel = this.#clock.every(timeoutMs / CHECKS_PER_TIMEOUT, () => {
+      const isStalled = this.#disk.pendingSyncs.check() >= CHECKS_PER_TIMEOUT;
+      if (isStalled === this.isStalled) return;
+      this.#reason = isStalled ? `an fsync in ${dir} has not returned for more than ${timeoutMs} ms` : null;
+      if (!isStalled) return logger.info("disk is no longer stalled", { dir });
+      logger.error("disk is stalled: an fsync does not return", { dir, timeoutMs });
+      for (const listener of [...this.#listeners]) listener();
+    });
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  /** Calls `listener` whenever a stall begins. */
+  onStall(listener: () => void): Cancel {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Resolves to true when `work` is done, or to false as soon as the disk is stalled. Rejects as `work`. */
+  async unlessStalled(work: Promise<unknown>): Promise<boolean> {
+    const stall = Promise.withResolvers<boolean>();
+    const cancel = this.onStall(() => stall.resolve(false));
+    if (this.isStalled) stall.resolve(false);
+    try {
+      return await Promise.race([work.then(() => true), stall.promise]);
+    } finally {
+      cancel();
+    }
+  }
+}

@@ -1,0 +1,231 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import { Turn, endOfTick } from "../../io/turn.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+
+/**
+ * What one log needs on the device: bytes already written to `files`, and entries of `directories`.
+ * Oldest file first; more than one only across a roll or after recovery.
+ */
+export interface SyncJob {
+  readonly files: ReadonlySet<DiskFile>;
+  readonly directories: readonly string[];
+  /**
+   * Set when nothing is new but bytes appended to a file whose name is on the device: then it is enough
+   * that a journal holds them. The other files can wait, too, since recovery makes them anew.
+   */
+  readonly tail: AppendedBytes | null;
+}
+
+/** Bytes [from, to) of `file`, written since the last sync of their log began. */
+export interface AppendedBytes {
+  readonly log: JournaledLog;
+  readonly file: DiskFile;
+  readonly from: number;
+  readonly to: number;
+  /** The same bytes in memory, or some of the last: other arrays may have their place once `sync` returns. */
+  readonly pieces: readonly Uint8Array[];
+}
+
+/** A log whose last bytes may be on the device in a journal only. */
+export interface JournaledLog {
+  readonly topicId: Uuid;
+  /** Why nothing of it can become durable any more: it was closed or deleted, or the disk failed. */
+  readonly failure: Error | null;
+  /** Kept here for the journal, which finds it with each job. */
+  journalNote: JournalNote | null;
+  /** Resolves when its files hold all that was written by now. Rejects with a DiskFault. */
+  settle(): Promise<void>;
+}
+
+/** What a journal knows of a log. */
+export interface JournalNote {
+  readonly file: DiskFile;
+  /** How a journal names that file: see `encodePlace`. */
+  readonly place: Uint8Array;
+  /** Of the use of a journal file that told of the log last. */
+  generation: number;
+}
+
+/** What a journal took since the start: a block is one sync, an entry stands for that of one log. */
+export interface Journaled {
+  blocks: number;
+  entries: number;
+  bytes: number;
+}
+
+/** "journal": the bytes are durable, the files may not hold them yet. Nothing: the files do. */
+export type Reached = "journal" | void;
+
+/** Who wants a job done. A thousand logs hear of one sync: a promise for each would cost more than that. */
+export interface SyncWaiter {
+  synced(reached: Reached): void;
+  /** A DiskFault, or why the log is gone. */
+  syncFailed(error: Error): void;
+}
+
+/**
+ * Makes the written bytes of logs durable and tells when. The only way by which a log reaches the
+ * device, so that many logs can share one sync without noticing.
+ *
+ * `sync` covers everything written before the call, and tells the waiter once, after it has returned; a
+ * failure (DiskFault) means that nothing of the job may be taken for durable, ever: the disk has latched.
+ * A log has at most one job in flight.
+ */
+export interface Syncer {
+  /** Absent: it keeps no journal. */
+  readonly journaled?: Readonly<Journaled>;
+  sync(job: SyncJob, waiter: SyncWaiter): void;
+  /**
+   * Before bytes that were synced give way to others at the same place of a file of the same name: no crash
+   * from here on brings them back. Rejects with a DiskFault.
+   */
+  retire(): Promise<void>;
+  /** All logs are closed, and their files synced: leaves nothing behind. Rejects with a DiskFault. */
+  close(): Promise<void>;
+  /** Touches nothing from here on, whoever opens the directory next. What there is waits for that one. */
+  stop(): void;
+}
+
+/** The same as a promise, for those who ask now and then. */
+export function synced(syncer: Syncer, job: SyncJob): Promise<Reached> {
+  return new Promise((resolve, reject) => syncer.sync(job, { synced: resolve, syncFailed: reject }));
+}
+
+/**
+ * From so many files and names on, jobs share a sync of the whole file system: those of fifty new
+ * partitions, say. One by one each takes a write or two of the device, and a thread of the pool that others
+ * wait for (bench/load, scenario "partitions").
+ */
+export const SHARED_SYNC_MIN = 256;
+
+/**
+ * So many jobs at one time are taken for a part of something larger, whose other parts are waited for as long
+ * as they are of that size, too. Of jobs for new names one is enough then: while a sync runs, the file system
+ * makes new files many times more slowly, and so the parts would become smaller and smaller (bench/load,
+ * scenario "partitions").
+ */
+const PART_JOBS_MIN = 8;
+const TICKS_A_PART = 2;
+
+/** Nobody waits for more jobs than that, nor for longer: a log that starts its next segment is among them. */
+const GATHERED_JOBS_MAX = 16_384;
+const GATHERING_MS_MAX = 100;
+
+/**
+ * So many logs may sync their one file at one time, each for itself: more would only wait for the threads of
+ * the pool, and so may as well be gathered. Ten thousand logs that are appended to for the first time since a
+ * start took four times as long without (bench/load, scenario "partitions").
+ */
+const ALONE_MAX = 64;
+
+/** Jobs of several files that run at one time: each of their files holds a descriptor meanwhile. */
+const RUNNING_MAX = 64;
+
+const NO_DESCRIPTOR: ReadonlySet<string> = new Set(["EMFILE", "ENFILE"]);
+const DESCRIPTOR_WAIT_MS = 100;
+
+/** One fdatasync per file, all files of a job at once; directories follow when the files are down. */
+export class FileSyncer implements Syncer {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  readonly #sharedFrom: number;
+  #running = 0;
+  #alone = 0;
+  #isStopped = false;
+  readonly #queue: (() => void)[] = [];
+  /**
+   * Jobs that do not go alone and were not begun; how many of them are for new names; all their files and
+   * names; whether they shared a sync.
+   */
+  #gatheredJobs = 0;
+  #gatheredNew = 0;
+  #gatheredNames = 0;
+  #areSynced: Promise<boolean> | null = null;
+
+  constructor(disk: Disk, clock: Clock, sharedFrom = SHARED_SYNC_MIN) {
+    this.#disk = disk;
+    this.#clock = clock;
+    this.#sharedFrom = sharedFrom;
+  }
+
+  sync(job: SyncJob, waiter: SyncWaiter): void {
+    const [first] = job.files;
+    const isSmall = first !== undefined && job.files.size === 1 && job.directories.length === 0;
+    const isAlone = isSmall && this.#alone < ALONE_MAX;
+    const syncing = isAlone ? this.#syncAlone(first) : this.#syncWithOthers(job);
+    syncing.then(() => waiter.synced(), (error: Error) => this.#failed(job, waiter, error));
+  }
+
+  /** What could not be opened was not synced in vain: nothing is lost, and a failure would end the log. */
+  #failed(job: SyncJob, waiter: SyncWaiter, error: Error): void {
+    const mayPass = error instanceof DiskFault && NO_DESCRIPTOR.has(error.systemCode);
+    if (!mayPass || this.#disk.fault !== null) return waiter.syncFailed(error);
+    this.#clock.after(DESCRIPTOR_WAIT_MS, () => {
+      if (this.#isStopped) waiter.syncFailed(error);
+      else this.sync(job, waiter);
+    });
+  }
+
+  #syncAlone(file: DiskFile): Promise<void> {
+    this.#alone++;
+    const syncing = file.sync();
+    syncing.then(this.#ended, this.#ended);
+    return syncing;
+  }
+
+  readonly #ended = (): void => {
+    this.#alone--;
+  };
+
+  async #syncWithOthers(job: SyncJob): Promise<void> {
+    this.#gatheredJobs++;
+    if (job.directories.length > 0) this.#gatheredNew++;
+    this.#gatheredNames += job.files.size + job.directories.length;
+    this.#areSynced ??= this.#syncGathered();
+    if (!(await this.#areSynced)) await this.#syncAll(job);
+  }
+
+  async #syncGathered(): Promise<boolean> {
+    await Promise.resolve(); // what is asked for in one go
+    const gathering = new Turn(this.#clock, GATHERING_MS_MAX);
+    let isWhole = this.#gatheredJobs < PART_JOBS_MIN;
+    while (!isWhole && this.#gatheredJobs < GATHERED_JOBS_MAX && !gathering.isOver) {
+      const jobs = this.#gatheredJobs;
+      const newOnes = this.#gatheredNew;
+      // What a tick appends is written at its end, and that may be after this was called.
+      for (let tick = 0; tick < TICKS_A_PART; tick++) await endOfTick(this.#clock);
+      isWhole = this.#gatheredJobs - jobs < PART_JOBS_MIN && this.#gatheredNew === newOnes;
+    }
+    const names = this.#gatheredNames;
+    this.#gatheredJobs = this.#gatheredNew = this.#gatheredNames = 0;
+    this.#areSynced = null;
+    return names >= this.#sharedFrom && this.#disk.syncFileSystem();
+  }
+
+  async retire(): Promise<void> {}
+
+  async close(): Promise<void> {}
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Waits for all of them even when one fails: nothing of this job may still run afterwards. */
+  async #syncAll(job: SyncJob): Promise<void> {
+    if (this.#running === RUNNING_MAX) await new Promise<void>((resolve) => this.#queue.push(resolve));
+    else this.#running++;
+    try {
+      const files = await Promise.allSettled(Array.from(job.files, (file) => file.sync()));
+      for (const outcome of files) {
+        if (outcome.status === "rejected") throw outcome.reason;
+      }
+      for (const directory of job.directories) await this.#disk.syncDirectoryLater(directory);
+    } finally {
+      const next = this.#queue.shift();
+      if (next === undefined) this.#running--;
+      else next();
+    }
+  }
+}

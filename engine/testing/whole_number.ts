@@ -1,8 +1,0 @@
-import { UsageError } from "../model/errors.ts";
-
-/** For callers whose types nobody checks. Throws UsageError. */
-export function requireWhole(name: string, value: number, min: number, max = Infinity): void {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return;
-  const range = max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`;
-  throw new UsageError(`${name}: give a whole number ${range}, not ${Bun.inspect(value)}`);
-}
