@@ -22,7 +22,7 @@ import { ShimNative } from "./shim_native.ts";
  * run of bytes that happens to lie in several arrays. Positions and lengths are integers from 0 to
  * 2^53 - 1.
  *
- * Three implementations behind one contract (test/integration/native/contract.test.ts): C built by the system's
+ * Three implementations behind one contract (native/contract.test.ts): C built by the system's
  * compiler, the same C built by Bun's embedded TinyCC, and TypeScript over node:fs. What one lacks is a
  * flag in `capabilities`; the call then returns -ENOSYS.
  */

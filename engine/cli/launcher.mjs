@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 /**
  * The first program that runs: plain Node (18 or newer) or Bun, without a package. It finds Bun,
- * installs what is missing in a fresh clone, and hands over to engine/cli/main.ts or to `bun test`.
+ * installs what is missing in a fresh clone, and hands over to engine/cli/main.ts or to the tests.
  *
  *   node engine/cli/launcher.mjs <millrace arguments>
- *   node engine/cli/launcher.mjs --run-tests <arguments of bun test>
+ *   node engine/cli/launcher.mjs --run-tests <arguments of test/run.ts>
  *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/package/compile.ts>
  *   node engine/cli/launcher.mjs --run-conformance <arguments of test/external/conformance/run.ts>
  *   node engine/cli/launcher.mjs --run-lint <arguments of test/lint/run.ts>
@@ -47,8 +47,6 @@ const TURN_TOUCH_MS = 1000;
 const TURN_SILENT_MS_MAX = 10_000;
 /** How soon an orphan notices, and stops what it serves. */
 const ORPHAN_CHECK_MS = 250;
-/** For tests that name none. Only against hanging: Bun's own 5 s are too few for a slow disk. */
-const TEST_TIMEOUT_MS = 180_000;
 /** A shell counts a death by signal as 128 and its number. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGQUIT: 3, SIGTERM: 15 };
 
@@ -57,6 +55,7 @@ const DEVELOPMENT_PROGRAMS = {
   "--run-conformance": "test/external/conformance/run.ts",
   "--run-lint": "test/lint/run.ts",
   "--run-simulation": "test/simulation/run.ts",
+  "--run-tests": "test/run.ts",
 };
 
 /** One line that says what to do, and exit code 1. */
@@ -334,7 +333,6 @@ function say(text) {
 
 async function main() {
   const args = process.argv.slice(2);
-  const runsTests = args[0] === "--run-tests";
   const program = Object.hasOwn(DEVELOPMENT_PROGRAMS, args[0] ?? "") ? DEVELOPMENT_PROGRAMS[args[0]] : null;
   const nodeMajor = Number(process.versions.node.split(".")[0]);
   if (nodeMajor < NODE_MAJOR_MIN) {
@@ -343,15 +341,13 @@ async function main() {
   if (program !== null && !existsSync(join(ROOT, program))) {
     throw new LaunchError(`${program} is not in the package: run this in a clone of the repository`);
   }
-  await installMissing(runsTests || program !== null);
+  await installMissing(program !== null);
   const bun = findBun();
   if (bun === null) {
     const place = `${process.platform}-${process.arch}`;
     throw new LaunchError(`no Bun ${BUN_VERSION} that runs on ${place}: run \`npm ci\` in ${ROOT}`);
   }
-  if (runsTests) {
-    handOver(bun, ["test", `--timeout=${TEST_TIMEOUT_MS}`, ...args.slice(1)], ROOT);
-  } else if (args[0] === "--run-compile") {
+  if (args[0] === "--run-compile") {
     handOver(bun, [join(ROOT, "engine/cli/package/compile.ts"), ...args.slice(1)], undefined);
   } else if (program !== null) {
     handOver(bun, [program, ...args.slice(1)], ROOT);

@@ -22,7 +22,8 @@ const COMMANDS: Commands = {
   cluster: async () => (await import("./admin/cluster.ts")).clusterCommand,
   features: async () => (await import("./admin/features.ts")).featuresCommand,
   quorum: async () => (await import("./admin/quorum.ts")).quorumCommand,
-  "broker-api-versions": async () => (await import("./admin/broker_api_versions.ts")).brokerApiVersionsCommand,
+  "broker-api-versions": async () =>
+    (await import("./admin/broker_api_versions.ts")).brokerApiVersionsCommand,
   dump: async () => (await import("./data/dump.ts")).dumpCommand,
   check: async () => (await import("./data/check.ts")).checkCommand,
   recover: async () => (await import("./data/recover.ts")).recoverCommand,

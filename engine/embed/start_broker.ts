@@ -1,9 +1,10 @@
-import { Broker } from "../server/kafka/broker.ts";
 import type { BrokerAddress } from "../server/kafka/broker.ts";
-import { SystemNet } from "../io/bun/net_system.ts";
 import { chosenListener, partAdvertised } from "../core/config/chosen_listener.ts";
 import { UsageError } from "../core/model/errors.ts";
-import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
+import { systemPlatform } from "../io/bun/system_platform.ts";
+import { SILENT_LOGGER } from "../io/logger.ts";
+import { startNode } from "../node/start_node.ts";
+import { DIRECTORY_OPTIONS, configOf, openStore } from "./machine.ts";
 import type { DirectoryOptions } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
 import type { OptionTable } from "./options.ts";
@@ -40,27 +41,22 @@ const DEFAULT_PORT = 9092;
  */
 export async function startBroker(options: StartBrokerOptions): Promise<EmbeddedBroker> {
   requireOptions(options, OPTIONS);
-  const machine = systemMachine(options.logger);
+  const platform = systemPlatform();
+  const logger = options.logger ?? SILENT_LOGGER;
   const config = configOf(options, listenerOf(options));
-  const store = await openStore(options, config, machine);
-  try {
-    const net = new SystemNet(store.disk.native);
-    const broker = Broker.start(store, { net, ...machine, listeners: config.listeners });
-    const { host, port } = broker.addresses[0]!;
-    let closing: Promise<void> | null = null;
-    const close = (): Promise<void> => (closing ??= broker.stop().then(() => store.close()));
-    return {
-      host,
-      port,
-      addresses: broker.addresses,
-      clusterId: store.clusterId,
-      close,
-      [Symbol.asyncDispose]: close,
-    };
-  } catch (error) {
-    await store.close();
-    throw error;
-  }
+  const { clock, codecs, random } = platform;
+  const node = await startNode(platform, {
+    config,
+    dirs: [options.dir],
+    logger,
+    listeners: config.listeners,
+    openStore: () => openStore(options, config, { clock, codecs, random, logger }),
+  });
+  const { addresses } = node.broker!;
+  const { host, port } = addresses[0]!;
+  let closing: Promise<void> | null = null;
+  const close = (): Promise<void> => (closing ??= node.stop().then(() => {}));
+  return { host, port, addresses, clusterId: node.clusterId, close, [Symbol.asyncDispose]: close };
 }
 
 /** `listeners` among the properties, unless host or port say otherwise. */

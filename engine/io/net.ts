@@ -1,5 +1,4 @@
 import type { DiskFile } from "./disk.ts";
-import type { TlsIdentity } from "./bun/tls_context.ts";
 
 /**
  * Net: what a broker serves its clients through: stream connections that others open.
@@ -36,7 +35,12 @@ export interface ListenOptions {
 }
 
 export interface TlsListening {
-  readonly identity: TlsIdentity;
+  readonly identity: {
+    /** Keys, certificates and rules, in the form that the runtime's sockets take. */
+    readonly context: object;
+    /** True: no certificate of a peer may be accepted. */
+    readonly trustsNobody: boolean;
+  };
   readonly clientAuth: "none" | "requested" | "required";
   /** Somebody could not be let in: his address, and why. */
   readonly onRefused?: (peer: string, reason: string) => void;

@@ -23,3 +23,9 @@ export interface TcpEvents {
   /** Once, however the connection ended; null after `close()`, `reset()` or the peer's FIN. */
   onEnd(error: Error | null): void;
 }
+
+/** Whoever connects to others: the system, or a host of a simulated network. */
+export interface Dialer {
+  /** Rejects with an error whose `code` says why: ECONNREFUSED, ETIMEDOUT ... */
+  connect(host: string, port: number, events: TcpEvents): Promise<TcpStream>;
+}

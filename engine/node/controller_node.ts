@@ -8,7 +8,6 @@ import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Net } from "../io/net.ts";
 import type { Random } from "../io/random.ts";
-import type { Dialer } from "../io/bun/tcp.ts";
 import type { LogEnvironment } from "../storage/segment/log_environment.ts";
 import { firstRecords } from "../cluster/metadata/format.ts";
 import { KNOWN_FEATURES } from "../cluster/metadata/known_features.ts";
@@ -31,6 +30,8 @@ import { quorumApis } from "../server/kafka/quorum_apis.ts";
 import { SameCluster } from "../cluster/member/same_cluster.ts";
 import { SelfRegistration } from "../cluster/member/self_registration.ts";
 import { VoteGiver } from "../cluster/member/vote_giver.ts";
+import type { DirectoryPlace } from "../cluster/store/several_directories.ts";
+import type { Dialer } from "../io/tcp_stream.ts";
 
 const IDLE_INTERVAL = "metadata.max.idle.interval.ms";
 
@@ -145,6 +146,15 @@ export class ControllerNode {
   /** Rejects when this node can be no controller of its cluster, or not any more. */
   get failed(): Promise<never> {
     return Promise.race([this.quorum.failed, this.#sameCluster.failed]);
+  }
+
+  get clusterId(): string {
+    return this.#options.clusterId;
+  }
+
+  /** The one with its metadata log. */
+  get directory(): DirectoryPlace {
+    return { dir: this.#options.dir, disk: this.#options.environment.disk };
   }
 
   /** Of its listeners that authenticate or encrypt. */

@@ -31,7 +31,7 @@ export function whyNoHistory(root: string, git: Git, base: string): string | nul
 
 /** The new lines of each file that differs from `base`, of files that git does not know yet, too. */
 export function newLines(root: string, git: Git, base: string): Map<string, NewLines> {
-  const diff = git("diff", "--unified=0", "--find-renames", "--no-color", "--no-ext-diff", "--no-prefix", base) ?? "";
+  const diff = git("diff", "--unified=0", "--find-renames", "-l0", "--no-color", "--no-ext-diff", "--no-prefix", base) ?? "";
   const found = parseDiff(diff);
   const untracked = git("ls-files", "--others", "--exclude-standard") ?? "";
   for (const path of untracked.split("\n").filter((line) => line !== "")) found.set(path, "all");

@@ -1,6 +1,6 @@
 /** Invariants of one machine, which hold whatever happens to the others. */
 import type { Call } from "../../engine/server/kafka/call.ts";
-import { Connection } from "../../engine/server/net/connection.ts";
+import { KafkaConnection } from "../../engine/server/kafka/kafka_connection.ts";
 import type { SocketHandler } from "../../engine/io/net.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";
 
@@ -23,18 +23,18 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
  *  EndsSurviveCleanStops    no log ends earlier after a clean restart than before it
  */
 export class NodeWatch {
-  readonly #connections = new Set<Connection>();
+  readonly #connections = new Set<KafkaConnection>();
   readonly #calls = new Set<Call>();
   #endsAtStop = new Map<string, number>();
   #wrong: string | null = null;
   #frozenUntilMs = 0;
 
   accepted(handler: SocketHandler | null): void {
-    if (handler instanceof Connection) this.#connections.add(handler);
+    if (handler instanceof KafkaConnection) this.#connections.add(handler);
   }
 
   closed(handler: SocketHandler): void {
-    if (!(handler instanceof Connection)) return;
+    if (!(handler instanceof KafkaConnection)) return;
     this.#note(handler);
     this.#connections.delete(handler);
   }
@@ -85,7 +85,7 @@ export class NodeWatch {
     return this.#wrong;
   }
 
-  #note({ calls }: Connection): void {
+  #note({ calls }: KafkaConnection): void {
     for (const call of calls) if (call.reply === null && call.api.name in RESPONSE_MS_MAX) this.#calls.add(call);
   }
 }

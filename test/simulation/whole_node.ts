@@ -1,16 +1,12 @@
-/** A node as `millrace serve` puts it together, under a supervisor that starts it again when it gives up. */
+/** The node that `millrace serve` runs, under a supervisor that starts it again when it gives up. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
-import { Broker } from "../../engine/server/kafka/broker.ts";
 import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
 import { formatDirectory } from "../../engine/cluster/metadata/format.ts";
 import type { ControlRecord } from "../../engine/cluster/metadata/raft_batch.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
-import { ControllerNode } from "../../engine/node/controller_node.ts";
-import { startController } from "../../engine/node/lone_controller.ts";
-import { OwnSource } from "../../engine/node/own_source.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
-import { joinCluster } from "../../engine/cluster/member/join_cluster.ts";
-import type { JoinOptions } from "../../engine/cluster/member/join_cluster.ts";
+import type { NodeRole } from "../../engine/io/platform.ts";
+import { startNode } from "../../engine/node/start_node.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { CLUSTER_ID } from "./cluster.ts";
 import { bootstrapWith } from "./feature_levels.ts";
@@ -36,7 +32,7 @@ export interface WholeNodeOptions extends MachineOptions {
 }
 
 const RESTART_MS = 1_000;
-const LEAVE_MS_MAX = 5_000;
+const HAND_OVER_MS_MAX = 5_000;
 
 export class WholeNode extends Machine {
   readonly seat: Seat;
@@ -78,7 +74,7 @@ export class WholeNode extends Machine {
       if (life.isAlive()) this.#signal = resolve;
       ready.resolve();
     });
-    const served = this.seat.brokerHost === null ? this.#control(life, untilSignal) : this.#serve(life, untilSignal);
+    const served = this.#serve(life, untilSignal);
     served.then(() => life.isAlive() && this.kill(), (error: Error) => life.isAlive() && this.#giveUp(error));
     return ready.promise;
   }
@@ -101,56 +97,37 @@ export class WholeNode extends Machine {
     this.world.time.after(RESTART_MS, () => void this.start());
   }
 
-  #partsOf({ at, parts }: Life, host: string) {
-    const net = at(host);
-    return { ...parts, net, dialer: net, config: this.#options.config, dir: DATA_DIR, disk: this.disk };
-  }
-
-  async #control(life: Life, untilSignal: () => Promise<void>): Promise<void> {
-    const controller = startController(this.#partsOf(life, this.name));
-    this.#opened(life, controller.node);
-    try {
-      await Promise.race([untilSignal(), controller.node.failed]);
-    } finally {
-      await controller.stop();
-    }
-  }
-
   async #serve(life: Life, untilSignal: () => Promise<void>): Promise<void> {
-    const parts = this.#partsOf(life, this.name);
-    const { controllerHost } = this.seat;
-    const { failed, member, store } = await joinCluster({
-      ...parts, hostName: this.name, cancelled: new Promise(() => {}),
-      ...(controllerHost !== null && { ownSource: this.#ownSource(life, controllerHost) }),
+    const { at, isAlive, parts } = life;
+    const { brokerHost, controllerHost } = this.seat;
+    const netOf = (role: NodeRole) => at((role === "broker" ? brokerHost : controllerHost)!);
+    const { disk } = this;
+    const node = await startNode({ ...parts, hostName: this.name, diskOf: () => disk, netOf, dialerOf: netOf }, {
+      config: this.#options.config,
+      dirs: [DATA_DIR],
+      logger: parts.logger,
+      events: {
+        controllerOpened: ({ quorum }) => {
+          if (!isAlive()) return;
+          this.quorum = quorum;
+          this.#options.opened(this, quorum);
+        },
+        storeOpened: (store) => {
+          if (!isAlive()) throw new Error("this process is dead");
+          this.store = store;
+          this.watch.opened(store);
+        },
+        storeClosing: (store) => isAlive() && this.watch.closing(store),
+      },
     });
-    if (!life.isAlive()) return;
-    this.store = store;
-    this.watch.opened(store);
-    this.member = member;
-    const broker = Broker.start(store, parts);
-    if (life.isAlive()) this.broker = broker;
+    if (!isAlive()) return node.member?.stop();
+    this.member = node.member;
+    this.broker = node.broker;
     try {
-      await Promise.race([member.ready().then(untilSignal), failed]);
-      await Promise.race([member.leave(), new Promise<void>((resolve) => parts.clock.after(LEAVE_MS_MAX, resolve))]);
+      const end = await Promise.race([node.ready.then(untilSignal), node.ended]);
+      if (end !== undefined) throw end.kind === "excluded" ? end.error : new Error("removed from the cluster");
     } finally {
-      member.stop();
-      await broker.stop();
-      if (life.isAlive()) this.watch.closing(store);
-      await store.close();
+      await node.stop(HAND_OVER_MS_MAX);
     }
-  }
-
-  #ownSource(life: Life, host: string): NonNullable<JoinOptions["ownSource"]> {
-    return ({ directory: { wasCleanlyClosed }, directoryId, environment }, clusterId, leader) => {
-      const node = new ControllerNode({ ...this.#partsOf(life, host), environment, directoryId, wasCleanlyClosed, clusterId });
-      this.#opened(life, node);
-      return new OwnSource(node, leader);
-    };
-  }
-
-  #opened({ isAlive }: Life, { quorum }: ControllerNode): void {
-    if (!isAlive()) return;
-    this.quorum = quorum;
-    this.#options.opened(this, quorum);
   }
 }

@@ -3,7 +3,7 @@
  * same do the same, byte for byte.
  */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
-import { Broker } from "../../engine/server/kafka/broker.ts";
+import type { Broker } from "../../engine/server/kafka/broker.ts";
 import { Client } from "../../engine/cluster/client/client.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
@@ -14,7 +14,9 @@ import type { Random } from "../../engine/io/random.ts";
 import { SimulatedClock, SimulatedTime } from "../../engine/io/simulated/time_simulated.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { Codec } from "../../engine/core/model/compression.ts";
-import { Store } from "../../engine/cluster/store/store.ts";
+import type { Store } from "../../engine/cluster/store/store.ts";
+import type { Node } from "../../engine/node/node.ts";
+import { startNode } from "../../engine/node/start_node.ts";
 import { Chance } from "../support/chance.ts";
 import { NOW, native } from "../support/log_harness.ts";
 
@@ -92,6 +94,7 @@ export class SimulatedNode {
   readonly #properties: Readonly<Record<string, string>>;
   readonly #logger: Logger;
   #clock: SimulatedClock | null = null;
+  #node: Node | null = null;
   #starts = 0;
 
   constructor(world: World, name: string, properties: Readonly<Record<string, string>>, logger: Logger) {
@@ -109,14 +112,16 @@ export class SimulatedNode {
     const random = this.#world.random(`${this.name} ${this.#starts++}`);
     const parts = { clock, random, codecs: new SimulatedCodecs(), logger: this.#logger };
     this.#clock = clock;
-    this.store = this.#world.wait(Store.open({ ...parts, dir: DATA_DIR, config, disk: this.disk }));
-    this.broker = Broker.start(this.store, { ...parts, net: this.#world.network.host(this.name) });
+    const [{ disk }, net] = [this, this.#world.network.host(this.name)];
+    const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net };
+    this.#node = this.#world.wait(startNode(platform, { config, dirs: [DATA_DIR], logger: this.#logger }));
+    this.broker = this.#node.broker;
+    this.store = this.broker!.store;
   }
 
   /** A clean stop. */
   stop(): void {
-    this.#world.wait(this.broker!.stop());
-    this.#world.wait(this.store!.close());
+    this.#world.wait(this.#node!.stop());
     this.#gone();
   }
 

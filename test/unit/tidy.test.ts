@@ -1,73 +1,57 @@
 /**
- * The rules of the house, as a test: floors, cycles, dead files, words with a better replacement.
- * Prints the longest files and fails none for its length.
+ * The rules of the house, as a test: layers, cycles, dead files, words with a better replacement.
  */
 import { describe, expect, test } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
 
 const ROOT = join(import.meta.dir, "../..");
 
-/** Each floor may import the floors named: its own is always allowed. */
-const FLOORS: Record<string, readonly string[]> = {
-  base: [],
-  model: ["base"],
-  wire: ["base", "model"],
-  io: ["base", "model", "native"],
-  native: ["base", "model"],
-  log: ["base", "model", "wire", "io", "native"],
-  partition: ["base", "model", "wire", "io", "log"],
-  metadata: ["base", "model", "wire", "io", "log", "partition"],
-  quorum: ["base", "model", "wire", "io", "log", "client", "metadata"],
-  controller: ["base", "model", "wire", "io", "log", "partition", "metadata"],
-  replication: ["base", "model", "wire", "io", "log", "partition", "client", "metadata", "controller"],
-  store: [
-    "base", "model", "wire", "io", "log", "partition", "client", "metadata", "quorum", "controller", "replication",
-  ],
-  coordinator: ["base", "model", "wire", "io", "log", "partition", "metadata", "store"],
-  group: ["base", "model", "wire", "io", "log", "partition", "metadata", "store", "coordinator"],
-  transaction: ["base", "model", "wire", "io", "log", "partition", "metadata", "store", "coordinator"],
-  share: ["base", "model", "wire", "io", "log", "partition", "metadata", "store", "coordinator"],
-  broker: [
-    "base", "model", "wire", "io", "log", "partition", "metadata", "store", "coordinator", "group", "transaction",
-    "share",
-  ],
-  client: ["base", "model", "wire", "io"],
-  bench: ["base", "model", "wire", "io", "client"],
-  node: [
-    "base", "model", "wire", "io", "log", "metadata", "client", "quorum", "controller", "store", "broker",
-  ],
-  embed: ["base", "model", "wire", "io", "log", "partition", "metadata", "store", "broker"],
-  backup: [
-    "base", "model", "io", "native", "log", "metadata", "store", "coordinator", "group", "transaction", "share",
-  ],
-  testing: ["model", "wire", "io", "log", "partition", "metadata", "store", "broker", "node", "client", "embed"],
-  page: ["base", "model", "wire", "io", "metadata", "store", "broker", "client"],
-  cli: [
-    "backup", "testing",
-    "base", "model", "wire", "io", "log", "metadata", "store", "broker", "node", "client", "bench", "embed",
-    "native", "page",
-  ],
-};
+/** The layers, lowest first. A file imports only from its own layer and those before it, types included. */
+const LAYERS = [
+  "core/base", "core/model", "core/config", "core/wire",
+  "native",
+  "io", "io/crypto", "io/codecs", "io/system", "io/bun", "io/simulated",
+  "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
+  "storage/directory", "storage/inspect", "storage/partition",
+  "cluster/client", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
+  "cluster/store", "cluster/member",
+  "server/net", "server/security", "server/coordinators/runtime", "server/coordinators/group",
+  "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics", "server/page",
+  "node",
+  "embed", "embed/testing",
+  "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli", "cli/package",
+];
+
+/** What a layer must not know although it lies below. */
+const KEPT_APART: readonly (readonly [layer: RegExp, from: RegExp])[] = [
+  [/^(?!native|io|storage|cli)/, /^native/],
+  [/^(?!io\/simulated)/, /^io\/simulated/],
+  [/^cluster\/client/, /^storage/],
+  [/^cluster\/controller/, /^cluster\/(client|quorum)/],
+  [/^server\/net/, /^(cluster|core\/wire\/api\/)/],
+  [/^server\/coordinators/, /^server\/(net|security)/],
+  [/^server\/coordinators\/(transaction|share)/, /^server\/coordinators\/group/],
+];
 
 /** Files that something other than an import starts. */
 const ENTRIES = [
   "engine/cli/main.ts",
   "engine/cli/serve_main.ts",
   "engine/cli/launcher.mjs",
-  "engine/cli/bundle.ts",
-  "engine/cli/compile.ts",
+  "engine/cli/package/bundle.ts",
+  "engine/cli/package/compile.ts",
   "native/prebuild.mjs",
   "engine/embed/entry.ts",
-  "engine/testing/index.ts",
+  "engine/embed/testing/index.ts",
 ];
 
 /** Token, where it may stand, and what to write instead. */
 const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
-  { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
+  { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|server\/page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
   { token: /\bperformance\.now\(/, allowed: /^engine\/(io|cli)\//, instead: "Clock.monotonicMs()" },
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
-  { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
+  { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|server\/page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
   { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },
   { token: /\bexport default\b/, allowed: /^$/, instead: "a named export" },
@@ -81,7 +65,7 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
 const PAGE_COLUMNS_MAX = 110;
 /** Tables of data keep one row a line. */
 const WIDE_LINES_ALLOWED =
-  /^(engine\/wire\/(apis\.ts$|(api|records)\/)|engine\/model\/(topic|broker|group)_config|native\/.*\.[ch]$)/;
+  /^(engine\/core\/wire\/(apis\.ts$|(api|records)\/)|engine\/core\/config\/(topic|broker|group)_config|native\/.*\.[ch]$)/;
 
 interface Source {
   readonly path: string;
@@ -91,7 +75,7 @@ interface Source {
 
 function filesUnder(folder: string): string[] {
   return readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && /(?<!\.d)\.(ts|mjs)$/.test(entry.name))
+    .filter((entry) => entry.isFile() && !entry.parentPath.includes("node_modules") && /(?<!\.d)\.(ts|mjs)$/.test(entry.name))
     .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)));
 }
 
@@ -115,9 +99,11 @@ const sources: Source[] = [...filesUnder("engine"), ...filesUnder("native")].map
 });
 const byPath = new Map(sources.map((source) => [source.path, source]));
 
-function floorOf(path: string): string {
-  const parts = path.split("/");
-  return parts[0] === "native" ? "native" : parts[1]!;
+/** Its place in LAYERS: that of the innermost folder that is one. */
+function layerOf(path: string): number {
+  let folder = dirname(path.replace(/^engine\//, ""));
+  while (folder !== "." && !LAYERS.includes(folder)) folder = dirname(folder);
+  return LAYERS.indexOf(folder);
 }
 
 describe("the house", () => {
@@ -125,20 +111,34 @@ describe("the house", () => {
     expect(sources.length).toBeGreaterThan(10);
   });
 
-  test("arrows point down", () => {
+  test("imports point down", () => {
     const wrong: string[] = [];
-    for (const source of sources) {
-      const floor = floorOf(source.path);
-      expect(FLOORS[floor], `${source.path} stands on no known floor`).toBeDefined();
-      for (const target of source.imports) {
-        if (!/^(engine|native)\//.test(target)) continue;
-        const below = floorOf(target);
-        if (below !== floor && !FLOORS[floor]!.includes(below)) {
-          wrong.push(`${source.path} -> ${target}: ${floor} may not import ${below}`);
-        }
+    for (const { imports, path } of sources) {
+      const layer = layerOf(path);
+      if (layer < 0) wrong.push(`${path} is in no layer`);
+      for (const target of imports.filter((each) => /^(engine|native)\//.test(each))) {
+        const isApart = KEPT_APART.some(([own, other]) => own.test(LAYERS[layer]!) && other.test(target.replace(/^engine\//, "")));
+        if (isApart || layerOf(target) > layer) wrong.push(`${path} -> ${target}`);
       }
     }
     expect(wrong).toEqual([]);
+  });
+
+  test("tests and benchmarks share code through test/support alone", () => {
+    const tierOf = (path: string) => path.split("/").slice(0, 2).join("/");
+    const wrong = [...filesUnder("bench"), ...filesUnder("test")].flatMap((path) =>
+      importsOf(path, readFileSync(join(ROOT, path), "utf8"))
+        .filter((target) => target.startsWith("test/") && existsSync(join(ROOT, target)))
+        .filter((target) => !["test/support", tierOf(path)].includes(tierOf(target)))
+        // The simulation's clients also work on real nodes, and a linter test is about the linter.
+        .filter((target) => !/^test\/external\/foreign\/namespaces\/.* test\/simulation|test\/lint\//.test(`${path} ${target}`))
+        .map((target) => `${path} -> ${target}`));
+    expect(wrong).toEqual([]);
+  });
+
+  test("a broker is started in one place", () => {
+    const callers = sources.filter(({ text }) => withoutComments(text).includes("Broker.start("));
+    expect(callers.map(({ path }) => path)).toEqual(["engine/node/start_node.ts"]);
   });
 
   test("imports name files that exist", () => {
@@ -184,7 +184,7 @@ describe("the house", () => {
       }
     }
     const dead = sources.map((source) => source.path)
-      .filter((path) => !reached.has(path) && !path.startsWith("engine/wire/"));
+      .filter((path) => !reached.has(path) && !path.startsWith("engine/core/wire/"));
     expect(dead).toEqual([]);
   });
 
@@ -215,11 +215,5 @@ describe("the house", () => {
       });
     }
     expect(wrong).toEqual([]);
-  });
-
-  test("tells which files are longest", () => {
-    const longest = sources.map((source) => ({ path: source.path, lines: source.text.split("\n").length }))
-      .sort((one, other) => other.lines - one.lines).slice(0, 8);
-    console.log(longest.map(({ path, lines }) => `${String(lines).padStart(5)} ${path}`).join("\n"));
   });
 });

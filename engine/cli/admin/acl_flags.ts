@@ -1,4 +1,6 @@
-import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../core/model/acl.ts";
+import {
+  CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
+} from "../../core/model/acl.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Flag, Flags } from "../shell/command.ts";
 

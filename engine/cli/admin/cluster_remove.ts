@@ -6,7 +6,9 @@ import { SystemClock, pause } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { electLeadersRequest, electLeadersResponse } from "../../core/wire/api/43_elect_leaders.ts";
-import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../core/wire/api/64_unregister_broker.ts";
+import {
+  unregisterBrokerRequest, unregisterBrokerResponse,
+} from "../../core/wire/api/64_unregister_broker.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "../shell/command.ts";

@@ -1,4 +1,6 @@
-import { GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing } from "../../cluster/client/coordinators.ts";
+import {
+  GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing,
+} from "../../cluster/client/coordinators.ts";
 import { byTopicPartition } from "../../cluster/client/groups.ts";
 import type { TopicPartition } from "../../cluster/client/groups.ts";
 import { findErrorMessage } from "../../cluster/client/error_message.ts";

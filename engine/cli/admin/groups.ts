@@ -1,5 +1,7 @@
 import { printable } from "../../core/base/printable.ts";
-import { GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing } from "../../cluster/client/coordinators.ts";
+import {
+  GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing,
+} from "../../cluster/client/coordinators.ts";
 import { listGroups } from "../../cluster/client/groups.ts";
 import type { ListedGroup } from "../../cluster/client/groups.ts";
 import { SystemClock } from "../../io/clock.ts";

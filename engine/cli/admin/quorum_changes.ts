@@ -8,7 +8,7 @@ import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire
 import type { Flags, Terminal } from "../shell/command.ts";
 import { describeQuorum } from "../../cluster/client/described_quorum.ts";
 import { updateFeatures } from "./features.ts";
-import { directoriesOf, metaOf } from "../../node/node_directory.ts";
+import { directoriesOf, metaOf } from "../data/node_directory.ts";
 import { readServerConfig } from "../shell/server_properties.ts";
 
 const WAIT_MS = 30_000;

@@ -6,7 +6,9 @@ import { UsageError } from "../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../core/wire/api/20_delete_topics.ts";
-import { createPartitionsRequest, createPartitionsResponse } from "../../core/wire/api/37_create_partitions.ts";
+import {
+  createPartitionsRequest, createPartitionsResponse,
+} from "../../core/wire/api/37_create_partitions.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
 import { parseReplicaAssignment } from "./replica_assignment.ts";

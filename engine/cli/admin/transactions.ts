@@ -21,7 +21,9 @@ import {
   describeTransactionsRequest,
   describeTransactionsResponse,
 } from "../../core/wire/api/65_describe_transactions.ts";
-import { listTransactionsRequest, listTransactionsResponse } from "../../core/wire/api/66_list_transactions.ts";
+import {
+  listTransactionsRequest, listTransactionsResponse,
+} from "../../core/wire/api/66_list_transactions.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";

@@ -2,7 +2,9 @@ import { RunScan, SCAN_FULL, SCAN_PARTIAL } from "../../../native/scan.ts";
 import type { Disk } from "../../io/disk.ts";
 import { PinnedFile, factsOf } from "../../io/pinned_file.ts";
 import { scanStored } from "../../storage/log/run_scan.ts";
-import { CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName } from "../../storage/segment/segment_names.ts";
+import {
+  CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName,
+} from "../../storage/segment/segment_names.ts";
 import { BATCH_HEADER_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
 import { bytesOf, endOfLog } from "./manifest.ts";
 import type { SavedSegment } from "./manifest.ts";

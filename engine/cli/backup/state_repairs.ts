@@ -1,5 +1,7 @@
 /** Records for internal topics that make what coordinators have stored fit the restored logs. */
-import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
+import {
+  OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+} from "../../server/coordinators/runtime/internal_topic.ts";
 import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { offsetOfRecord, offsetRecord } from "../../server/coordinators/group/committed_offset.ts";
 import { parseGroupRecord } from "../../server/coordinators/group/group_records.ts";

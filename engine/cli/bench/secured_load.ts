@@ -3,7 +3,7 @@ import type { ClientSecurity } from "../../cluster/client/client_security.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ConnectLoad, LoadSocket, LoadSocketEvents } from "./load_socket.ts";
 import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
-import type { Dialer, TcpEvents, TcpStream } from "../../io/bun/tcp.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../../io/tcp_stream.ts";
 
 /**
  * Connections of a load to a listener that is not PLAINTEXT: an ordinary client opens each and logs in, and

@@ -10,7 +10,9 @@ import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { loadMetadata } from "../../cluster/metadata/metadata_reader.ts";
 import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
-import { LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata } from "../../cluster/store/lost_metadata.ts";
+import {
+  LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata,
+} from "../../cluster/store/lost_metadata.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
 import { Progress } from "../shell/progress.ts";

@@ -8,8 +8,8 @@ import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directo
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { becomeSoleVoter } from "../../cluster/member/sole_voter.ts";
+import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type { Flags, Terminal } from "../shell/command.ts";
-import { DEFAULT_DIRECTORY } from "../shell/listener_flags.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
 import { parseServerProperties } from "../shell/server_properties.ts";
 

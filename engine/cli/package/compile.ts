@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import { prebuiltPath } from "../../../native/shim_build.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
-const ENTRY = join(import.meta.dir, "../millrace.ts");
+const ENTRY = join(import.meta.dir, "millrace.ts");
 
 const outfile = resolve(process.argv[2] ?? join(ROOT, "build/millrace"));
 const prebuild = [process.execPath, join(ROOT, "native/prebuild.mjs"), "--own"];
@@ -20,7 +20,7 @@ const embedding = `import path from ${JSON.stringify(library)} with { type: "fil
 
 await Bun.build({
   entrypoints: [ENTRY],
-  files: { [ENTRY]: `${existsSync(library) ? embedding : ""} import "./main.ts";` },
+  files: { [ENTRY]: `${existsSync(library) ? embedding : ""} import "../main.ts";` },
   naming: { asset: "[name].[ext]" },
   // The settings and .env files of whatever folder it is started in are not ours.
   compile: { outfile, autoloadBunfig: false, autoloadDotenv: false },

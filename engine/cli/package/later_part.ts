@@ -15,7 +15,7 @@ export interface PartRules {
  *   serve.js   modules = { "engine/storage/log/log.ts": () => ({ Log }), ... }      lent
  *      |       require("./handlers/join_group.ts")   ->   require("./later.js")["..."]()
  *      v
- *   later.js   import { Log } from "../../storage/log/log.ts"   ->   const { Log } = modules["engine/storage/log/log.ts"]()
+ *   later.js   import { Log } from ".../log.ts"   ->   const { Log } = modules["engine/storage/log/log.ts"]()
  *
  * So each module is there once, wherever it is used. What a module exports is read when later.js is loaded,
  * after all of serve.js has run: no source exports a variable that changes.

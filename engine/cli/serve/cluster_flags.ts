@@ -6,7 +6,9 @@ import { isLoopback } from "../../core/config/listener.ts";
 import { isMember, parseAddress, quorumPlace } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
-import { directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat } from "../../node/node_directory.ts";
+import {
+  directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat,
+} from "../data/node_directory.ts";
 import {
   checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
 } from "./node_start.ts";

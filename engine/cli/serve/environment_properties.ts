@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { directoriesOf, takePlace } from "../../node/node_directory.ts";
+import { directoriesOf, takePlace } from "../data/node_directory.ts";
 import { systemReason } from "../shell/system_reason.ts";
 
 /** Variables of Apache Kafka's image that are for Java, its log or its scripts. */

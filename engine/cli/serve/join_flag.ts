@@ -15,18 +15,24 @@ import { memberNumber } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
 import { registeredEndpoints } from "../../cluster/store/store_settings.ts";
-import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
+import {
+  brokerRegistrationRequest, brokerRegistrationResponse,
+} from "../../core/wire/api/62_broker_registration.ts";
 import { hasFixedVoters } from "../../cluster/client/described_quorum.ts";
 import { JoinTarget } from "./join_target.ts";
 import type { FoundCluster } from "./join_target.ts";
-import { directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat } from "../../node/node_directory.ts";
+import {
+  directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat,
+} from "../data/node_directory.ts";
 import {
   checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
 } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, inheritVote } from "./replace_node.ts";
-import { OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties } from "../../node/seat.ts";
+import {
+  OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties,
+} from "../../node/seat.ts";
 import type { Properties, Seat } from "../../node/seat.ts";
 
 /** A node that was in the cluster before can go on without an answer. */

@@ -8,6 +8,7 @@ import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { tellChanges } from "../../cluster/metadata/change_lines.ts";
 import type { ControllerNode } from "../../node/controller_node.ts";
 import type { Store } from "../../cluster/store/store.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
 /** More than of what clients cause: a script that makes twenty topics is no flood. */
@@ -65,4 +66,22 @@ export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnu
   const reason = nativeFailures().join("; ");
   if (native.build === "off" && reason !== "") logger.warn("no native library: it runs slower", { reason });
   store.onImage((next, delta) => tellChanges(logger, next, delta));
+}
+
+/** For a node that is only a controller, and so has no store that would log its start and the changes. */
+export function tellOfController(
+  { clusterId, quorum }: ControllerNode,
+  config: BrokerConfig,
+  dir: string,
+  logger: Logger,
+  clock: Clock,
+): void {
+  const { nodeId } = config;
+  logger.info("a controller of millrace starts", { version: releaseVersion(), clusterId, nodeId, dir });
+  for (const reason of config.ineffective) logger.warn("a setting is not in force as it stands", { reason });
+  const startedMs = clock.wallMs();
+  quorum.onImage((image, delta) => {
+    // A start replays old changes first. They end with this controller's own registration.
+    if (delta.base.position.timestamp >= startedMs) tellChanges(logger, image, delta);
+  });
 }

@@ -2,7 +2,6 @@ import { Broker } from "../../server/kafka/broker.ts";
 import { securityTowardsControllers } from "../../cluster/client/peer_security.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Net } from "../../io/net.ts";
-import type { SystemNet } from "../../io/bun/net_system.ts";
 import { authorizerSettings } from "../../core/config/authorizer_settings.ts";
 import { parseBrokerConfig } from "../../core/config/broker_config.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -18,7 +17,7 @@ export interface NodeStart {
   readonly flags: Flags;
   readonly config: BrokerConfig;
   readonly logger: Logger;
-  readonly net: SystemNet;
+  readonly net: Net;
 }
 
 /** With more properties, which win. The file is not read again: it may have changed. Throws UsageError. */

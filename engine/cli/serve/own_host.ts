@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { UsageError } from "../../core/model/errors.ts";
 import { isLoopback } from "../../core/config/listener.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
-import { networkAddresses } from "../../node/network_addresses.ts";
+import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { isFree, nodeListener } from "../../node/seat.ts";

@@ -10,7 +10,7 @@ import { formatHostAndPort } from "../../core/config/listener.ts";
 import { formatProperties } from "../../core/config/properties.ts";
 import { endOf, hostsOf, makeIdentity } from "./certificates.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { networkAddresses } from "../../node/network_addresses.ts";
+import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { SECURE_FOLDER } from "../shell/secure_folder.ts";
 import { systemReason } from "../shell/system_reason.ts";
 

@@ -3,48 +3,45 @@ import { join, resolve } from "node:path";
 import type * as AdoptedTopics from "../../server/kafka/adopted_topics.ts";
 import { Broker } from "../../server/kafka/broker.ts";
 import type { Health } from "../../server/net/health.ts";
-import { SystemClock } from "../../io/clock.ts";
-import { NativeCodecs } from "../../io/codecs/compression.ts";
 import { LineLogger, parseLogLevel } from "../../io/logger.ts";
 import type { Logger } from "../../io/logger.ts";
-import { isAnyHost } from "../../io/net.ts";
 import type { Listener } from "../../io/net.ts";
-import { systemDisk } from "../../io/system/disk_system.ts";
-import { SystemNet } from "../../io/bun/net_system.ts";
-import { SystemRandom } from "../../io/random.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
-import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { formatHostAndPort } from "../../core/config/listener.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
-import { Store } from "../../cluster/store/store.ts";
+import { systemPlatform } from "../../io/bun/system_platform.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { Platform } from "../../io/platform.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
-import { isUnused, tellOfStore, withoutFloods } from "./node_log.ts";
+import { isUnused, tellOfController, tellOfQuorum, tellOfStore, withoutFloods } from "./node_log.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
-import {
-  DEFAULT_DIRECTORY, DEFAULT_HOST, DEFAULT_PORT, SEAT_FILE, applyListenerFlags,
-} from "../shell/listener_flags.ts";
+import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
 import type * as Openings from "./opening.ts";
-import type * as LoneController from "./serve_controller.ts";
-import type * as Membership from "./serve_member.ts";
 import { securedSettings } from "../shell/secure_folder.ts";
-import { httpPlacesOf, metricsPages, startHttp } from "./serve_health.ts";
+import { NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
 import { checkDirectoryNames, parseServerProperties, unknownProperty } from "../shell/server_properties.ts";
 import { Signals } from "../shell/signals.ts";
 import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
 import type * as EnvironmentProperties from "./environment_properties.ts";
-import type * as Metrics from "../../server/metrics/node_metrics.ts";
-import { isOneFile, releaseVersion } from "../../io/system/version.ts";
+import type { NodeEvents, NodeOptions } from "../../node/node.ts";
+import { startNode } from "../../node/start_node.ts";
+import { DEFAULT_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
+import { controllerLine, readyLines } from "./ready_lines.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
 const LONG_STOP_MS = 5_000;
+
+/** Others take over what a broker leads within a second or two, if there is any other. */
+const HAND_OVER_MS_MAX = 30_000;
+const REMOVED = "removed from the cluster";
 
 /** Who asks before the broker is there. */
 const NOT_YET: Health = { ok: false, details: {} };
@@ -124,7 +121,8 @@ function withConfigFile(flags: Flags, positionals: readonly string[]): Flags {
 
 async function serve(typed: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   const flags = withConfigFile(typed, positionals);
-  const clock = new SystemClock();
+  const platform = systemPlatform();
+  const { clock } = platform;
   const lines = new LineLogger({
     clock,
     level: logLevel(flags),
@@ -136,12 +134,13 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   const secured = settingsOfSecure(flags);
   if (secured !== undefined) logger.info("using the settings of `millrace secure`", { config: secured });
   const given = readConfig(flags, settings);
-  const start = { flags, config: given, logger, net: new SystemNet(systemDisk({ readOnly: true }).native) };
+  const start = { flags, config: given, logger, net: platform.netOf("broker") };
   if (flags.switch("from-environment") && !flags.has("join")) {
     loadEnvironment().formatFirst(given, process.env["CLUSTER_ID"]);
   }
   const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
-  const run = { start, terminal, clock, logger, settings, signals: new Signals(clock) };
+  const signals = new Signals(clock);
+  const run = { start, terminal, platform, logger, settings, signals, cancelSlowStop() {} };
   return serveAs(place === null ? given : readConfig(flags, settings, place), run);
 }
 
@@ -155,88 +154,90 @@ function mayHavePlace({ config, flags }: NodeStart): boolean {
 interface Run {
   readonly start: NodeStart;
   readonly terminal: Terminal;
-  readonly clock: SystemClock;
+  readonly platform: Platform;
   readonly logger: Logger;
   readonly settings: KeptWarnings;
   readonly signals: Signals;
+  /** Of the warning about a slow stop. */
+  cancelSlowStop: Cancel;
 }
 
 /** Resolves to the exit code. */
 async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
-  const { clock, logger, settings, signals, start: { flags, net: probe }, terminal } = run;
+  const { logger, platform, signals, start: { flags, net: probe }, terminal } = run;
   const httpPlaces = httpPlacesOf(flags, config.listeners);
-  const dir = resolve(config.dataDirectory ?? DEFAULT_DIRECTORY);
-  const others = config.dataDirectories.slice(1).map((other) =>
-    ({ dir: resolve(other), disk: systemDisk({ readOnly: false }) }));
-  const random = new SystemRandom();
-  const codecs = new NativeCodecs();
+  const [first = DEFAULT_DIRECTORY, ...others] = config.dataDirectories;
+  const dirs = [resolve(first), ...others.map((other) => resolve(other))] as const;
   // Before anything is made: a port in use should not leave a new directory behind.
-  Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dir));
+  Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dirs[0]));
   startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const pagePlan = planPage(flags, probe);
-  const version = releaseVersion();
-  const wasUnused = isUnused(dir) && !flags.switch("adopt");
-  const openedMs = clock.monotonicMs();
-  const adopt = flags.switch("adopt") ? { adopt: loadAdopted().adoptFolders } : {};
-  const role = clusterRole(config);
-  if (role !== "alone" && flags.switch("adopt")) {
-    throw new UsageError("--adopt: topics of a cluster are its controllers' to make; leave it out");
-  }
-  const parts = { dir, others, config, clock, random, codecs, logger };
-  if (role === "controller") {
-    const health = (net: SystemNet, check: () => Health, metrics: () => Metrics.NodeMetrics) =>
-      startHttp(httpPlaces, net, check, metricsPages(metrics));
-    return loadLoneController().serveController(parts, signals.first, terminal, health);
-  }
-  const membership = role === "alone" ? null : await loadMembership().join(parts, signals.first, role);
-  const store = membership?.store ?? await Store.open({ ...parts, ...adopt });
-  tellOfStore(store, logger, Math.round(clock.monotonicMs() - openedMs), wasUnused);
-  store.problems.add(() => settings.problems);
-  let broker: Broker | null = null;
+  const status = new NodeStatus(platform.clock, config);
+  const node = await startNode(platform, { ...nodeOptions(config, dirs, run), ...status.nodeOptions });
+  const { broker } = node;
   let health: Pick<Listener, "stop"> | null = null;
   try {
-    const net = new SystemNet(store.disk.native);
-    broker = Broker.start(store, { net, clock, random, codecs, logger });
-    const check = (): Health => {
-      const { details, ok } = broker!.health();
-      return { ok, details: { version, ...details } };
-    };
-    if (httpPlaces.length > 0) broker.measureRequests();
-    const metrics = () =>
-      loadMetrics().NodeMetrics.ofBroker(broker!, membership?.quorum ?? null, membership?.gates);
-    health = startHttp(httpPlaces, net, check, metricsPages(metrics));
-    await membership?.ready();
+    health = status.serve(node, httpPlaces, probe);
+    await Promise.race([node.ready, signals.first]);
   } catch (error) {
     health?.stop();
-    await broker?.stop();
-    await store.close();
+    await node.stop();
     throw error;
   }
-  const growth = membership === null ? expectOthers(run.start, broker) : null;
-  const page = pagePlan === null ? null : servePage(pagePlan, broker, probe);
+  const growth = isMember(config) ? null : expectOthers(run.start, broker!);
+  const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);
   const stopTelling = tellUnheard(logger);
-  tellSystemd(`broker ${store.nodeId}`, logger);
-  const dirs = [dir, ...others.map((other) => other.dir)].join(", ");
-  terminal.out(readyLines(broker, config, dirs) + (page?.line ?? ""));
-  const end = await (membership?.ended ?? Promise.race([signals.first, growth!.config]));
-  if (typeof end === "string") logger.info("stopping", { signal: end });
-  else logger.info("another node comes: this one opens its data anew, as one of a cluster");
+  tellSystemd(`${broker === null ? "controller" : "broker"} ${node.nodeId}`, logger);
+  if (broker === null) terminal.out(controllerLine(config, dirs[0]));
+  else terminal.out(readyLines(broker, config, dirs.join(", ")) + (page?.line ?? ""));
+  const end = await Promise.race([signals.first, node.ended, ...growth === null ? [] : [growth.config]]);
+  const excluded = typeof end !== "string" && "error" in end ? end.error : null;
+  const isGrowing = end instanceof BrokerConfig;
+  if (isGrowing) logger.info("another node comes: this one opens its data anew, as one of a cluster");
+  else logger.info("stopping", { signal: typeof end === "string" ? end : excluded?.message ?? REMOVED });
   growth?.stop();
   page?.stop();
-  await membership?.leave();
-  await broker.stop();
-  // It ends when the disk has taken everything: leaving sooner would only cost the next start a recovery.
-  const cancel = clock.after(LONG_STOP_MS, () => {
-    const choice = "another signal leaves without them, and the next start recovers";
-    logger.warn(`the disk takes its time with the last writes: ${choice}`);
-  });
-  await store.close();
-  cancel();
-  health?.stop(); // asked to the last, and then it must not keep the process
+  const isWhole = await node.stop(HAND_OVER_MS_MAX);
+  run.cancelSlowStop();
+  health.stop(); // asked to the last, and then it must not keep the process
   stopTelling();
-  if (typeof end !== "string" && !store.hasCloseFailed) return serveAs(end, run);
+  if (isGrowing && isWhole) return serveAs(end, run);
   logger.info("stopped");
-  return store.hasCloseFailed || membership?.isExcluded === true ? 1 : 0;
+  if (excluded !== null && broker === null) throw excluded; // the last line says why
+  return isWhole && excluded === null ? 0 : 1;
+}
+
+/** What the command line adds to a node: its log lines, and a start that a signal ends. */
+function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run): NodeOptions {
+  const { logger, platform: { clock }, settings, signals, start: { flags } } = run;
+  const isAdopting = flags.switch("adopt");
+  if (isAdopting && isMember(config)) {
+    throw new UsageError("--adopt: topics of a cluster are its controllers' to make; leave it out");
+  }
+  const [wasUnused, beganMs] = [isUnused(dirs[0]) && !isAdopting, clock.monotonicMs()];
+  const cancelled = signals.first.then((name): never => {
+    throw new UsageError(`ended by ${name} before the cluster took this broker in`);
+  });
+  cancelled.catch(() => {}); // also when it comes later
+  const events: NodeEvents = {
+    controllerOpened(controller) {
+      tellOfQuorum(controller.quorum, logger, clock);
+      if (clusterRole(config) === "controller") tellOfController(controller, config, dirs[0], logger, clock);
+    },
+    storeOpened(store) {
+      tellOfStore(store, logger, Math.round(clock.monotonicMs() - beganMs), wasUnused);
+      store.problems.add(() => settings.problems);
+    },
+    storeClosing() {
+      // It ends when the disk has taken everything: leaving sooner would only cost the next start a recovery.
+      run.cancelSlowStop = clock.after(LONG_STOP_MS, () => {
+        const choice = "another signal leaves without them, and the next start recovers";
+        logger.warn(`the disk takes its time with the last writes: ${choice}`);
+      });
+    },
+  };
+  const adopt = isAdopting ? { adopt: loadAdopted().adoptFolders } : {};
+  return { config, dirs, logger, cancelled, events, ...adopt };
 }
 
 /** `config` resolves when a second node comes. Most nodes stay alone, and load nothing for it. */
@@ -253,25 +254,12 @@ function loadOpening(): typeof Openings {
   return require("./opening.ts") as typeof Openings;
 }
 
-/** A node that is alone starts without it. */
-function loadMembership(): typeof Membership {
-  return require("./serve_member.ts") as typeof Membership;
-}
-
 function loadEnvironment(): typeof EnvironmentProperties {
   return require("./environment_properties.ts") as typeof EnvironmentProperties;
 }
 
-function loadMetrics(): typeof Metrics {
-  return require("../../server/metrics/node_metrics.ts") as typeof Metrics;
-}
-
 function loadClusterFlags(): typeof ClusterFlags {
   return require("./cluster_flags.ts") as typeof ClusterFlags;
-}
-
-function loadLoneController(): typeof LoneController {
-  return require("./serve_controller.ts") as typeof LoneController;
 }
 
 /** One start in thousands needs it. */
@@ -349,23 +337,3 @@ function keepDirectory({ misreadings, properties }: PropertiesFile, logger: Logg
 }
 
 const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
-
-/** What a newcomer needs: where it is, what survives, and a line to copy. */
-function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
-  const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
-  const mode = config.text("flush.mode");
-  const promise = mode === "os"
-    ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
-    : "acknowledged records survive a crash and a power cut";
-  const launched = Bun.which("npx") === null ? "bun run millrace" : "npx millrace";
-  const program = isOneFile() ? process.argv0 : launched;
-  const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
-  const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";
-  const address = addresses[Math.max(open, 0)];
-  return `millrace ready on ${addresses.join(", ")}, data in ${dir}, flush.mode ${mode}: ${promise}\n` +
-    `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`;
-}
-
-function reachable(host: string): string {
-  return isAnyHost(host) ? DEFAULT_HOST : host;
-}

@@ -1,14 +1,18 @@
 /** The ports of --health-port and --metrics-port. */
 import { hostname } from "node:os";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { serveHealth } from "../../server/net/health.ts";
 import type { Health, TextPages } from "../../server/net/health.ts";
 import { NetError } from "../../io/net.ts";
-import type { Listener } from "../../io/net.ts";
-import type { SystemNet } from "../../io/bun/net_system.ts";
+import type { Listener, Net } from "../../io/net.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { ListenerSettings } from "../../core/config/listener.ts";
-import { parseAddress } from "../../core/config/member_config.ts";
+import { clusterRole, parseAddress } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
+import type { Clock } from "../../io/clock.ts";
+import { releaseVersion } from "../../io/system/version.ts";
+import type { Node, NodeOptions } from "../../node/node.ts";
+import { RequestTimes } from "../../server/kafka/request_times.ts";
 import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import type * as Metrics from "../../server/metrics/node_metrics.ts";
@@ -37,15 +41,59 @@ function addressOf(flags: Flags, flag: string): HostAndPort | null {
   return port === undefined ? null : { host: flags.text("host") ?? DEFAULT_HOST, port };
 }
 
-/** Nothing of them is loaded before the first scrape. */
-export function metricsPages(make: () => Metrics.NodeMetrics): TextPages {
-  let metrics: Metrics.NodeMetrics | null = null;
-  return { "/metrics": () => (metrics ??= make()).page() };
+/** What /health and /metrics say of a node. Nothing of the metrics is loaded before the first scrape. */
+export class NodeStatus {
+  readonly #clock: Clock;
+  /** Of a node that is only a controller, which has to be given it at its start. */
+  readonly #requests: RequestTimes | null;
+
+  constructor(clock: Clock, config: BrokerConfig) {
+    this.#clock = clock;
+    this.#requests = clusterRole(config) === "controller" ? new RequestTimes(clock) : null;
+  }
+
+  get nodeOptions(): Pick<NodeOptions, "requestMeter"> {
+    return this.#requests === null ? {} : { requestMeter: this.#requests };
+  }
+
+  /** Throws UsageError. */
+  serve(node: Node, places: readonly HttpPlace[], net: Net): Pick<Listener, "stop"> {
+    if (places.length > 0) node.broker?.measureRequests();
+    let metrics: Metrics.NodeMetrics | null = null;
+    const pages = { "/metrics": () => (metrics ??= this.#metricsOf(node)).page() };
+    return startHttp(places, net, () => healthOf(node), pages);
+  }
+
+  #metricsOf({ broker, controller, nodeId }: Node): Metrics.NodeMetrics {
+    const { NodeMetrics } = require("../../server/metrics/node_metrics.ts") as typeof Metrics;
+    if (broker !== null) return NodeMetrics.ofBroker(broker, controller?.quorum ?? null, controller?.gates);
+    const { directory, gates, quorum } = controller!;
+    return new NodeMetrics({
+      clock: this.#clock,
+      nodeId,
+      directories: [directory],
+      requests: this.#requests!,
+      broker,
+      controller: quorum,
+      gates: [...gates.values()],
+    });
+  }
+}
+
+function healthOf({ broker, clusterId, controller, nodeId }: Node): Health {
+  const version = releaseVersion();
+  if (broker !== null) {
+    const { details, ok } = broker.health();
+    return { ok, details: { version, ...details } };
+  }
+  const { directory: { disk: { fault } }, quorum: { epoch, leaderId } } = controller!;
+  const details = { version, clusterId, nodeId, leaderId, epoch, diskFault: fault?.message ?? null };
+  return { ok: fault === null && leaderId >= 0, details };
 }
 
 export function startHttp(
   places: readonly HttpPlace[],
-  net: SystemNet,
+  net: Net,
   check: () => Health,
   pages: TextPages,
 ): Pick<Listener, "stop"> {

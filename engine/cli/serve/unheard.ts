@@ -1,6 +1,5 @@
-import { describeError } from "../../server/kafka/call.ts";
 import type { Logger } from "../../io/logger.ts";
-import { KafkaError } from "../../core/model/errors.ts";
+import { KafkaError, describeError } from "../../core/model/errors.ts";
 
 /**
  * What becomes of a rejection that nobody heard. A fault of the world (a damaged batch, a disk) is told,

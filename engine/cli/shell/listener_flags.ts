@@ -1,10 +1,10 @@
 import type { Logger } from "../../io/logger.ts";
-import { chosenListener, partAdvertised, securedListenersLeftOut } from "../../core/config/chosen_listener.ts";
+import {
+  chosenListener, partAdvertised, securedListenersLeftOut,
+} from "../../core/config/chosen_listener.ts";
 
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 9092;
-export const DEFAULT_DIRECTORY = "./data";
-export { SEAT_FILE } from "../../storage/log/directory_names.ts";
 
 /** The address that the command line names, wins over the listeners of the file: `overrides` gets them. */
 export function applyListenerFlags(

@@ -1,11 +1,12 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Dialer, TcpStream } from "../../io/bun/tcp.ts";
 import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
-import { saslAuthenticateRequest, saslAuthenticateResponse } from "../../core/wire/api/36_sasl_authenticate.ts";
+import {
+  saslAuthenticateRequest, saslAuthenticateResponse,
+} from "../../core/wire/api/36_sasl_authenticate.ts";
 import { decodeFrom, encodeInto } from "../../core/wire/codec.ts";
 import { FrameSplitter, joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
@@ -26,6 +27,7 @@ import { RESPONSE_HEAP_BYTES_MAX } from "./client_limits.ts";
 import { logIn } from "./sasl_login.ts";
 import type { Credentials } from "./sasl_login.ts";
 import { Writer } from "../../core/wire/writer.ts";
+import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 
 /** A request and the response that belongs to it, as declared in wire/api. */
 export interface Call<Q extends Fields, S extends Fields> {

@@ -1,11 +1,13 @@
-import type { Dialer } from "../../io/bun/tcp.ts";
 import type * as TlsContexts from "../../io/bun/tls_context.ts";
 import type * as TlsDialers from "../../io/bun/tls_dialer.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { parseJaas } from "../../core/config/jaas.ts";
-import { MECHANISMS, SECURITY_PROTOCOLS, hasLogin, isEncrypted } from "../../core/config/listener_security.ts";
+import {
+  MECHANISMS, SECURITY_PROTOCOLS, hasLogin, isEncrypted,
+} from "../../core/config/listener_security.ts";
 import { readTlsSettings } from "../../core/config/tls_settings.ts";
 import type { SettingText } from "../../core/config/tls_settings.ts";
+import type { Dialer } from "../../io/tcp_stream.ts";
 import type { Credentials } from "./sasl_login.ts";
 import { tokenSource } from "./token_source.ts";
 

@@ -65,7 +65,7 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
 /** More than any snapshot can lack: one for each change of min.insync.replicas. */
 const EPOCH_LAG_MAX = 10_000;
 
-/** The rightful leader has a higher partition epoch than this controller: see cluster/metadata/epoch_lag.ts. */
+/** The rightful leader has a higher partition epoch than this controller: see metadata/epoch_lag.ts. */
 function hasCountedFurther(leaderId: number, partition: PartitionImage, proposal: IsrProposal): boolean {
   const lag = proposal.partitionEpoch - partition.partitionEpoch;
   const isLeader = leaderId === partition.leader && proposal.leaderEpoch === partition.leaderEpoch;

@@ -1,8 +1,8 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
-import type { Dialer } from "../../io/bun/tcp.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import type { Dialer } from "../../io/tcp_stream.ts";
 import { isRefused } from "../quorum/peers.ts";
 import type { ControllerRole } from "./controller_role.ts";
 

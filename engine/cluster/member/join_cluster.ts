@@ -7,7 +7,6 @@ import {
 } from "../client/peer_security.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
-import type { Dialer } from "../../io/bun/tcp.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
@@ -19,6 +18,7 @@ import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import type { Crc32c } from "../../core/model/records.ts";
+import type { Dialer } from "../../io/tcp_stream.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
 import { QuorumLeader } from "../quorum/quorum_leader.ts";
 import { QuorumObserver } from "../quorum/quorum_observer.ts";

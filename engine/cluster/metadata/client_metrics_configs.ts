@@ -1,6 +1,8 @@
 import { crc32 } from "../../core/base/crc32.ts";
 import { compileRegex } from "../../io/linear_regex.ts";
-import { CLIENT_METRICS_CONFIGS, matchRefusal, pushIntervalRefusal } from "../../core/config/client_metrics_config.ts";
+import {
+  CLIENT_METRICS_CONFIGS, matchRefusal, pushIntervalRefusal,
+} from "../../core/config/client_metrics_config.ts";
 import type { ConfigValue } from "../../core/config/config_definition.ts";
 import { parseConfigValue } from "../../core/config/config_definition.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";

@@ -1,5 +1,7 @@
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import {
+  beginQuorumEpochRequest, beginQuorumEpochResponse,
+} from "../../core/wire/api/53_begin_quorum_epoch.ts";
 import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
 import { isOfPeer } from "./peers.ts";

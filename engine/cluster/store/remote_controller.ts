@@ -18,7 +18,9 @@ import type { QuorumLeader, ServerAddress } from "../quorum/quorum_leader.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
 import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
 import { envelopeRequest, envelopeResponse } from "../../core/wire/api/58_envelope.ts";
-import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
+import {
+  brokerRegistrationRequest, brokerRegistrationResponse,
+} from "../../core/wire/api/62_broker_registration.ts";
 import { brokerHeartbeatRequest, brokerHeartbeatResponse } from "../../core/wire/api/63_broker_heartbeat.ts";
 import {
   allocateProducerIdsRequest,

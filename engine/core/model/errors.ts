@@ -48,3 +48,10 @@ export class DataDirectoryError extends Error {
     this.code = code;
   }
 }
+
+/** The error and its causes in one line, then the stack of the first. */
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const cause = error.cause === undefined ? "" : ` (caused by ${String(error.cause)})`;
+  return `${error.stack ?? error.message}${cause}`;
+}

@@ -37,3 +37,6 @@ assert(
   PARTITIONS_PER_REQUEST_MAX <= METADATA_RECORDS_PER_OPERATION_MAX,
   "one request must fit one operation",
 );
+
+/** How long an idle producer is remembered unless producer.id.expiration.ms says otherwise. */
+export const PRODUCER_EXPIRATION_MS_DEFAULT = 86_400_000;

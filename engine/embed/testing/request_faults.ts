@@ -1,5 +1,5 @@
 import { SERVED_APIS } from "../../server/kafka/apis.ts";
-import { Call, MessageReply, NO_ANSWER } from "../../server/kafka/call.ts";
+import { Call, MessageReply } from "../../server/kafka/call.ts";
 import type { Reply, ServedApi } from "../../server/kafka/call.ts";
 import { requireKnown, requireOneOf } from "../options.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -10,6 +10,7 @@ import { joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { Writer } from "../../core/wire/writer.ts";
+import { NO_ANSWER } from "../../server/net/exchange.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions } from "./api.ts";
 import { requireWhole } from "./whole_number.ts";
 

@@ -1,4 +1,4 @@
-import { Broker } from "../../server/kafka/broker.ts";
+import type { Broker } from "../../server/kafka/broker.ts";
 import { STOP_ANSWERS_MS_MAX } from "../../server/net/broker_limits.ts";
 import type { ServedApi } from "../../server/kafka/call.ts";
 import { configOf } from "../machine.ts";
@@ -14,9 +14,9 @@ import { SystemNet } from "../../io/bun/net_system.ts";
 import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
 import { formatDirectory } from "../../cluster/metadata/format.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { startController } from "../../node/lone_controller.ts";
-import { joinCluster } from "../../cluster/member/join_cluster.ts";
-import { Store } from "../../cluster/store/store.ts";
+import type { Platform } from "../../io/platform.ts";
+import type { Node } from "../../node/node.ts";
+import { startNode } from "../../node/start_node.ts";
 import type { SlowSyncs } from "./slow_syncs.ts";
 
 export const HOST = "127.0.0.1";
@@ -78,8 +78,8 @@ export class TestNodes {
     if (fixed !== undefined) throw new UsageError(`${fixed}: a test broker sets it by itself: leave it out`);
     if (count === 1) {
       const held = this.#hold(port);
-      const parts = this.#partsOf(1, { listeners: `PLAINTEXT://${HOST}:${held.port}` });
-      return this.#serve(await Store.open(parts), held);
+      await this.#start(1, held, { listeners: `PLAINTEXT://${HOST}:${held.port}` });
+      return;
     }
     const ports = Array.from({ length: count }, (_, at) => this.#hold(at === 0 ? port : 0));
     const ofController = this.#hold(0);
@@ -88,55 +88,48 @@ export class TestNodes {
       "controller.listener.names": "CONTROLLER",
       "controller.quorum.voters": `${CONTROLLER_ID}@${HOST}:${ofController.port}`,
     };
-    const clusterId = this.#startController(ofController, shared);
-    const ready: Promise<void>[] = [];
+    const listeners = `CONTROLLER://${HOST}:${ofController.port}`;
+    const asController = { ...shared, "process.roles": "controller", listeners };
+    const { clusterId } = await this.#start(CONTROLLER_ID, ofController, asController, null);
+    const nodes: Node[] = [];
     for (const [at, held] of ports.entries()) {
-      const listeners = `PLAINTEXT://${HOST}:${held.port}`;
-      const parts = this.#partsOf(at + 1, { ...shared, "process.roles": "broker", listeners });
-      formatDirectory({ ...parts, clusterId });
-      const cancelled = new Promise<never>(() => {});
-      const { member, store } = await joinCluster({ ...parts, hostName: HOST, cancelled });
-      this.#serve(store, held);
-      this.#stops.defer(() => member.stop());
-      ready.push(member.ready());
+      const own = { ...shared, "process.roles": "broker", "listeners": `PLAINTEXT://${HOST}:${held.port}` };
+      nodes.push(await this.#start(at + 1, held, own, clusterId));
     }
-    await Promise.all(ready);
+    await Promise.all(nodes.map(({ ready }) => ready));
   }
 
   stop(): Promise<void> {
     return this.#stops.disposeAsync();
   }
 
-  /** On the real clock: after a leap it would take all brokers for dead. Returns the cluster's id. */
-  #startController(held: Listener, shared: ConfigValues): string {
-    const listeners = `CONTROLLER://${HOST}:${held.port}`;
-    const parts = this.#partsOf(CONTROLLER_ID, { ...shared, "process.roles": "controller", listeners });
-    formatDirectory({ ...parts, clusterId: null });
-    held.stop();
-    const controller = startController({ ...parts, clock: new SystemClock(), net: newNet() });
-    this.#stops.defer(async () => void await controller.stop());
-    return controller.clusterId;
-  }
-
-  #serve(store: Store, held: Listener): void {
-    this.#stops.defer(() => store.close());
-    const { apis, machine } = this.#options;
-    held.stop();
-    const broker = Broker.start(store, { ...machine, apis, net: newNet() });
-    this.#stops.defer(() => {
-      const stopped = broker.stop();
-      machine.clock.leap(STOP_ANSWERS_MS_MAX); // a client that was left open must not hold up the test
-      return stopped;
-    });
-    this.brokers.push(broker);
-  }
-
-  #partsOf(nodeId: number, own: ConfigValues) {
-    const { machine, properties, syncs } = this.#options;
+  /** `clusterId` for a node of a cluster; null makes a new one. */
+  async #start(nodeId: number, held: Listener, own: ConfigValues, clusterId?: string | null): Promise<Node> {
+    const { apis, machine, properties, syncs } = this.#options;
     const dir = this.#stops.use(scratchDirectory()).path;
     const config = configOf({ dir }, { ...DEFAULTS, ...own, ...properties, "node.id": nodeId });
     const disk = scratchDisk((path) => syncs.sync(path));
-    return { ...machine, nodeId, dir, config, disk, dialer: SYSTEM_DIALER };
+    if (clusterId !== undefined) formatDirectory({ ...machine, disk, dir, nodeId, clusterId });
+    const platform: Platform = {
+      ...machine,
+      // After a leap, the controller would take all brokers for dead.
+      clock: nodeId === CONTROLLER_ID ? new SystemClock() : machine.clock,
+      hostName: HOST,
+      diskOf: () => disk,
+      dialerOf: () => SYSTEM_DIALER,
+      netOf() {
+        held.stop(); // in the same tick as the node listens
+        return newNet();
+      },
+    };
+    const node = await startNode(platform, { config, dirs: [dir], logger: machine.logger, apis });
+    this.#stops.defer(async () => {
+      const stopped = node.stop();
+      machine.clock.leap(STOP_ANSWERS_MS_MAX); // a client that was left open must not hold up the test
+      await stopped;
+    });
+    if (node.broker !== null) this.brokers.push(node.broker);
+    return node;
   }
 
   /** A node has to know its port before it listens. Meanwhile no other test may take it. */

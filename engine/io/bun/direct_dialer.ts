@@ -1,8 +1,8 @@
 import type { Native } from "../../../native/native.ts";
 import { readInt32 } from "../../core/base/int64.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { dial } from "./dial.ts";
 import { BunTcpStream } from "./tcp.ts";
-import type { Dialer, TcpEvents, TcpStream } from "./tcp.ts";
 
 /** The length of what follows. */
 const PREFIX_BYTES = 4;

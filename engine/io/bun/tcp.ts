@@ -1,13 +1,5 @@
 import { dial } from "./dial.ts";
-import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
-
-export type { TcpEvents, TcpStream };
-
-/** Whoever connects to others: the system, or a host of a simulated network. */
-export interface Dialer {
-  /** Rejects with an error whose `code` says why: ECONNREFUSED, ETIMEDOUT ... */
-  connect(host: string, port: number, events: TcpEvents): Promise<TcpStream>;
-}
+import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 
 /** Rejects with the system's error (code ECONNREFUSED ...) when nobody answers. */
 export function connectTcp(host: string, port: number, events: TcpEvents): Promise<TcpStream> {

@@ -1,6 +1,6 @@
+import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { dial } from "./dial.ts";
 import { BunTcpStream } from "./tcp.ts";
-import type { Dialer, TcpEvents, TcpStream } from "./tcp.ts";
 import type { TlsIdentity } from "./tls_context.ts";
 
 const OTHER_HOST = "ERR_TLS_CERT_ALTNAME_INVALID";

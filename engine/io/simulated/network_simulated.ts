@@ -4,7 +4,7 @@ import type { DiskFile } from "../disk.ts";
 import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "../net.ts";
 import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../net.ts";
 import type { Random } from "../random.ts";
-import type { Dialer, TcpEvents, TcpStream } from "../bun/tcp.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 import type { SimulatedTime } from "./time_simulated.ts";
 
 export interface NetworkSettings {

@@ -1,6 +1,8 @@
 import { separateDuplicates } from "../../cluster/metadata/plan.ts";
 import { resourceKey } from "../../cluster/metadata/plan_configs.ts";
-import type { AlteredResource, FullAlteration, IncrementalAlteration } from "../../cluster/metadata/plan_configs.ts";
+import type {
+  AlteredResource, FullAlteration, IncrementalAlteration,
+} from "../../cluster/metadata/plan_configs.ts";
 import type { Call } from "./call.ts";
 import { mapInTurns } from "./turns.ts";
 

@@ -3,47 +3,32 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import { GatheringLogger } from "../../io/gathering_logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
-import type { Listener, Net, Socket } from "../../io/net.ts";
+import type { Net } from "../../io/net.ts";
 import type { Random } from "../../io/random.ts";
 import { tryTls } from "../../io/bun/tls_trial.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { UsageError } from "../../core/model/errors.ts";
-import { formatHostAndPort, isLoopback, mayServeIpv6 } from "../../core/config/listener.ts";
+import { UsageError, describeError } from "../../core/model/errors.ts";
+import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import type { Listener as ListenerConfig, ListenerSettings } from "../../core/config/listener.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
-import type { Problem } from "../../core/model/problem.ts";
 import type { Shares } from "../coordinators/share/shares.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { TransactionCoordinator } from "../coordinators/transaction/transaction_coordinator.ts";
-import type { Frame } from "../../core/wire/frame_splitter.ts";
-import type { WireError } from "../../core/wire/wire_error.ts";
-import { Writer } from "../../core/wire/writer.ts";
-import { Admission } from "../net/admission.ts";
-import type { Visitor } from "../net/admission.ts";
 import { SERVED_APIS } from "./apis.ts";
 import { ensureTopicFor } from "./automatic_topics.ts";
-import {
-  FETCH_GATHER_BYTES_MAX,
-  PROBLEMS_TOLD_MAX,
-  REFUSALS_TOLD_MS,
-  STOP_ANSWERS_MS_MAX,
-  SWEEP_MS,
-  TOTAL_ANSWER_BYTES_MAX,
-  TOTAL_REQUEST_BYTES_MAX,
-} from "../net/broker_limits.ts";
+import { FETCH_GATHER_BYTES_MAX, PROBLEMS_TOLD_MAX, STOP_ANSWERS_MS_MAX } from "../net/broker_limits.ts";
 import { accessTo } from "./access_to.ts";
-import type { Access, Call, Caller, Endpoint, Quotas, ServedApi, Services } from "./call.ts";
-import { describeError } from "./call.ts";
-import { Connection } from "../net/connection.ts";
-import type { ConnectionHost } from "../net/connection.ts";
+import type { Access, Call, Quotas, ServedApi, Services } from "./call.ts";
 import { Coordinators } from "./coordinators.ts";
 import type { Health } from "../net/health.ts";
 import { RequestTimes } from "./request_times.ts";
 import { DeletedTopics } from "./deleted_topics.ts";
 import { FetchSessionCache } from "./fetch_session.ts";
-import type * as ListenerGates from "./listener_gate.ts";
-import type { GateOptions, ListenerGate } from "./listener_gate.ts";
+import type { KafkaConnection } from "./kafka_connection.ts";
+import { KafkaServer } from "./kafka_server.ts";
+import type { BoundListener } from "./kafka_server.ts";
+import type { ListenerGate } from "./listener_gate.ts";
 import type * as ClientQuotasFile from "./quotas/client_quotas.ts";
 import type { ClientQuotas } from "./quotas/client_quotas.ts";
 import { Router } from "./router.ts";
@@ -60,7 +45,7 @@ export interface BrokerOptions {
   /** Absent: those of the store's config, which another broker of this process may have taken. */
   readonly listeners?: ListenerSettings;
   /** Bytes of requests held over all connections; absent: TOTAL_REQUEST_BYTES_MAX. */
-  readonly requestBytesMax?: number;
+  readonly requestBytesMax?: number | undefined;
   /** Who handles requests; absent: SERVED_APIS. */
   readonly apis?: readonly ServedApi[];
 }
@@ -73,21 +58,17 @@ export interface BrokerAddress {
   readonly port: number;
 }
 
-const NEVER = -Infinity as MonotonicMs;
-
 /**
  * Broker: a Store, served to Kafka clients.
  *
- *   listener -> connection -> router -> handler -> store, partitions
+ *   server -> connection -> router -> handler -> store, partitions
  *
- * Invariants:
- *  B1  the broker never closes the store: whoever opened it does, after `stop`
- *  B2  `heldBytes` is the sum over its connections; above the budget nobody is read from
+ * Invariant: the broker never closes the store: whoever opened it does, after `stop`.
  *
- * Owner: the command line, or the embedding program. Errors: `start` throws UsageError for an address
+ * Owner: the node (node/start_node.ts). Errors: `start` throws UsageError for an address
  * that cannot be had; afterwards what goes wrong ends a connection, never the broker.
  */
-export class Broker implements ConnectionHost, Services {
+export class Broker implements Services {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
@@ -103,84 +84,62 @@ export class Broker implements ConnectionHost, Services {
   quotas: Quotas | null = null;
   openToOthers: Services["openToOthers"];
   requestMeter: RequestTimes | null = null;
-  readonly writer = new Writer();
-  readonly frameBytesMax: number;
-  sweptAt: MonotonicMs;
 
   readonly #coordinators: Coordinators;
-  readonly #net: Net;
-  readonly #requestBytesMax: number;
-  readonly #configured: ListenerSettings;
-  readonly #router: Router;
-  readonly #listeners: Listener[] = [];
+  readonly #server: KafkaServer;
   readonly #addresses: BrokerAddress[] = [];
-  /** By listener: those that ask who comes, or that encrypt. */
-  readonly #gates: ReadonlyMap<string, ListenerGate>;
-  readonly #connections = new Map<Connection, Visitor>();
-  readonly #starved = new Set<Connection>();
-  readonly #admission: Admission;
   /** Those of addresses, too; null as long as nothing is stored that could be one. */
   #allQuotas: ClientQuotas | null = null;
-  /** Bad requests by kind: when one was told last, and how many were not since. */
-  readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
-  readonly #cancelSweep: Cancel;
-  #heldBytes = 0;
+  readonly #stopWatching: Cancel;
   #stopped: Promise<void> | null = null;
-  #allClosed: (() => void) | null = null;
 
-  private constructor(store: Store, options: BrokerOptions) {
+  private constructor(store: Store, options: BrokerOptions, settings: ListenerSettings) {
     this.store = store;
     this.apis = options.apis ?? SERVED_APIS;
     this.clock = options.clock;
     this.random = options.random;
     this.codecs = options.codecs;
     this.logger = GatheringLogger.over(options.logger, this.clock);
-    this.#net = options.net;
-    this.#requestBytesMax = options.requestBytesMax ?? TOTAL_REQUEST_BYTES_MAX;
-    const { config } = store;
-    this.#configured = options.listeners ?? config.listeners;
     const { clock, logger } = this;
-    const gate = { clock, logger, image: () => store.image, configNow: () => store.config };
-    this.#gates = gatesOf(this.#configured.security, gate);
+    const { config } = store;
     const slots = config.number("max.incremental.fetch.session.cache.slots");
     this.sessions = new FetchSessionCache(slots, this.clock, this.random);
     this.replicationThrottle = new ReplicationThrottle(store, this.clock);
-    this.frameBytesMax = config.number("socket.request.max.bytes");
-    this.sweptAt = this.clock.monotonicMs();
     this.#coordinators = Coordinators.of({ ...options, logger: this.logger, store });
     this.access = accessTo(store, "broker", SERVED_APIS, this.logger);
-    this.#router = new Router(this);
     this.deletedTopics = new DeletedTopics(this.clock, (name, call) => this.#createTopic(name, call));
-    this.#admission = new Admission({
+    this.#server = new KafkaServer({
       ...options,
-      logger: this.logger,
+      logger,
+      store,
+      settings,
+      opened: settings.listeners,
       config: () => store.config,
-      listeners: this.#configured.listeners.map(({ name }) => name),
-      serve: (socket, visitor) => this.#serve(socket, visitor),
-      closeIdlest: (count, spared) => this.#closeIdlest(count, spared),
+      router: new Router(this),
       heldMs: (address) => this.#allQuotas?.connectionWaitMs(address) ?? 0,
+      onSweep: (nowMs) => {
+        this.settlements.sweep(nowMs);
+        logger.sweep();
+      },
     });
     this.#followQuotas(store.image);
-    const stopFollowing = store.onImage((image) => this.#followQuotas(image));
-    const cancelSweep = this.clock.every(SWEEP_MS, () => this.#sweep());
-    const forgetProblems = store.problems.add(() => this.#problems());
-    const cancelTokenSweep = sweepTokens(store, clock);
-    this.#cancelSweep = () => {
-      cancelTokenSweep();
-      cancelSweep();
-      stopFollowing();
-      forgetProblems();
-    };
+    const watches = [
+      store.onImage((image) => this.#followQuotas(image)),
+      store.problems.add(() => this.#server.problems()),
+      sweepTokens(store, clock),
+    ];
+    this.#stopWatching = () => watches.forEach((cancel) => cancel());
   }
 
   /** Listens on every configured address before it returns. Throws UsageError. */
   static start(store: Store, options: BrokerOptions): Broker {
-    const broker = new Broker(store, options);
+    const settings = options.listeners ?? store.config.listeners;
+    const broker = new Broker(store, options, settings);
     try {
-      for (const listener of broker.#configured.listeners) broker.#listen(listener);
+      for (const listener of settings.listeners) broker.#listen(listener);
     } catch (error) {
-      broker.#cancelSweep();
-      for (const listener of broker.#listeners) listener.stop();
+      broker.#stopWatching();
+      void broker.#server.stop(0); // it has no connection yet, and so is done when it returns
       throw error;
     }
     broker.#coordinators.start();
@@ -213,21 +172,21 @@ export class Broker implements ConnectionHost, Services {
 
   /** By listener: those that authenticate or encrypt. */
   get gates(): ReadonlyMap<string, ListenerGate> {
-    return this.#gates;
+    return this.#server.gates;
   }
 
   get connectionCount(): number {
-    return this.#connections.size;
+    return this.#server.connectionCount;
   }
 
   /** Clients that have connected and have to wait for a place. */
   get waitingCount(): number {
-    return this.#admission.waitingCount;
+    return this.#server.waitingCount;
   }
 
-  /** Request bytes in memory (B2). */
+  /** Request bytes in memory. */
   get heldBytes(): number {
-    return this.#heldBytes;
+    return this.#server.heldBytes;
   }
 
   /** For a health check, with what is wrong: failing for a failed or stalled disk, and during a stop. */
@@ -241,7 +200,7 @@ export class Broker implements ConnectionHost, Services {
         clusterId: this.store.clusterId,
         nodeId: this.store.nodeId,
         topics: this.store.image.topicCount,
-        connections: this.#connections.size,
+        connections: this.#server.connectionCount,
         diskFault: fault === null ? null : fault.message,
         stopping: this.#stopped !== null,
         problemCount: count,
@@ -255,8 +214,12 @@ export class Broker implements ConnectionHost, Services {
     return this.requestMeter ??= new RequestTimes(this.clock);
   }
 
-  connections(): Iterable<Connection> {
-    return this.#connections.keys();
+  connections(): Iterable<KafkaConnection> {
+    return this.#server.connections;
+  }
+
+  get sweptAt(): MonotonicMs {
+    return this.#server.sweptAt;
   }
 
   /** Takes no more, answers what is parked or in flight, then closes every connection. */
@@ -266,72 +229,37 @@ export class Broker implements ConnectionHost, Services {
   }
 
   async #stop(): Promise<void> {
-    for (const listener of this.#listeners) listener.stop();
     this.#coordinators.stop();
-    const allClosed = new Promise<void>((resolve) => {
-      this.#allClosed = resolve;
-    });
-    this.#admission.stop();
     this.deletedTopics.stop();
-    for (const connection of [...this.#connections.keys()]) connection.end();
-    if (this.#connections.size > 0) {
-      const cancel = this.clock.after(STOP_ANSWERS_MS_MAX, () => {
-        for (const connection of [...this.#connections.keys()]) connection.close();
-      });
-      await allClosed;
-      cancel();
-    }
-    this.#cancelSweep();
+    await this.#server.stop(STOP_ANSWERS_MS_MAX);
+    this.#stopWatching();
     this.sessions.close();
     this.logger.end();
   }
 
   #listen(wanted: ListenerConfig): void {
     const { config } = this.store;
-    const gate = this.#gates.get(wanted.name);
-    let listener: Listener;
+    let bound: BoundListener;
     try {
-      listener = this.#net.listen({
-        host: wanted.host,
-        port: wanted.port,
-        withIpv6: mayServeIpv6(wanted, this.#configured),
+      bound = this.#server.open(wanted, {
         buffers: {
           sendBytes: config.number("socket.send.buffer.bytes"),
           receiveBytes: config.number("socket.receive.buffer.bytes"),
           isSendGrowing: !config.isSet("socket.send.buffer.bytes"),
         },
         backlog: config.number("socket.listen.backlog.size"),
-        ...(gate?.tls != null && { tls: gate.tls }),
-        accept: (socket) => this.#admission.arrive(socket, wanted.name),
       });
     } catch (error) {
       if (error instanceof NetError) throw new UsageError(explain(error, wanted), { cause: error });
       throw error;
     }
-    this.#listeners.push(listener);
-    this.#addresses.push({ listener: wanted.name, host: wanted.host, port: listener.port });
-    if (wanted.host === "0.0.0.0" && listener.isDualStack === true) {
-      this.logger.info("0.0.0.0 serves IPv6 too, as in Kafka", { listener: wanted.name });
-    }
-    if (isLoopback(wanted.host) || gate?.asks === true) return;
+    this.#addresses.push({ listener: wanted.name, host: wanted.host, port: bound.port });
+    if (isLoopback(wanted.host) || bound.requiresAuthentication) return;
     this.logger.warn(
       "listening beyond this machine without authentication: anybody who reaches the port can do anything; " +
         "`millrace secure` makes settings that keep strangers out",
-      { address: formatHostAndPort(wanted.host, listener.port) },
+      { address: bound.address },
     );
-  }
-
-  #serve(socket: Socket, visitor: Visitor): Connection {
-    const guard = this.#gates.get(visitor.listener)?.guard(this, socket) ?? null;
-    const connection = new Connection(guard ?? this, socket, this.#endpoint(socket, visitor.listener));
-    guard?.watch(connection);
-    this.#connections.set(connection, visitor);
-    return connection;
-  }
-
-  *#problems(): Generator<Problem, void, undefined> {
-    yield* this.#admission.problems();
-    for (const { tls } of this.#gates.values()) yield* tls?.problems() ?? [];
   }
 
   #followQuotas(image: MetadataImage): void {
@@ -350,42 +278,6 @@ export class Broker implements ConnectionHost, Services {
     });
   }
 
-  #closeIdlest(count: number, spared: string | null): void {
-    [...this.#connections]
-      .filter(([, { listener }]) => listener !== spared)
-      .map(([connection]) => connection)
-      .sort((one, other) => one.activeAt - other.activeAt)
-      .slice(0, count)
-      .forEach((connection) => connection.abort("max.connections is exceeded, and it was idle for longest"));
-  }
-
-  /** Where clients are told to find this node: as configured, else where this one found it. */
-  #endpoint(socket: Socket, listenerName: string): Endpoint {
-    const advertised = this.#configured.advertised.get(listenerName);
-    if (advertised !== undefined) {
-      const port = advertised.port === 0 ? socket.localPort : advertised.port;
-      return { host: advertised.host, port, listenerName };
-    }
-    const tls = this.#gates.get(listenerName)?.tls ?? null;
-    if (tls === null) return { host: socket.localAddress, port: socket.localPort, listenerName };
-    const named = this.#configured.listeners.find(({ name }) => name === listenerName)!.host;
-    let host: string | undefined;
-    return {
-      // The name that the client asks for is known only after the handshake.
-      get host() {
-        return (host ??= tls.hostFor(socket.identity?.serverName ?? null, socket.localAddress, named));
-      },
-      port: socket.localPort,
-      listenerName,
-    };
-  }
-
-  // --- ConnectionHost ------------------------------------------------------------------------------
-
-  get services(): Services {
-    return this;
-  }
-
   get groups(): GroupCoordinator {
     return this.#coordinators.groups;
   }
@@ -397,115 +289,6 @@ export class Broker implements ConnectionHost, Services {
   get shares(): Shares {
     return this.#coordinators.shares;
   }
-
-  isPipelined(apiKey: number): boolean {
-    return this.#router.isPipelined(apiKey);
-  }
-
-  dispatch(caller: Caller, frame: Frame): Call | null {
-    return this.#router.dispatch(caller, frame);
-  }
-
-  get isOverBudget(): boolean {
-    return this.#heldBytes > this.#requestBytesMax;
-  }
-
-  holdBytes(delta: number): void {
-    this.#heldBytes += delta;
-    if (delta < 0 && this.#starved.size > 0 && !this.isOverBudget) this.#feed();
-  }
-
-  waitForBudget(connection: Connection): void {
-    this.#starved.add(connection);
-  }
-
-  closed(connection: Connection): void {
-    const visitor = this.#connections.get(connection);
-    this.#connections.delete(connection);
-    this.#starved.delete(connection);
-    if (visitor !== undefined) this.#admission.left(visitor);
-    if (this.#connections.size === 0) this.#allClosed?.();
-  }
-
-  refused(peer: string, error: WireError): void {
-    const refusal = this.#refusals.get(error.code) ?? { toldAt: NEVER, untold: 0 };
-    this.#refusals.set(error.code, refusal);
-    if (this.sweptAt - refusal.toldAt < REFUSALS_TOLD_MS) {
-      refusal.untold++;
-      return;
-    }
-    refusal.toldAt = this.sweptAt;
-    this.logger.warn(`closing a connection: ${error.message}`, { peer, reason: error.code });
-  }
-
-  #tellRefusals(): void {
-    for (const [reason, refusal] of this.#refusals) {
-      if (refusal.untold === 0 || this.sweptAt - refusal.toldAt < REFUSALS_TOLD_MS) continue;
-      this.logger.warn("more connections were closed for bad requests", { reason, count: refusal.untold });
-      refusal.toldAt = this.sweptAt;
-      refusal.untold = 0;
-    }
-  }
-
-  #feed(): void {
-    const starved = [...this.#starved];
-    this.#starved.clear();
-    this.clock.atEndOfTick(() => {
-      for (const connection of starved) connection.resume();
-    });
-  }
-
-  #sweep(): void {
-    this.sweptAt = this.clock.monotonicMs();
-    const idleMsMax = this.store.config.number("connections.max.idle.ms");
-    for (const connection of [...this.#connections.keys()]) connection.sweep(this.sweptAt, idleMsMax);
-    this.settlements.sweep(this.sweptAt);
-    this.#relieve();
-    this.#admission.sweep();
-    for (const gate of this.#gates.values()) gate.sweep();
-    this.logger.sweep();
-    this.#tellRefusals();
-  }
-
-  /**
-   * Where requests that have not arrived whole, or wait for something, fill most of the budget, nobody may
-   * ever be read from again: who holds the most has to go. So it is with answers that nobody reads.
-   */
-  #relieve(): void {
-    if (this.isOverBudget) {
-      const what = "requests that do not end fill the memory for requests";
-      this.#dropLargest(what, this.#requestBytesMax / 2, (connection) => connection.stuckBytes(this.sweptAt));
-    }
-    const what = "answers that nobody reads fill the memory for answers";
-    this.#dropLargest(what, TOTAL_ANSWER_BYTES_MAX, (connection) => connection.unreadBytes(this.sweptAt));
-  }
-
-  #dropLargest(what: string, allBytesMax: number, bytesOf: (connection: Connection) => number): void {
-    let holder: Connection | null = null;
-    let most = 0;
-    let allBytes = 0;
-    for (const connection of this.#connections.keys()) {
-      const bytes = bytesOf(connection);
-      allBytes += bytes;
-      if (bytes <= most) continue;
-      most = bytes;
-      holder = connection;
-    }
-    if (holder === null || allBytes < allBytesMax) return;
-    this.logger.warn(`${what}: who holds the most is dropped`, { peer: holder.remoteAddress, bytes: most });
-    holder.close();
-  }
-}
-
-/** Most brokers have none, and start without what they are made of. */
-function gatesOf(
-  security: ListenerSettings["security"],
-  options: GateOptions,
-): ReadonlyMap<string, ListenerGate> {
-  if (security.size === 0) return new Map();
-  const { ListenerGate: Gate } = require("./listener_gate.ts") as typeof ListenerGates;
-  return new Map(Array.from(security, ([name, settings]) =>
-    [name, new Gate(name, settings, options)]));
 }
 
 function explain(error: NetError, wanted: Pick<ListenerConfig, "host" | "port">): string {

@@ -1,6 +1,8 @@
 import { tryTls } from "../../io/bun/tls_trial.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
-import { resourceKey, planAlterConfigs, planIncrementalAlterConfigs } from "../../cluster/metadata/plan_configs.ts";
+import {
+  resourceKey, planAlterConfigs, planIncrementalAlterConfigs,
+} from "../../cluster/metadata/plan_configs.ts";
 import type { AlteredResource } from "../../cluster/metadata/plan_configs.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { decode, encode } from "../../core/wire/codec.ts";

@@ -3,13 +3,13 @@ import type { GroupCoordinator } from "../coordinators/group/group_coordinator.t
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
-import type { FileRange } from "../../storage/segment/read_plan.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { OpenToOthers } from "../../core/model/opening.ts";
 import type { Principal } from "../../core/model/principal.ts";
 import type { Shares } from "../coordinators/share/shares.ts";
 import type { Store } from "../../cluster/store/store.ts";
+import { describeError } from "../../core/model/errors.ts";
 import type { TransactionCoordinator } from "../coordinators/transaction/transaction_coordinator.ts";
 import type { Api } from "../../core/wire/apis.ts";
 import { responseHeaderVersion } from "../../core/wire/apis.ts";
@@ -20,8 +20,8 @@ import type { saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshak
 import type { saslAuthenticateResponse } from "../../core/wire/api/36_sasl_authenticate.ts";
 import type { Fields, InputOf, InputOfFields, Message, ValueOfFields } from "../../core/wire/schema.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
-import { RecordsHole } from "../../core/wire/writer.ts";
 import type { Writer } from "../../core/wire/writer.ts";
+import type { Exchange } from "../net/exchange.ts";
 import type { Rights } from "../security/authorizer.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
@@ -150,23 +150,6 @@ export interface Reply {
   writeBody(writer: Writer, call: Call): void;
 }
 
-/** Where the bytes of file ranges belong in an answer. */
-export class FileHole extends RecordsHole {
-  readonly ranges: readonly FileRange[];
-
-  constructor(ranges: readonly FileRange[], length: number) {
-    super(length);
-    this.ranges = ranges;
-  }
-}
-
-/** What the client gets when a request has no answer at all (acks=0). */
-export const NO_ANSWER: Reply = {
-  writeBody() {
-    assert(false, "a reply that is never written");
-  },
-};
-
 /** What a request says of itself, and what it takes. */
 export interface CallHeader {
   readonly api: Api;
@@ -180,7 +163,7 @@ export interface CallHeader {
 }
 
 /** One request of one connection, from its header to its reply. */
-export class Call {
+export class Call implements Exchange {
   readonly services: Services;
   readonly caller: Caller;
   readonly header: CallHeader;
@@ -355,11 +338,4 @@ export function failCall(call: Call, error: unknown): void {
     peer: call.caller.remoteAddress,
   });
   call.caller.abort("a request failed");
-}
-
-/** The error and its causes in one line, then the stack of the first. */
-export function describeError(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  const cause = error.cause === undefined ? "" : ` (caused by ${String(error.cause)})`;
-  return `${error.stack ?? error.message}${cause}`;
 }

@@ -9,7 +9,9 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
 import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
-import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
+import {
+  brokerRegistrationRequest, brokerRegistrationResponse,
+} from "../../core/wire/api/62_broker_registration.ts";
 import { brokerHeartbeatRequest, brokerHeartbeatResponse } from "../../core/wire/api/63_broker_heartbeat.ts";
 import {
   allocateProducerIdsRequest,

@@ -1,5 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
-import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from "../coordinators/runtime/internal_topic.ts";
+import {
+  OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+} from "../coordinators/runtime/internal_topic.ts";
 import type { GroupCoordinator, GroupCoordinatorOptions } from "../coordinators/group/group_coordinator.ts";
 import type { ShareStates } from "../coordinators/group/share/share_states.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -141,7 +143,8 @@ class Late<C extends Startable> {
 }
 
 function newGroupCoordinator(options: Options): GroupCoordinator {
-  const module = require("../coordinators/group/group_coordinator.ts") as typeof import("../coordinators/group/group_coordinator.ts");
+  const module = require("../coordinators/group/group_coordinator.ts") as
+    typeof import("../coordinators/group/group_coordinator.ts");
   return new module.GroupCoordinator(options);
 }
 
@@ -152,6 +155,7 @@ function newTransactionCoordinator(options: Options): TransactionCoordinator {
 }
 
 function newShares(options: Options): Shares {
-  const module = require("../coordinators/share/shares.ts") as typeof import("../coordinators/share/shares.ts");
+  const module = require("../coordinators/share/shares.ts") as
+    typeof import("../coordinators/share/shares.ts");
   return new module.Shares(options);
 }

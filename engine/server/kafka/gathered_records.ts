@@ -1,6 +1,6 @@
 import type { FileRange } from "../../storage/segment/read_plan.ts";
 import { FETCH_GATHER_BYTES_MAX, SMALL_FETCH_BYTES_MAX } from "../net/broker_limits.ts";
-import { FileHole } from "./call.ts";
+import { FileHole } from "../net/exchange.ts";
 
 const NO_RECORDS = new Uint8Array(0);
 

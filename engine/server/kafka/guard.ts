@@ -2,7 +2,6 @@ import { readInt16 } from "../../core/base/int64.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Socket } from "../../io/net.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import type { MonotonicMs } from "../../core/model/offsets.ts";
 import { USER, formatPrincipal } from "../../core/model/principal.ts";
 import type { Principal } from "../../core/model/principal.ts";
 import type { saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
@@ -10,13 +9,13 @@ import type { saslAuthenticateResponse } from "../../core/wire/api/36_sasl_authe
 import { findApi } from "../../core/wire/apis.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { joinFrame } from "../../core/wire/frame_splitter.ts";
-import type { WireError } from "../../core/wire/wire_error.ts";
 import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
 import type { Writer } from "../../core/wire/writer.ts";
-import { Call, NO_ANSWER } from "./call.ts";
+import { Call } from "./call.ts";
 import type { AnswerOf, Caller, Login, Reply, Services } from "./call.ts";
-import type { Connection, ConnectionHost } from "../net/connection.ts";
+import { NO_ANSWER } from "../net/exchange.ts";
 import type { SaslExchange, SaslStep } from "../security/sasl_exchange.ts";
+import type { Dispatcher, KafkaConnection } from "./kafka_connection.ts";
 
 /** How long a stranger may take to say who he is, from the connection on. */
 const LOGIN_MS_MAX = 30_000;
@@ -73,12 +72,12 @@ export interface Gate {
  *
  * Owner: the Broker, as long as the connection. Errors: none; whoever does not keep to the order is closed.
  */
-export class Guard implements ConnectionHost, Login {
-  readonly #broker: ConnectionHost;
+export class Guard implements Dispatcher, Login {
+  readonly #router: Dispatcher;
   readonly #gate: Gate;
   readonly #socket: Socket;
   readonly #cancelDeadline: Cancel;
-  #connection: Connection | null = null;
+  #connection: KafkaConnection | null = null;
   #state: "greeting" | "tokens" | "bareTokens" | "open" = "greeting";
   #mechanism: Mechanism | null = null;
   #exchange: SaslExchange | null = null;
@@ -88,10 +87,9 @@ export class Guard implements ConnectionHost, Login {
   #sessionEndsAt = Infinity;
   #hasLoggedIn = false;
   #greetings = 0;
-  #heldBytes = 0;
 
-  constructor(broker: ConnectionHost, gate: Gate, socket: Socket) {
-    this.#broker = broker;
+  constructor(router: Dispatcher, gate: Gate, socket: Socket) {
+    this.#router = router;
     this.#gate = gate;
     this.#socket = socket;
     const late = () => this.#connection?.abort("nobody logged in in time");
@@ -99,15 +97,16 @@ export class Guard implements ConnectionHost, Login {
   }
 
   /** Before the first byte. */
-  watch(connection: Connection): void {
+  watch(connection: KafkaConnection): void {
     this.#connection = connection;
     connection.login = this;
+    connection.restrict(this.#gate.sasl?.requestBytesMax ?? null);
   }
 
   dispatch(connection: Caller, frame: Frame): Call | null {
     if (this.#state === "open") {
       const isOver = this.#sessionEndsAt < Infinity && this.#now > this.#sessionEndsAt;
-      if (!isOver || apiKeyOf(frame) === SASL_HANDSHAKE) return this.#broker.dispatch(connection, frame);
+      if (!isOver || apiKeyOf(frame) === SASL_HANDSHAKE) return this.#router.dispatch(connection, frame);
       return this.#refuse("its session has ended, and the client did not log in again");
     }
     if (this.#gate.sasl === null) return this.#seeCertificate(connection, frame);
@@ -115,7 +114,7 @@ export class Guard implements ConnectionHost, Login {
     const key = apiKeyOf(frame);
     const expected = this.#state === "tokens" ? SASL_AUTHENTICATE : SASL_HANDSHAKE;
     const isGreeting = key === API_VERSIONS && !this.#hasLoggedIn && ++this.#greetings <= GREETINGS_MAX;
-    if (key === expected || isGreeting) return this.#broker.dispatch(connection, frame);
+    if (key === expected || isGreeting) return this.#router.dispatch(connection, frame);
     const name = findApi(key)?.name ?? `a request with API key ${key}`;
     return this.#refuse(`${name} before the client has logged in: is its security.protocol SASL_*?`);
   }
@@ -218,7 +217,7 @@ export class Guard implements ConnectionHost, Login {
   #letIn(): void {
     this.#state = "open";
     this.#cancelDeadline();
-    this.#connection!.frameBytesMax = this.#broker.frameBytesMax;
+    this.#connection!.restrict(null);
   }
 
   /** The certificate was judged with the handshake; here it gets the name that others know. */
@@ -233,7 +232,7 @@ export class Guard implements ConnectionHost, Login {
       this.#connection!.principal = { type: USER, name };
     }
     this.#letIn();
-    return this.#broker.dispatch(connection, frame);
+    return this.#router.dispatch(connection, frame);
   }
 
   /** Who guesses passwords waits; then the answer is the last one. */
@@ -262,54 +261,18 @@ export class Guard implements ConnectionHost, Login {
     return this.services.clock.monotonicMs();
   }
 
-  // --- ConnectionHost ------------------------------------------------------------------------------
+  // --- Dispatcher ----------------------------------------------------------------------------------
 
   get services(): Services {
-    return this.#broker.services;
-  }
-
-  get writer(): Writer {
-    return this.#broker.writer;
-  }
-
-  get frameBytesMax(): number {
-    return this.#gate.sasl === null || this.#hasLoggedIn
-      ? this.#broker.frameBytesMax
-      : this.#gate.sasl.requestBytesMax;
-  }
-
-  get sweptAt(): MonotonicMs {
-    return this.#broker.sweptAt;
+    return this.#router.services;
   }
 
   isPipelined(apiKey: number): boolean {
-    return this.#broker.isPipelined(apiKey);
+    return this.#state === "open" && this.#router.isPipelined(apiKey); // a bare token has no API key
   }
 
-  holdBytes(delta: number): void {
-    this.#broker.holdBytes(delta);
-    if (this.#hasLoggedIn || this.#gate.sasl === null) return;
-    this.#heldBytes += delta;
-    if (delta > 0 && this.#heldBytes > this.#gate.sasl.requestBytesMax) {
-      this.#connection!.abort("too much comes before the client has logged in");
-    }
-  }
-
-  get isOverBudget(): boolean {
-    return this.#broker.isOverBudget;
-  }
-
-  waitForBudget(connection: Connection): void {
-    this.#broker.waitForBudget(connection);
-  }
-
-  closed(connection: Connection): void {
+  closed(): void {
     this.#cancelDeadline();
-    this.#broker.closed(connection);
-  }
-
-  refused(peer: string, error: WireError): void {
-    this.#broker.refused(peer, error);
   }
 }
 

@@ -10,7 +10,6 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { plainUsers } from "../../core/config/listener_security.ts";
 import type { ListenerSecurity, OfferedMechanism, TokenRules } from "../../core/config/listener_security.ts";
 import { securityInForce } from "../../core/config/stored_security.ts";
-import type { ConnectionHost } from "../net/connection.ts";
 import { Guard } from "./guard.ts";
 import type { Gate, Mechanism, SaslRules } from "./guard.ts";
 import { ListenerTls } from "../security/listener_tls.ts";
@@ -19,6 +18,7 @@ import type { Signers } from "../security/oauth_exchange.ts";
 import { PlainUsers, ScramExchange } from "../security/sasl_exchange.ts";
 import type { CredentialOf } from "../security/sasl_exchange.ts";
 import { tokenCredentials } from "../security/token_credentials.ts";
+import type { Dispatcher } from "./kafka_connection.ts";
 
 export type GateConfig = Pick<BrokerConfig, "effectiveText">;
 
@@ -35,7 +35,7 @@ export interface GateOptions {
  * ListenerGate: the keys, users and rules of one listener that encrypts or authenticates. Settings that are
  * changed at run time hold for each handshake and login from then on.
  *
- * Owner: the Broker, or a ControllerListener. Errors: the constructor throws UsageError for keys that cannot
+ * Owner: a KafkaServer. Errors: the constructor throws UsageError for keys that cannot
  * be read.
  */
 export class ListenerGate implements Gate {
@@ -66,8 +66,8 @@ export class ListenerGate implements Gate {
   }
 
   /** Null: nobody is asked, and all are anonymous. */
-  guard(broker: ConnectionHost, socket: Socket): Guard | null {
-    return this.asks ? new Guard(broker, this, socket) : null;
+  guard(router: Dispatcher, socket: Socket): Guard | null {
+    return this.asks ? new Guard(router, this, socket) : null;
   }
 
   /** Whether clients say who they are. */

@@ -1,6 +1,8 @@
 import type { Logger, LogLevel } from "../../io/logger.ts";
 import { isAdjustable } from "../../io/logger.ts";
-import type { DescribedConfig, DescribeRequest, DescribedResource } from "../../cluster/metadata/describe_configs.ts";
+import type {
+  DescribedConfig, DescribeRequest, DescribedResource,
+} from "../../cluster/metadata/describe_configs.ts";
 import type { Outcome } from "../../cluster/metadata/plan.ts";
 import { DONE, refused } from "../../cluster/metadata/plan.ts";
 import type { AlteredResource, IncrementalAlteration } from "../../cluster/metadata/plan_configs.ts";

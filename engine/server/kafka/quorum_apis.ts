@@ -4,7 +4,9 @@ import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
 import type { QuorumAnswer } from "../../cluster/quorum/quorum_requests.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
-import { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import {
+  beginQuorumEpochRequest, beginQuorumEpochResponse,
+} from "../../core/wire/api/53_begin_quorum_epoch.ts";
 import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
 import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";

@@ -26,13 +26,13 @@ const HEADER_HEAP_BYTES_MAX = 64 * 1024;
  * form of version 0, so that the client can come down to a common one.
  */
 export class Router {
-  readonly #services: Services;
+  readonly services: Services;
   readonly #served: (ServedApi | undefined)[] = [];
   /** Where the body of the frame at hand starts. */
   #bodyAt = 0;
 
   constructor(services: Services) {
-    this.#services = services;
+    this.services = services;
     const { controller } = services.store;
     const asServed = (served: ServedApi): ServedApi =>
       controller === null ? served : loadForwarding().besideController(served, controller);
@@ -59,7 +59,7 @@ export class Router {
       throw new WireError("UNSUPPORTED_VERSION", `${api.name} request of version ${version}`);
     }
     const clientId = this.#readHeaderRest(frame, headerVersion(api, version));
-    const call = new Call(this.#services, caller, {
+    const call = new Call(this.services, caller, {
       api,
       version: isSupportedVersion ? version : 0,
       correlationId: readInt32(bytes, start + 4),
@@ -83,7 +83,7 @@ export class Router {
 
   /**
    * What follows the correlation id: the client id, and tagged fields in version 2. By hand, because every
-   * request has it; core/wire/headers.ts is the declaration. The header lies whole in the frame's first piece.
+   * request has it; wire/headers.ts is the declaration. The header lies whole in the frame's first piece.
    */
   #readHeaderRest({ bytes, start, end }: Frame, headerVersion: number): string | null {
     let at = start + HEADER_BYTES_MIN;

@@ -1,14 +1,12 @@
-import { readdirSync, statSync } from "node:fs";
 import { Durations } from "../../core/base/durations.ts";
 import type { Exposition } from "./exposition.ts";
 import type { Clock } from "../../io/clock.ts";
 import { processDescriptorLimit } from "../../io/system/disk_descriptors.ts";
+import { openDescriptors } from "../../io/system/open_descriptors.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
 /** Whatever holds the loop for longer is seen for sure; shorter holds are seen by chance. */
 const LOOP_LOOK_MS = 50;
-
-const DESCRIPTORS = "/proc/self/fd";
 
 /** ProcessMetrics: this process, by the names that all programs use, and how late its timers come. */
 export class ProcessMetrics {
@@ -41,14 +39,5 @@ export class ProcessMetrics {
       this.#loopDelays.add(Math.max(0, nowMs - dueMs), nowMs);
       this.#watchLoop();
     });
-  }
-}
-
-function openDescriptors(): number {
-  try {
-    // From Linux 6.2 on the size is their number, and thousands need not be listed.
-    return statSync(DESCRIPTORS).size || readdirSync(DESCRIPTORS).length;
-  } catch {
-    return NaN; // not Linux, or none is left to look with
   }
 }

@@ -1,4 +1,4 @@
-import type { Connection } from "../net/connection.ts";
+import type { KafkaConnection } from "../kafka/kafka_connection.ts";
 import type { Exposition } from "./exposition.ts";
 import type { RequestTimes } from "../kafka/request_times.ts";
 
@@ -23,7 +23,7 @@ export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number
 }
 
 /** Kafka has queues for a whole broker. Here requests and answers wait at their connections. */
-export function addQueues(page: Exposition, connections: Iterable<Connection>): void {
+export function addQueues(page: Exposition, connections: Iterable<KafkaConnection>): void {
   let [requests, responses] = [0, 0];
   const parked = new Map([["Produce", 0], ["Fetch", 0]]);
   for (const { calls, hasWaitingRequest, isSending } of connections) {

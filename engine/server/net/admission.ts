@@ -56,7 +56,7 @@ const RATE = "max.connection.creation.rate";
  *  A1  of one listener, who came first is served first
  *  A2  `#visitors` counts who was let in and has not left, by listener and by address
  *
- * Owner: the Broker, or a ControllerListener. Errors: none.
+ * Owner: the Server. Errors: none.
  */
 export class Admission implements WaitingRoom {
   readonly #options: AdmissionOptions;

@@ -1,19 +1,14 @@
 import { assert } from "../../core/base/assert.ts";
-import { readInt16 } from "../../core/base/int64.ts";
 import { FILE_CLOSED } from "../../io/disk.ts";
-import type { Cancel } from "../../io/clock.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Socket, SocketHandler } from "../../io/net.ts";
-import { DiskFault } from "../../core/model/errors.ts";
+import { DiskFault, describeError } from "../../core/model/errors.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
-import { ANONYMOUS } from "../../core/model/principal.ts";
-import type { Principal } from "../../core/model/principal.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { FrameSplitter } from "../../core/wire/frame_splitter.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { Writer } from "../../core/wire/writer.ts";
-import type { Rights } from "../security/authorizer.ts";
-import type { Call, Caller, Endpoint, Login, Services } from "../kafka/call.ts";
-import { FileHole, NO_ANSWER, describeError } from "../kafka/call.ts";
+import type { Logger } from "../../io/logger.ts";
 import {
   CONNECTION_ANSWER_BYTES_MAX,
   CONNECTION_REQUEST_BYTES_MAX,
@@ -28,20 +23,19 @@ import {
   TURN_MS_MAX,
   UNPAUSED_BYTES_MAX,
 } from "./broker_limits.ts";
+import { FileHole, NO_ANSWER } from "./exchange.ts";
+import type { Exchange } from "./exchange.ts";
 import { Sender } from "./sender.ts";
 
-/** What the connections of a broker share. */
+/** What the connections of a server share. */
 export interface ConnectionHost {
-  readonly services: Services;
+  readonly clock: Clock;
+  readonly logger: Logger;
   /** Answers are encoded here and copied only when the socket does not take them. */
   readonly writer: Writer;
   readonly frameBytesMax: number;
   /** The time of the last sweep: coarse, for deadlines. */
   readonly sweptAt: MonotonicMs;
-  /** Whether later requests may be taken up while one of this key is unanswered. */
-  isPipelined(apiKey: number): boolean;
-  /** Reads the header and runs the handler. Null: the call has no answer slot because it was refused. */
-  dispatch(connection: Caller, frame: Frame): Call | null;
   /** Request bytes held, by all connections together: grows and shrinks by `delta`. */
   holdBytes(delta: number): void;
   /** Too many bytes are held: nobody reads on. `resume` is called when that is over. */
@@ -53,7 +47,8 @@ export interface ConnectionHost {
 }
 
 /**
- * Connection: one socket of one client.
+ * Connection: one socket of one client, carrying frames with a length prefix. A subclass is the protocol: how
+ * a frame is handled, and what may be pipelined.
  *
  *   bytes in -> splitter -> calls (in order of arrival) -> answers in the same order -> sender
  *
@@ -62,28 +57,21 @@ export interface ConnectionHost {
  *
  * Invariants:
  *  C1  answers leave in the order of the requests
- *  C2  produce, fetch and markers are taken up while earlier requests are unanswered; any other request waits
+ *  C2  pipelined requests are taken up while earlier requests are unanswered; any other request waits
  *      for all before it and holds up what follows, so at most one large answer exists per connection
  *  C3  while answers wait for a slow reader, no request is taken up: memory stays bounded
  *  C4  the bytes of a request count until it is answered, those of an unfinished frame until it is whole
  *  C5  only pipelined requests are taken to be done with their bytes when they are answered
  *
- * Owner: the Broker. Concurrency: handlers may answer at any time; what is answered within one turn
+ * Owner: the Server. Concurrency: handlers may answer at any time; what is answered within one turn
  * leaves in one write. Errors: bad bytes, deadlines and broken answers end the connection, nothing else.
  */
-export class Connection implements SocketHandler, Caller {
+export abstract class Connection<Call extends Exchange = Exchange> implements SocketHandler {
   readonly #host: ConnectionHost;
   readonly #socket: Socket;
   readonly #splitter: FrameSplitter;
   readonly #sender: Sender;
-  readonly endpoint: Endpoint;
   readonly openedAt: MonotonicMs;
-  /** Set once by whoever authenticates, before any request is handled that depends on it. */
-  principal: Principal = ANONYMOUS;
-  login: Login | null = null;
-  produceHold: Promise<void> | null = null;
-  rights: Rights | null = null;
-  onceClosed: (() => void) | null = null;
 
   #calls: Call[] = [];
   #first = 0;
@@ -91,6 +79,7 @@ export class Connection implements SocketHandler, Caller {
   #held: Frame | null = null;
   #chunks: Uint8Array[] = [];
   #heldBytes = 0;
+  #heldBytesMax = Infinity;
   /** Of the whole stream: how much has come, and how much of it was taken up. */
   #receivedBytes = 0;
   #takenUpBytes = 0;
@@ -105,8 +94,6 @@ export class Connection implements SocketHandler, Caller {
   /** Until then no request is taken up: the client is over a quota. */
   #mutedUntil = 0;
   #cancelMute: Cancel | null = null;
-  /** Of the last request. */
-  #clientId: string | null = null;
   #peerEnded = false;
   #isEnding = false;
   #isClosed = false;
@@ -120,25 +107,39 @@ export class Connection implements SocketHandler, Caller {
   #sentBytesSeen = 0;
   #sentAt: MonotonicMs;
 
-  constructor(host: ConnectionHost, socket: Socket, endpoint: Endpoint) {
+  constructor(host: ConnectionHost, socket: Socket) {
     this.#host = host;
     this.#socket = socket;
-    this.endpoint = endpoint;
-    this.openedAt = host.services.clock.monotonicMs();
+    this.openedAt = host.clock.monotonicMs();
     this.#splitter = new FrameSplitter(host.frameBytesMax);
     this.#sender = new Sender(socket, {
       onIdle: () => this.#run(),
       onBroken: (error) => this.#broken(error),
-      onCold: () => host.services.requestMeter?.readCold(),
+      onCold: () => this.onColdRead(),
     });
     this.#activeAt = host.sweptAt;
     this.#frameBeganAt = host.sweptAt;
     this.#sentAt = host.sweptAt;
   }
 
-  /** Of requests from the next one on. */
-  set frameBytesMax(bytes: number) {
-    this.#splitter.lengthMax = bytes;
+  /** Whether later requests may be dispatched while this one has no response yet (C2). */
+  protected abstract isPipelined(frame: Frame): boolean;
+
+  /** Runs the handler. Null: the request was refused, and the connection is closed. Throws WireError. */
+  protected abstract dispatch(frame: Frame): Call | null;
+
+  /** This connection has had the event loop since `beganAtMs`. */
+  protected abstract onTurnEnded(beganAtMs: number): void;
+
+  /** A response had to wait for the disk. */
+  protected abstract onColdRead(): void;
+
+  protected abstract onClosed(): void;
+
+  /** Before authentication: bounds each request, and all that is held. Null lifts both limits. */
+  restrict(bytesMax: number | null): void {
+    this.#splitter.lengthMax = bytesMax ?? this.#host.frameBytesMax;
+    this.#heldBytesMax = bytesMax ?? Infinity;
   }
 
   get remoteAddress(): string {
@@ -194,6 +195,7 @@ export class Connection implements SocketHandler, Caller {
     this.#receivedBytes += bytes.length;
     this.#heldBytes += bytes.length;
     this.#host.holdBytes(bytes.length);
+    if (this.#heldBytes > this.#heldBytesMax) return this.abort("too much data before authentication");
     this.#chunks.push(bytes);
     this.#hasFrames = true;
     this.#run();
@@ -235,8 +237,7 @@ export class Connection implements SocketHandler, Caller {
     this.#first = 0;
     this.#dropRequests();
     for (const call of waiting) call.onAbandoned?.();
-    this.onceClosed?.();
-    this.onceClosed = null;
+    this.onClosed();
     this.#host.closed(this);
   }
 
@@ -257,7 +258,7 @@ export class Connection implements SocketHandler, Caller {
   };
 
   mute(delayMs: number): void {
-    const { clock } = this.#host.services;
+    const { clock } = this.#host;
     const until = clock.monotonicMs() + delayMs;
     if (until <= this.#mutedUntil || this.#isClosed) return;
     this.#mutedUntil = until;
@@ -271,7 +272,7 @@ export class Connection implements SocketHandler, Caller {
 
   abort(reason: string): void {
     if (this.#isClosed) return;
-    this.#host.services.logger.debug(`closing a connection: ${reason}`, { peer: this.remoteAddress });
+    this.#host.logger.debug(`closing a connection: ${reason}`, { peer: this.remoteAddress });
     this.close();
   }
 
@@ -328,8 +329,7 @@ export class Connection implements SocketHandler, Caller {
   #run(): void {
     if (this.#isRunning || this.#isClosed) return;
     this.#isRunning = true;
-    const { clock, quotas } = this.#host.services;
-    const beganAt = clock.monotonicMs();
+    const beganAt = this.#host.clock.monotonicMs();
     try {
       const turnEndsAt = beganAt + TURN_MS_MAX;
       do this.#flush();
@@ -340,14 +340,14 @@ export class Connection implements SocketHandler, Caller {
     } finally {
       this.#isRunning = false;
     }
-    if (quotas !== null) quotas.worked(this, this.#clientId, clock.monotonicMs() - beganAt);
+    this.onTurnEnded(beganAt);
     this.#endWhenDone();
     this.#pauseOrResume();
   }
 
   /** Hands requests to their handlers until there are none, or one must wait. Returns how many. */
   #takeUp(turnEndsAt: number): number {
-    const { clock } = this.#host.services;
+    const { clock } = this.#host;
     let taken = 0;
     while (!this.#isClosed && !this.#isEnding && this.#mayTakeUp()) {
       this.#held ??= this.#nextFrame();
@@ -372,9 +372,7 @@ export class Connection implements SocketHandler, Caller {
 
   /** C2. */
   #isTurnOf(frame: Frame): boolean {
-    if (this.inFlight === 0) return true;
-    if (this.#isBarrier || frame.end - frame.start < 2) return false;
-    return this.#host.isPipelined(readInt16(frame.bytes, frame.start));
+    return this.inFlight === 0 || (!this.#isBarrier && this.isPipelined(frame));
   }
 
   #nextFrame(): Frame | null {
@@ -394,13 +392,13 @@ export class Connection implements SocketHandler, Caller {
   }
 
   #dispatch(frame: Frame): void {
-    const call = this.#host.dispatch(this, frame);
+    const isPipelined = this.isPipelined(frame);
+    const call = this.dispatch(frame);
     if (call === null || this.#isClosed) return;
-    this.#clientId = call.clientId;
     call.streamAt = this.#takenUpBytes;
     this.#takenUpBytes += call.header.frameBytes;
     if (call.reply === NO_ANSWER) return;
-    this.#isBarrier = !this.#host.isPipelined(call.api.key);
+    this.#isBarrier = !isPipelined;
     if (this.#isBarrier) this.#socket.keepReceived?.(); // C5
     this.#calls.push(call);
   }
@@ -426,7 +424,7 @@ export class Connection implements SocketHandler, Caller {
   #planTurn(): void {
     if (this.#turnPlanned) return;
     this.#turnPlanned = true;
-    this.#host.services.clock.atEndOfTick(() => {
+    this.#host.clock.atEndOfTick(() => {
       this.#turnPlanned = false;
       this.resume();
     });
@@ -509,7 +507,7 @@ export class Connection implements SocketHandler, Caller {
     if (this.#endedAt !== null || this.#isClosed || !(this.#isEnding || this.#peerEnded)) return;
     if (this.inFlight > 0 || !this.#sender.isIdle) return;
     if (!this.#isEnding && (this.#held !== null || this.#hasFrames)) return;
-    this.#endedAt = this.#host.services.clock.monotonicMs();
+    this.#endedAt = this.#host.clock.monotonicMs();
     if (this.#isPaused) this.#socket.resume();
     this.#isEnding = true;
     this.#socket.end();
@@ -517,7 +515,7 @@ export class Connection implements SocketHandler, Caller {
 
   #broken(error: unknown): void {
     if (this.#isClosed) return;
-    const { logger } = this.#host.services;
+    const { logger } = this.#host;
     const peer = this.remoteAddress;
     if (error instanceof DiskFault && error.systemCode === FILE_CLOSED) {
       logger.debug("connection closed: records on their way to it were deleted", { peer, file: error.path });

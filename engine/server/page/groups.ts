@@ -1,7 +1,9 @@
 import { DESCRIBE_GROUP, DESCRIBE_TOPIC, READ_GROUP, READ_TOPIC } from "../security/needs.ts";
 import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
 import { commit } from "../../cluster/client/group_commit.ts";
-import { byTopicPartition, committedOffsets, describeGroup, listGroups } from "../../cluster/client/groups.ts";
+import {
+  byTopicPartition, committedOffsets, describeGroup, listGroups,
+} from "../../cluster/client/groups.ts";
 import type { DescribedGroup, ListedGroup, TopicPartition } from "../../cluster/client/groups.ts";
 import { EARLIEST, LATEST } from "../../cluster/client/offsets.ts";
 import { shareOffsets } from "../../cluster/client/share_groups.ts";

@@ -4,10 +4,10 @@ import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Credentials } from "../../cluster/client/sasl_login.ts";
 import { isAnyHost } from "../../io/net.ts";
 import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
-import type { Dialer, TcpStream } from "../../io/bun/tcp.ts";
 import { TlsIdentity } from "../../io/bun/tls_context.ts";
 import { ownTlsDialer, tlsDialer } from "../../io/bun/tls_dialer.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
+import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 import type { Entrance } from "./entrance.ts";
 
 const CLIENT_ID = "millrace-page";

@@ -1,13 +1,12 @@
 import { Authorizer } from "../security/authorizer.ts";
 import type { Broker } from "../kafka/broker.ts";
-import { describeError } from "../kafka/call.ts";
 import type { HttpAnswer, HttpRequest } from "../net/http.ts";
 import { DESCRIBE_CLUSTER } from "../security/needs.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { authorizerSettings } from "../../core/config/authorizer_settings.ts";
 import { CompressionError } from "../../core/model/compression.ts";
-import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { KafkaError, UsageError, describeError } from "../../core/model/errors.ts";
 import { ANONYMOUS, USER } from "../../core/model/principal.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Session } from "./browser/api.ts";

@@ -1,5 +1,7 @@
 import type { Acl } from "../../core/model/acl.ts";
-import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../core/model/acl.ts";
+import {
+  CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
+} from "../../core/model/acl.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";

@@ -5,7 +5,9 @@ import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { countExpired } from "../log/retention.ts";
 import type { RetainedSegment } from "../log/retention.ts";
-import { LOG_SUFFIX, TIME_INDEX_SUFFIX, parseSegmentFileName, segmentPath } from "../segment/segment_names.ts";
+import {
+  LOG_SUFFIX, TIME_INDEX_SUFFIX, parseSegmentFileName, segmentPath,
+} from "../segment/segment_names.ts";
 import { TIME_ENTRY_BYTES } from "../segment/time_index.ts";
 
 export interface ClosedLog {

@@ -1,4 +1,6 @@
-import { readInt32, readInt64, readUint16, writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import {
+  readInt32, readInt64, readUint16, writeInt16, writeInt32, writeInt64,
+} from "../../core/base/int64.ts";
 import { assert } from "../../core/base/assert.ts";
 import { uuidFromBytes, uuidToBytes } from "../../core/base/uuid.ts";
 import type { Uuid } from "../../core/base/uuid.ts";

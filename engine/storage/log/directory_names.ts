@@ -101,3 +101,6 @@ function hexOf(id: Uuid): string {
 
 /** See cluster/store/crash_notes.ts. Kafka ignores a file of this name. */
 export const CRASH_NOTE_FILE = "millrace.epoch";
+
+/** Where the data is when neither --dir nor log.dirs names a directory. */
+export const DEFAULT_DIRECTORY = "./data";

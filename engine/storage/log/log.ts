@@ -35,7 +35,9 @@ import type { SegmentView } from "./log_segments.ts";
 import { LogTail } from "./log_tail.ts";
 import { PartitionFiles } from "./partition_files.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
-import type { DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState } from "../producers/producer_state.ts";
+import type {
+  DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState,
+} from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
 import { blameEveryRecord } from "./record_blame.ts";

@@ -8,7 +8,9 @@ import { blocksOf } from "../../io/codecs/packed_blocks.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
+import {
+  ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT,
+} from "../../core/model/record_batch.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
+import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
 import { NO_OFFSET, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {
@@ -13,9 +14,6 @@ import { ProducerEntry, incrementSequence } from "./producer_entry.ts";
 import type { ProducerSnapshotEntry } from "./producer_snapshot.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import { ONGOING_ONLY, VerificationGuard, WHATEVER_IS_HELD } from "../segment/verification.ts";
-
-/** How long an idle producer is remembered unless producer.id.expiration.ms says otherwise. */
-export const PRODUCER_EXPIRATION_MS_DEFAULT = 86_400_000;
 
 /** What producer state must know of a batch. `BatchScan` has this shape, so that nothing is copied. */
 export interface ProducerBatch {

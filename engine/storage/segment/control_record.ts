@@ -1,7 +1,9 @@
 import { readInt16, readInt32, writeInt16, writeInt32 } from "../../core/base/int64.ts";
 import { VarintCursor } from "../../core/base/varint.ts";
 import type { TimestampMs } from "../../core/model/offsets.ts";
-import { BATCH_HEADER_BYTES, CONTROL_BIT, NO_SEQUENCE, TRANSACTIONAL_BIT } from "../../core/model/record_batch.ts";
+import {
+  BATCH_HEADER_BYTES, CONTROL_BIT, NO_SEQUENCE, TRANSACTIONAL_BIT,
+} from "../../core/model/record_batch.ts";
 import { encodeRecords, sealBatch } from "../../core/model/records.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 

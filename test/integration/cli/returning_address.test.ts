@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";
 import { placeOf } from "../../../engine/cli/serve/cluster_flags.ts";
 import { parseCommand } from "../../../engine/cli/shell/command.ts";
-import { readSeat, takePlace, writeSeat } from "../../../engine/node/node_directory.ts";
+import { readSeat, takePlace, writeSeat } from "../../../engine/cli/data/node_directory.ts";
 import { serveCommand } from "../../../engine/cli/serve/serve.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { SystemNet } from "../../../engine/io/bun/net_system.ts";

@@ -6,10 +6,10 @@ import { loadNative } from "../../../native/native.ts";
 import { UNKNOWN_FAILURE, connectFailure } from "../../../engine/io/connect_failure.ts";
 import { dialFirst } from "../../../engine/io/bun/dial.ts";
 import { connectTcp } from "../../../engine/io/bun/tcp.ts";
-import type { TcpEvents, TcpStream } from "../../../engine/io/bun/tcp.ts";
 import { TlsIdentity } from "../../../engine/io/bun/tls_context.ts";
 import { tlsDialer } from "../../../engine/io/bun/tls_dialer.ts";
 import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
+import type { TcpEvents, TcpStream } from "../../../engine/io/tcp_stream.ts";
 import { freePorts, hasProgram, run } from "../../support/programs/process.ts";
 import { certificatePath, certificateText } from "../../support/certificates.ts";
 

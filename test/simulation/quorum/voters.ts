@@ -7,7 +7,6 @@ import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Logger } from "../../../engine/io/logger.ts";
 import type { Socket, SocketHandler } from "../../../engine/io/net.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
-import type { Dialer } from "../../../engine/io/bun/tcp.ts";
 import { SimulatedClock } from "../../../engine/io/simulated/time_simulated.ts";
 import { createLogEnvironment } from "../../../engine/storage/segment/log_environment.ts";
 import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
@@ -24,6 +23,7 @@ import { FrameSplitter, joinFrame } from "../../../engine/core/wire/frame_splitt
 import { requestHeader, responseHeader } from "../../../engine/core/wire/headers.ts";
 import { Reader } from "../../../engine/core/wire/reader.ts";
 import { Writer } from "../../../engine/core/wire/writer.ts";
+import type { Dialer } from "../../../engine/io/tcp_stream.ts";
 import { SimulatedCodecs, World } from "../world.ts";
 import { numberedId } from "../../support/images.ts";
 import { DATA_DIR, NOW, native } from "../../support/log_harness.ts";

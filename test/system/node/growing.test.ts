@@ -1,7 +1,7 @@
 /** The life of a cluster that begins as a plain node: others join, are replaced, and leave. One story, in order. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { metaOf } from "../../../engine/node/node_directory.ts";
+import { metaOf } from "../../../engine/cli/data/node_directory.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
 import { Writer } from "../../support/node/writer.ts";

@@ -1,7 +1,7 @@
 /** Nodes that are brokers and controllers, configured as Kafka's with voters that can change: none names the voters. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
-import { metaOf } from "../../../engine/node/node_directory.ts";
+import { metaOf } from "../../../engine/cli/data/node_directory.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { isRefused } from "../../../engine/cluster/quorum/peers.ts";

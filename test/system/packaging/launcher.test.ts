@@ -43,7 +43,7 @@ function makeTree(where: Where, mainText = "console.log(JSON.stringify(process.a
     mkdirSync(join(root, folder), { recursive: true });
   }
   const sources = ["launcher.mjs", "package/bundle.ts", "package/later_part.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
-  for (const name of [...sources, "engine/io/clock.ts", "bunfig.toml"]) {
+  for (const name of [...sources, "engine/io/clock.ts", "test/run.ts", "bunfig.toml"]) {
     copyFileSync(join(ROOT, name), join(root, name));
   }
   writeJson(join(root, "package.json"), { version: "0.0.1", type: "module", dependencies: { bun: BUN_VERSION } });
@@ -258,11 +258,14 @@ describe.skipIf(NODE === null)("the launcher under Node, neither bun nor cc on P
   test("runs the tests under test/ for --run-tests, with further arguments", async () => {
     const root = makeTree("linked");
     const one = (name: string): string => `import { test } from "bun:test"; test("${name}", () => {});\n`;
-    writeFileSync(join(root, "test/a.test.ts"), one("a"));
-    writeFileSync(join(root, "test/b.test.ts"), one("b"));
+    for (const name of ["unit/a", "integration/b", "system/smoke", "system/c", "simulation/d", "external/e"]) {
+      await Bun.write(join(root, `test/${name}.test.ts`), one(name));
+    }
     writeFileSync(join(root, "outside.test.ts"), "throw new Error('not a test of ours');\n");
-    const all = await launch(root, ["--run-tests"]);
-    expect(all.stderr).toContain(" 2 pass");
+    const counts = ({ stderr }: { stderr: string }) => stderr.match(/\d+(?= pass)/g)?.join();
+    expect(counts(await launch(root, ["--run-tests"]))).toBe("3");
+    const all = await launch(root, ["--run-tests", "--all"]);
+    expect([counts(all), all.stderr]).toEqual(["3,3", expect.stringContaining("slowest files")]);
     expect(all.code).toBe(0);
     const some = await launch(root, ["--run-tests", "a.test"]);
     expect(some.stderr).toContain(" 1 pass");

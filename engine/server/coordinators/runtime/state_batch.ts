@@ -1,7 +1,9 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { Codec, Codecs } from "../../../core/model/compression.ts";
 import type { TimestampMs } from "../../../core/model/offsets.ts";
-import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE, TRANSACTIONAL_BIT } from "../../../core/model/record_batch.ts";
+import {
+  NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE, TRANSACTIONAL_BIT,
+} from "../../../core/model/record_batch.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
 import { encodeRecords, plainBatch, sealBatch } from "../../../core/model/records.ts";
 import type { TransactionalProducer } from "./shard.ts";

@@ -6,7 +6,9 @@ import {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,
 } from "../../../core/wire/api/24_add_partitions_to_txn.ts";
-import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../core/wire/api/27_write_txn_markers.ts";
+import {
+  writeTxnMarkersRequest, writeTxnMarkersResponse,
+} from "../../../core/wire/api/27_write_txn_markers.ts";
 import type { TopicPartition } from "./transaction.ts";
 import type { ProducerIdAndEpoch } from "./transitions.ts";
 

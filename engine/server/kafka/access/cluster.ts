@@ -47,8 +47,12 @@ import type {
   alterUserScramCredentialsRequest,
   alterUserScramCredentialsResponse,
 } from "../../../core/wire/api/51_alter_user_scram_credentials.ts";
-import type { describeQuorumRequest, describeQuorumResponse } from "../../../core/wire/api/55_describe_quorum.ts";
-import type { updateFeaturesRequest, updateFeaturesResponse } from "../../../core/wire/api/57_update_features.ts";
+import type {
+  describeQuorumRequest, describeQuorumResponse,
+} from "../../../core/wire/api/55_describe_quorum.ts";
+import type {
+  updateFeaturesRequest, updateFeaturesResponse,
+} from "../../../core/wire/api/57_update_features.ts";
 import type {
   describeClusterRequest,
   describeClusterResponse,

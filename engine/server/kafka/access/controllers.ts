@@ -1,6 +1,8 @@
 /** Rights on the listener of a controller: nearly all that is asked there alone is for other nodes. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import type { describeClusterRequest, describeClusterResponse } from "../../../core/wire/api/60_describe_cluster.ts";
+import type {
+  describeClusterRequest, describeClusterResponse,
+} from "../../../core/wire/api/60_describe_cluster.ts";
 import { ACT_IN_CLUSTER, ALTER_CLUSTER } from "../../security/needs.ts";
 import { CLUSTER_DENIED, guard } from "./guard.ts";
 import type { Guard } from "./guard.ts";

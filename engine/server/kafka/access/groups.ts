@@ -12,7 +12,9 @@ import type { joinGroupRequest, joinGroupResponse } from "../../../core/wire/api
 import type { heartbeatRequest, heartbeatResponse } from "../../../core/wire/api/12_heartbeat.ts";
 import type { leaveGroupRequest, leaveGroupResponse } from "../../../core/wire/api/13_leave_group.ts";
 import type { syncGroupRequest, syncGroupResponse } from "../../../core/wire/api/14_sync_group.ts";
-import type { describeGroupsRequest, describeGroupsResponse } from "../../../core/wire/api/15_describe_groups.ts";
+import type {
+  describeGroupsRequest, describeGroupsResponse,
+} from "../../../core/wire/api/15_describe_groups.ts";
 import type { listGroupsRequest, listGroupsResponse } from "../../../core/wire/api/16_list_groups.ts";
 import type { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
 import type { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/api/47_offset_delete.ts";

@@ -8,7 +8,9 @@ import type { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire
 import type { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import type { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
 import type { deleteTopicsRequest, deleteTopicsResponse } from "../../../core/wire/api/20_delete_topics.ts";
-import type { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
+import type {
+  deleteRecordsRequest, deleteRecordsResponse,
+} from "../../../core/wire/api/21_delete_records.ts";
 import type {
   offsetForLeaderEpochRequest,
   offsetForLeaderEpochResponse,

@@ -1,7 +1,9 @@
 /** Rights for the APIs of transactions and idempotent producers. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
-import type { initProducerIdRequest, initProducerIdResponse } from "../../../core/wire/api/22_init_producer_id.ts";
+import type {
+  initProducerIdRequest, initProducerIdResponse,
+} from "../../../core/wire/api/22_init_producer_id.ts";
 import type {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,

@@ -4,7 +4,9 @@
  * PRODUCER_FENCED is INVALID_PRODUCER_EPOCH below version 2.
  */
 import { OFFSETS_TOPIC } from "../../coordinators/runtime/internal_topic.ts";
-import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../core/wire/api/25_add_offsets_to_txn.ts";
+import {
+  addOffsetsToTxnRequest, addOffsetsToTxnResponse,
+} from "../../../core/wire/api/25_add_offsets_to_txn.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

@@ -10,7 +10,9 @@
  *   UNRELEASED_INSTANCE_ID, and those of a coordinator that loads or is not here.
  */
 import type { HeartbeatRequest } from "../../coordinators/group/consumer/heartbeat.ts";
-import { CONSUMER_PROTOCOL_GROUP_VERSION, GROUP_VERSION_FEATURE } from "../../../cluster/metadata/record_versions.ts";
+import {
+  CONSUMER_PROTOCOL_GROUP_VERSION, GROUP_VERSION_FEATURE,
+} from "../../../cluster/metadata/record_versions.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import {

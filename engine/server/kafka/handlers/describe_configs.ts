@@ -6,7 +6,9 @@
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { resourceKey } from "../../../cluster/metadata/plan_configs.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { describeConfigsRequest, describeConfigsResponse } from "../../../core/wire/api/32_describe_configs.ts";
+import {
+  describeConfigsRequest, describeConfigsResponse,
+} from "../../../core/wire/api/32_describe_configs.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

@@ -6,7 +6,9 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { directoryOf } from "../../../cluster/store/replica_moves.ts";
 import type { DirectoryPlace } from "../../../cluster/store/several_directories.ts";
-import { describeLogDirsRequest, describeLogDirsResponse } from "../../../core/wire/api/35_describe_log_dirs.ts";
+import {
+  describeLogDirsRequest, describeLogDirsResponse,
+} from "../../../core/wire/api/35_describe_log_dirs.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

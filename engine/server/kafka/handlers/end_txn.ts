@@ -6,7 +6,7 @@
  * - From version 5 on (KIP-890) each transaction ends with another epoch, at times another producer id:
  *   the answer tells them. A repeated request is told from the next one by its epoch. An abort of nothing
  *   is granted.
- * - Below version 5 a request that may be late closes its connection (server/coordinators/transaction/late_requests.ts).
+ * - Below version 5 a request that may be late closes its connection (transaction/late_requests.ts).
  * - PRODUCER_FENCED is INVALID_PRODUCER_EPOCH below version 2.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";

@@ -11,12 +11,13 @@
  * - A partition named twice is INVALID_REQUEST both times.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { describeError } from "../../../core/model/errors.ts";
 import type { LeaderEpoch, TimestampMs } from "../../../core/model/offsets.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { describeError, servedApi } from "../call.ts";
+import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { findLed } from "../cluster_view.ts";
 import { mapInTurns } from "../turns.ts";

@@ -5,7 +5,9 @@
  * states that do not exist are returned. A bad pattern is INVALID_REGULAR_EXPRESSION.
  */
 import { stateName } from "../../coordinators/transaction/transaction_state.ts";
-import { listTransactionsRequest, listTransactionsResponse } from "../../../core/wire/api/66_list_transactions.ts";
+import {
+  listTransactionsRequest, listTransactionsResponse,
+} from "../../../core/wire/api/66_list_transactions.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

@@ -11,7 +11,9 @@
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { nothing } from "../../coordinators/group/offset_fetch.ts";
-import type { FetchedOffset, FetchedTopic, OffsetFetch, TopicToFetch } from "../../coordinators/group/offset_fetch.ts";
+import type {
+  FetchedOffset, FetchedTopic, OffsetFetch, TopicToFetch,
+} from "../../coordinators/group/offset_fetch.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../../core/wire/api/09_offset_fetch.ts";

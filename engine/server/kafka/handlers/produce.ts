@@ -27,7 +27,7 @@ import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { Codec } from "../../../core/model/compression.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
-import { KafkaError } from "../../../core/model/errors.ts";
+import { KafkaError, describeError } from "../../../core/model/errors.ts";
 import type { MonotonicMs } from "../../../core/model/offsets.ts";
 import {
   BATCH_HEADER_BYTES,
@@ -43,9 +43,12 @@ import { produceRequest, produceResponse } from "../../../core/wire/api/00_produ
 import { findApi } from "../../../core/wire/apis.ts";
 import { encodeInto } from "../../../core/wire/codec.ts";
 import { decodeProduce } from "../../../core/wire/produce_request.ts";
-import type { PiecedPartition, PiecedProduceRequest, PiecedTopic } from "../../../core/wire/produce_request.ts";
+import type {
+  PiecedPartition, PiecedProduceRequest, PiecedTopic,
+} from "../../../core/wire/produce_request.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
-import { NO_ANSWER, describeError, failCall } from "../call.ts";
+import { NO_ANSWER } from "../../net/exchange.ts";
+import { failCall } from "../call.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";

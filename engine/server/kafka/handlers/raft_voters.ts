@@ -9,7 +9,9 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { OPENING_LISTENER } from "../../../core/model/opening.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wire/api/80_add_raft_voter.ts";
-import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
+import {
+  removeRaftVoterRequest, removeRaftVoterResponse,
+} from "../../../core/wire/api/81_remove_raft_voter.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { servedApi } from "../call.ts";
 import type { Call } from "../call.ts";

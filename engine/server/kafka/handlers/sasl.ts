@@ -4,7 +4,9 @@
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../../core/wire/api/17_sasl_handshake.ts";
-import { saslAuthenticateRequest, saslAuthenticateResponse } from "../../../core/wire/api/36_sasl_authenticate.ts";
+import {
+  saslAuthenticateRequest, saslAuthenticateResponse,
+} from "../../../core/wire/api/36_sasl_authenticate.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { servedApi } from "../call.ts";
 

@@ -9,7 +9,9 @@
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { FINAL_EPOCH, INITIAL_EPOCH } from "../../coordinators/share/share_sessions.ts";
-import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../../core/wire/api/79_share_acknowledge.ts";
+import {
+  shareAcknowledgeRequest, shareAcknowledgeResponse,
+} from "../../../core/wire/api/79_share_acknowledge.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

@@ -18,7 +18,9 @@ import type { Cancel } from "../../../io/clock.ts";
 import type { FileRange } from "../../../storage/segment/read_plan.ts";
 import type { SharePartition, Taken } from "../../coordinators/share/share_partition.ts";
 import { FINAL_EPOCH, INITIAL_EPOCH } from "../../coordinators/share/share_sessions.ts";
-import type { SessionPartition, ShareSession, ShareTopicPartition } from "../../coordinators/share/share_sessions.ts";
+import type {
+  SessionPartition, ShareSession, ShareTopicPartition,
+} from "../../coordinators/share/share_sessions.ts";
 import { shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { decode, encodeInto } from "../../../core/wire/codec.ts";

@@ -12,7 +12,9 @@
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { TopicToCommit } from "../../coordinators/group/offset_commit.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../core/wire/api/28_txn_offset_commit.ts";
+import {
+  txnOffsetCommitRequest, txnOffsetCommitResponse,
+} from "../../../core/wire/api/28_txn_offset_commit.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

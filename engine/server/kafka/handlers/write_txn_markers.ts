@@ -16,7 +16,9 @@ import type { TransactionEnd } from "../../../storage/segment/control_record.ts"
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { commitMarker } from "../../coordinators/transaction/marker_append.ts";
 import type { TopicPartition } from "../../coordinators/transaction/transaction.ts";
-import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../core/wire/api/27_write_txn_markers.ts";
+import {
+  writeTxnMarkersRequest, writeTxnMarkersResponse,
+} from "../../../core/wire/api/27_write_txn_markers.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";

@@ -20,6 +20,7 @@ import { encodeInto } from "../../../../engine/core/wire/codec.ts";
 import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
 import { requestHeader } from "../../../../engine/core/wire/headers.ts";
 import { Writer } from "../../../../engine/core/wire/writer.ts";
+import { Router } from "../../../../engine/server/kafka/router.ts";
 import { Dice, randomMessage } from "../../../support/wire/random_values.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -188,13 +189,13 @@ test(`survives ${ROUNDS} hostile requests (seed ${SEED})`, async () => {
   const dice = new Dice(SEED);
   const slow: string[] = [];
   const { broker } = running;
-  const dispatch = broker.dispatch.bind(broker);
+  const { dispatch } = Router.prototype;
   let current: Uint8Array = new Uint8Array(0);
-  broker.dispatch = (caller: Caller, frame: Frame): Call | null => {
+  Router.prototype.dispatch = function (caller: Caller, frame: Frame): Call | null {
     const startedAt = performance.now();
     const cpuBefore = process.threadCpuUsage();
     try {
-      return dispatch(caller, frame);
+      return dispatch.call(this, caller, frame);
     } finally {
       // On a busy machine the clock also counts what others did, and the process's time what its helpers did,
       // which compile and collect garbage: the time of this thread does not.
@@ -217,7 +218,7 @@ test(`survives ${ROUNDS} hostile requests (seed ${SEED})`, async () => {
     }
   }
   honest.close();
-  broker.dispatch = dispatch;
+  Router.prototype.dispatch = dispatch;
   expect(complaints).toEqual([]);
   // A busy machine may take the processor away once; a request that is slow by itself shows up often.
   expect(slow.slice(2)).toEqual([]);

@@ -38,12 +38,14 @@ export class StageTopics {
   readonly #listeners = new Set<ImageListener>();
   #nextId = 1;
   #version = 0;
+  /** How often a topic was looked up by its name. */
+  lookups = 0;
 
   get image(): MetadataImage {
     const topics = new Map(this.#topics);
     const byId = new Map([...topics.values()].map((topic) => [topic.id, topic]));
     return {
-      topic: (name: string) => topics.get(name),
+      topic: (name: string) => (this.lookups++, topics.get(name)),
       topicById: (id: Uuid) => byId.get(id),
       topics: () => topics.values(),
       configs: () => new Map(),

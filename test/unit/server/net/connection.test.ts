@@ -14,9 +14,9 @@ import {
   REQUESTS_IN_FLIGHT_MAX,
   STALL_MS_MIN,
 } from "../../../../engine/server/net/broker_limits.ts";
-import { Call, NO_ANSWER } from "../../../../engine/server/kafka/call.ts";
+import { Call } from "../../../../engine/server/kafka/call.ts";
 import type { Caller, Reply, Services } from "../../../../engine/server/kafka/call.ts";
-import { Connection } from "../../../../engine/server/net/connection.ts";
+import type { Connection } from "../../../../engine/server/net/connection.ts";
 import type { ConnectionHost } from "../../../../engine/server/net/connection.ts";
 import { Sender } from "../../../../engine/server/net/sender.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
@@ -29,6 +29,8 @@ import { findApi } from "../../../../engine/core/wire/apis.ts";
 import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
 import { Writer } from "../../../../engine/core/wire/writer.ts";
 import { WireError } from "../../../../engine/core/wire/wire_error.ts";
+import { KafkaConnection } from "../../../../engine/server/kafka/kafka_connection.ts";
+import { NO_ANSWER } from "../../../../engine/server/net/exchange.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const PIPELINED = 0;
@@ -48,6 +50,7 @@ class BytesReply implements Reply {
 }
 
 class Host implements ConnectionHost {
+  readonly logger = SILENT_LOGGER;
   readonly clock = new ManualClock();
   readonly services = { clock: this.clock, logger: SILENT_LOGGER, quotas: null, requestMeter: null } as unknown as Services;
   readonly writer = new Writer();
@@ -137,7 +140,9 @@ function open(capacityBytes?: number): Opened {
     port: 0,
     buffers: SYSTEM_BUFFERS,
     accept(socket) {
-      connection = new Connection(host, socket, { host: "127.0.0.1", port: 9092, listenerName: "PLAINTEXT" });
+      connection = new KafkaConnection(host, socket, { host: "127.0.0.1", port: 9092, listenerName: "PLAINTEXT" }, {
+        services: host.services, isPipelined: host.isPipelined, dispatch: (caller, frame) => host.dispatch(caller, frame),
+      });
       accepted = socket;
       return connection;
     },

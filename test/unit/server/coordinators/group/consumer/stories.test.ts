@@ -351,7 +351,10 @@ describe("a large group", () => {
     const names = ["t", ...Array.from({ length: 50_000 }, (_, index) => `none${index}`)];
     const { memberEpoch } = await stage.join("m1", names);
     await stage.heartbeat({ memberId: "m1", memberEpoch });
-    for (let beat = 0; beat < 5_000; beat++) await stage.heartbeat({ memberId: "m1", memberEpoch });
+    const before = stage.topics.lookups;
+    expect(before).toBeGreaterThan(50_000);
+    for (let beat = 0; beat < 100; beat++) await stage.heartbeat({ memberId: "m1", memberEpoch });
+    expect(stage.topics.lookups - before).toBeLessThanOrEqual(100);
   });
 
   test("of which nobody is heard of after a restart goes in a few steps", async () => {

@@ -1,24 +1,23 @@
 /** What a data directory says of its node's place in a cluster, before it is opened. */
 import { resolve } from "node:path";
-import type { Uuid } from "../core/base/uuid.ts";
-import { SystemClock } from "../io/clock.ts";
-import { systemDisk } from "../io/system/disk_system.ts";
-import { SystemRandom } from "../io/random.ts";
-import { METADATA_LOG_DIRECTORY } from "../storage/log/directory_names.ts";
-import { META_PROPERTIES_FILE, parseMetaProperties } from "../storage/directory/meta_properties.ts";
-import type { MetaProperties } from "../storage/directory/meta_properties.ts";
-import { formatDirectory, formatFurther } from "../cluster/metadata/format.ts";
-import { loadMetadata } from "../cluster/metadata/metadata_reader.ts";
-import type { BrokerConfig } from "../core/config/broker_config.ts";
-import { DataDirectoryError } from "../core/model/errors.ts";
-import { formatHostAndPort } from "../core/config/listener.ts";
-import { parseAddress } from "../core/config/member_config.ts";
-import type { HostAndPort } from "../core/config/member_config.ts";
-import { formatProperties, parseProperties } from "../core/config/properties.ts";
-import { votersInLog } from "../cluster/member/first_voters.ts";
-import { makeDirectories } from "../cluster/store/held_directories.ts";
-import { DEFAULT_DIRECTORY, SEAT_FILE } from "../cli/shell/listener_flags.ts";
-import type { Seat } from "./seat.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
+import { SystemClock } from "../../io/clock.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { SystemRandom } from "../../io/random.ts";
+import { DEFAULT_DIRECTORY, METADATA_LOG_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
+import type { MetaProperties } from "../../storage/directory/meta_properties.ts";
+import { formatDirectory, formatFurther } from "../../cluster/metadata/format.ts";
+import { loadMetadata } from "../../cluster/metadata/metadata_reader.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import { parseAddress } from "../../core/config/member_config.ts";
+import type { HostAndPort } from "../../core/config/member_config.ts";
+import { formatProperties, parseProperties } from "../../core/config/properties.ts";
+import { votersInLog } from "../../cluster/member/first_voters.ts";
+import { makeDirectories } from "../../cluster/store/held_directories.ts";
+import type { Seat } from "../../node/seat.ts";
 
 /** The first has the metadata log. */
 type Directories = readonly [string, ...string[]];

@@ -1,0 +1,33 @@
+/** What a node prints on standard output when it is in service. Scripts wait for "millrace ready". */
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import { isAnyHost } from "../../io/net.ts";
+import { isOneFile } from "../../io/system/version.ts";
+import type { Broker } from "../../server/kafka/broker.ts";
+import { DEFAULT_HOST } from "../shell/listener_flags.ts";
+import { securedSettings } from "../shell/secure_folder.ts";
+
+export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string): string {
+  const addresses = listeners.controllers.map(({ host, port }) => formatHostAndPort(host, port));
+  return `millrace ready as controller ${nodeId} on ${addresses.join(", ")}, data in ${dir}\n`;
+}
+
+/** What a newcomer needs: where it is, what survives, and a line to copy. */
+export function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
+  const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
+  const mode = config.text("flush.mode");
+  const promise = mode === "os"
+    ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
+    : "acknowledged records survive a crash and a power cut";
+  const launched = Bun.which("npx") === null ? "bun run millrace" : "npx millrace";
+  const program = isOneFile() ? process.argv0 : launched;
+  const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
+  const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";
+  const address = addresses[Math.max(open, 0)];
+  return `millrace ready on ${addresses.join(", ")}, data in ${dir}, flush.mode ${mode}: ${promise}\n` +
+    `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`;
+}
+
+function reachable(host: string): string {
+  return isAnyHost(host) ? DEFAULT_HOST : host;
+}

@@ -1,0 +1,29 @@
+import type * as Os from "node:os";
+import { SystemClock } from "../clock.ts";
+import { NativeCodecs } from "../codecs/compression.ts";
+import type { Platform } from "../platform.ts";
+import { SystemRandom } from "../random.ts";
+import { systemDisk } from "../system/disk_system.ts";
+import type * as DirectDialers from "./direct_dialer.ts";
+import { SystemNet } from "./net_system.ts";
+import type * as Tcp from "./tcp.ts";
+
+/** This machine, under Bun. A single node connects to nobody, and never loads the dialers. */
+export function systemPlatform(clock = new SystemClock()): Platform {
+  const native = () => systemDisk({ readOnly: true }).native;
+  return {
+    clock,
+    random: new SystemRandom(),
+    codecs: new NativeCodecs(),
+    get hostName() {
+      return (require("node:os") as typeof Os).hostname();
+    },
+    diskOf: () => systemDisk({ readOnly: false }),
+    netOf: () => new SystemNet(native()),
+    dialerOf(role) {
+      if (role === "controller") return (require("./tcp.ts") as typeof Tcp).SYSTEM_DIALER;
+      // Followers receive large fetch responses past the runtime.
+      return new (require("./direct_dialer.ts") as typeof DirectDialers).DirectDialer(native());
+    },
+  };
+}

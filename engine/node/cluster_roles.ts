@@ -1,0 +1,126 @@
+/** What startNode does for a node among others: a broker joins its cluster, a controller takes its vote. */
+import type { ClusterMember } from "../cluster/member/cluster_member.ts";
+import { clusterIdOf, joinCluster } from "../cluster/member/join_cluster.ts";
+import type { JoinOptions } from "../cluster/member/join_cluster.ts";
+import { holdAll } from "../cluster/store/held_directories.ts";
+import type { Store } from "../cluster/store/store.ts";
+import { openIdentity } from "../cluster/store/store_start.ts";
+import { clusterRole } from "../core/config/member_config.ts";
+import type { Platform } from "../io/platform.ts";
+import { ControllerNode } from "./controller_node.ts";
+import type { ControllerNodeOptions } from "./controller_node.ts";
+import type { Node, NodeEnd, NodeOptions } from "./node.ts";
+import { OwnSource } from "./own_source.ts";
+import { storeOptionsOf } from "./store_options.ts";
+
+/** A broker that its cluster has registered. */
+export interface Membership {
+  readonly store: Store;
+  readonly member: ClusterMember;
+  /** Null: this process is none of the controllers. */
+  readonly controller: ControllerNode | null;
+  readonly ended: Promise<NodeEnd>;
+  /** Asks to be unfenced. Rejects if the node is excluded before. */
+  enterService(): Promise<void>;
+  /** Resolves when others have taken over, or have not in time. */
+  handOver(waitMsMax: number): Promise<void>;
+}
+
+export async function join(platform: Platform, options: NodeOptions): Promise<Membership> {
+  const { cancelled = new Promise<never>(() => {}), logger } = options;
+  const { clock, hostName } = platform;
+  let controller = null as ControllerNode | null;
+  const ownSource: JoinOptions["ownSource"] = (joining, clusterId, leader) => {
+    const { directory: { wasCleanlyClosed }, directoryId, environment } = joining;
+    controller = openController(platform, options, { clusterId, directoryId, environment, wasCleanlyClosed });
+    return new OwnSource(controller, leader);
+  };
+  const { failed, member, store } = await joinCluster({
+    ...storeOptionsOf(platform, options),
+    dialer: platform.dialerOf("broker"),
+    hostName,
+    cancelled,
+    ...(clusterRole(options.config) === "both" && { ownSource }),
+  });
+  let isExcluded = false;
+  const excluded = failed.catch((error: Error): NodeEnd => {
+    isExcluded = true;
+    return { kind: "excluded", error };
+  });
+  const isRemoved = () => !store.image.brokers.has(store.nodeId);
+  const removed = new Promise<NodeEnd>((resolve) => store.onImage(() => {
+    const hasVote = controller?.quorum.controllers.has(store.nodeId) === true; // the others may need it
+    if (isRemoved() && !hasVote) resolve({ kind: "removed" });
+  }));
+  return {
+    store,
+    member,
+    controller,
+    ended: Promise.race([excluded, removed]),
+    enterService() {
+      const ready = Promise.race([member.ready(), failed]);
+      ready.catch(() => {}); // `ended` tells an owner that does not wait
+      return ready;
+    },
+    async handOver(waitMsMax) {
+      if (isExcluded || isRemoved()) return;
+      const late = Promise.withResolvers<void>();
+      const cancel = clock.after(waitMsMax, () => {
+        logger.warn("the cluster does not let this broker go in time: it leaves all the same");
+        late.resolve();
+      });
+      await Promise.race([member.leave(), late.promise]);
+      cancel();
+    },
+  };
+}
+
+/** A controller without a broker beside it. Throws DataDirectoryError or UsageError. */
+export function startController(platform: Platform, options: NodeOptions): Node {
+  const parts = storeOptionsOf(platform, options);
+  const { config, dir, disk } = parts;
+  const clusterId = clusterIdOf(disk, dir, config);
+  const expected = { clusterId, nodeId: config.nodeId };
+  const holding = { ...parts, hasPeers: true, expected, configNow: () => config };
+  const { directory, environment, first } = holdAll(holding);
+  try {
+    const { directoryId } = openIdentity({ ...parts, directory: first, clusterId });
+    const { wasCleanlyClosed } = directory;
+    const held = { clusterId, directoryId, environment, wasCleanlyClosed };
+    const controller = openController(platform, options, held);
+    controller.start();
+    const stop = async (): Promise<boolean> => {
+      const isWhole = await controller.stop();
+      await directory.close(undefined, isWhole);
+      return isWhole && !directory.hasCloseFailed;
+    };
+    let stopped: Promise<boolean> | null = null;
+    return {
+      ...expected,
+      broker: null,
+      controller,
+      member: null,
+      ready: Promise.resolve(),
+      ended: controller.failed.catch((error: Error) => ({ kind: "excluded", error })),
+      stop: () => (stopped ??= stop()),
+    };
+  } catch (error) {
+    directory.abandon(false);
+    throw error;
+  }
+}
+
+/** What the data directory says, once this process holds it. */
+type Held = Pick<ControllerNodeOptions, "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed">;
+
+function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
+  const { clock, hostName, random } = platform;
+  const { config, dirs: [dir], events, logger, requestMeter } = options;
+  const [net, dialer] = [platform.netOf("controller"), platform.dialerOf("controller")];
+  const controller = new ControllerNode({
+    ...held, clock, random, hostName, net, dialer, config, dir, logger,
+    ...(requestMeter !== undefined && { requestMeter }),
+  });
+  events?.controllerOpened?.(controller);
+  return controller;
+}

@@ -1,0 +1,55 @@
+/** A node as its owner sees it, whatever its roles are. */
+import type { ClusterMember } from "../cluster/member/cluster_member.ts";
+import type { Store, StoreOptions } from "../cluster/store/store.ts";
+import type { BrokerConfig } from "../core/config/broker_config.ts";
+import type { Logger } from "../io/logger.ts";
+import type { Broker, BrokerOptions } from "../server/kafka/broker.ts";
+import type { RequestMeter } from "../server/kafka/call.ts";
+import type { ControllerNode } from "./controller_node.ts";
+
+export interface NodeOptions
+  extends Pick<StoreOptions, "adopt">, Pick<BrokerOptions, "apis" | "listeners" | "requestBytesMax"> {
+  readonly config: BrokerConfig;
+  /** The data directories, that with the metadata log first. */
+  readonly dirs: readonly [string, ...string[]];
+  readonly logger: Logger;
+  /** Rejects when the node need not join its cluster any more; the start then fails with that error. */
+  readonly cancelled?: Promise<never>;
+  /** For a single node whose store this process may have open already. */
+  readonly openStore?: () => Promise<Store>;
+  /** Counts the requests of a node that is only a controller. */
+  readonly requestMeter?: RequestMeter;
+  readonly events?: NodeEvents;
+}
+
+/** Moments of a start or a stop, for logs and for the simulation's checks. */
+export interface NodeEvents {
+  /** The controller has read its directory, and has not talked to another node yet. */
+  controllerOpened?(controller: ControllerNode): void;
+  /** Before any client is served. */
+  storeOpened?(store: Store): void;
+  /** After the last client has gone. */
+  storeClosing?(store: Store): void;
+}
+
+/** Why a node cannot go on. */
+export type NodeEnd = { readonly kind: "removed" } | { readonly kind: "excluded"; readonly error: Error };
+
+export interface Node {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  /** Each is null where the node does not have that role. A single node has no separate controller. */
+  readonly broker: Broker | null;
+  readonly controller: ControllerNode | null;
+  /** Of a broker among others. */
+  readonly member: ClusterMember | null;
+  /** Resolves when the cluster has taken the node into service. Rejects if it is excluded before. */
+  readonly ready: Promise<void>;
+  /** Resolves when the node cannot go on; its owner then calls `stop`. */
+  readonly ended: Promise<NodeEnd>;
+  /**
+   * Gives other brokers up to `handOverMsMax` to take over its leaderships, drains the connections, and
+   * closes the data directories. Resolves to false if the disk did not take all that a clean stop writes.
+   */
+  stop(handOverMsMax?: number): Promise<boolean>;
+}

@@ -1,0 +1,70 @@
+import { makeDirectories } from "../cluster/store/held_directories.ts";
+import { Store } from "../cluster/store/store.ts";
+import { clusterRole } from "../core/config/member_config.ts";
+import type { Platform } from "../io/platform.ts";
+import { Broker } from "../server/kafka/broker.ts";
+import type * as ClusterRoles from "./cluster_roles.ts";
+import type { Membership } from "./cluster_roles.ts";
+import type { Node, NodeOptions } from "./node.ts";
+import { storeOptionsOf } from "./store_options.ts";
+
+/**
+ * Starts a node in the roles that its configuration gives it. The command line, the library, the test kit and
+ * the simulation all start and stop nodes here.
+ *
+ *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [unfenced]
+ *   stop    [leaderships handed over] -> [no more heartbeats] -> listeners -> store, [controller]
+ *
+ * Resolves when the node listens. Rejects with DataDirectoryError, KafkaError or UsageError, with one line
+ * that says what to do, and leaves nothing open then.
+ */
+export async function startNode(platform: Platform, options: NodeOptions): Promise<Node> {
+  const role = options.openStore === undefined ? clusterRole(options.config) : "alone";
+  if (role === "controller") return clusterRoles().startController(platform, options);
+  const membership = role === "alone" ? null : await clusterRoles().join(platform, options);
+  const store = membership?.store ?? await (options.openStore?.() ?? openAlone(platform, options));
+  try {
+    options.events?.storeOpened?.(store);
+    const { clock, codecs, random } = platform;
+    const broker = Broker.start(store, { ...options, clock, codecs, random, net: platform.netOf("broker") });
+    return brokerNode(broker, membership, options);
+  } catch (error) {
+    membership?.member.stop();
+    await store.close();
+    throw error;
+  }
+}
+
+function openAlone(platform: Platform, options: NodeOptions): Promise<Store> {
+  const parts = storeOptionsOf(platform, options);
+  makeDirectories(parts.disk, parts.dir);
+  return Store.open({ ...parts, dir: parts.disk.realPath(parts.dir) });
+}
+
+function brokerNode(broker: Broker, membership: Membership | null, { events }: NodeOptions): Node {
+  const { store } = broker;
+  let stopped: Promise<boolean> | null = null;
+  const stop = async (handOverMsMax: number): Promise<boolean> => {
+    if (membership !== null && handOverMsMax > 0) await membership.handOver(handOverMsMax);
+    membership?.member.stop();
+    await broker.stop();
+    events?.storeClosing?.(store);
+    await store.close();
+    return !store.hasCloseFailed;
+  };
+  return {
+    clusterId: store.clusterId,
+    nodeId: store.nodeId,
+    broker,
+    controller: membership?.controller ?? null,
+    member: membership?.member ?? null,
+    ready: membership?.enterService() ?? Promise.resolve(),
+    ended: membership?.ended ?? new Promise(() => {}),
+    stop: (handOverMsMax = 0) => (stopped ??= stop(handOverMsMax)),
+  };
+}
+
+/** A single node starts without loading them. */
+function clusterRoles(): typeof ClusterRoles {
+  return require("./cluster_roles.ts") as typeof ClusterRoles;
+}

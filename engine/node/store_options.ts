@@ -1,0 +1,13 @@
+import type { StoreOptions } from "../cluster/store/store.ts";
+import type { Disk } from "../io/disk.ts";
+import type { Platform } from "../io/platform.ts";
+import type { NodeOptions } from "./node.ts";
+
+/** What a node's data directories are opened with. */
+export function storeOptionsOf(platform: Platform, options: NodeOptions): StoreOptions & { disk: Disk } {
+  const { clock, codecs, random } = platform;
+  const { adopt, config, dirs: [dir, ...more], logger } = options;
+  const others = more.map((other) => ({ dir: other, disk: platform.diskOf(other) }));
+  const disk = platform.diskOf(dir);
+  return { clock, codecs, random, config, logger, dir, disk, others, ...(adopt !== undefined && { adopt }) };
+}

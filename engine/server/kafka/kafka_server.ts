@@ -1,0 +1,131 @@
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { formatHostAndPort, mayServeIpv6 } from "../../core/config/listener.ts";
+import type { Listener as ListenerConfig, ListenerSettings } from "../../core/config/listener.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import type { ListenOptions, Socket } from "../../io/net.ts";
+import type { ConnectionHost } from "../net/connection.ts";
+import { Server } from "../net/server.ts";
+import type { ServerOptions } from "../net/server.ts";
+import type { Endpoint } from "./call.ts";
+import { KafkaConnection } from "./kafka_connection.ts";
+import type { Dispatcher } from "./kafka_connection.ts";
+import type * as ListenerGates from "./listener_gate.ts";
+import type { ListenerGate } from "./listener_gate.ts";
+
+export interface KafkaServerOptions
+  extends Omit<ServerOptions<KafkaConnection>, "connect" | "listeners" | "onSweep"> {
+  /** All listeners of the node, and those of them that this server opens. */
+  readonly settings: ListenerSettings;
+  readonly opened: readonly ListenerConfig[];
+  /** With the configuration and the metadata of the moment. */
+  readonly store: { readonly config: BrokerConfig; readonly image: MetadataImage };
+  readonly router: Dispatcher;
+  readonly onSweep?: ServerOptions<KafkaConnection>["onSweep"];
+}
+
+/** One address that is served. */
+export interface BoundListener {
+  readonly port: number;
+  /** HOST:PORT, for messages. */
+  readonly address: string;
+  readonly requiresAuthentication: boolean;
+}
+
+/**
+ * KafkaServer: a Server that speaks Kafka's protocol on a node's listeners, each with its TLS and
+ * authentication. Brokers and controllers differ only in their router.
+ *
+ * Errors: the constructor throws UsageError for keys that cannot be read.
+ */
+export class KafkaServer extends Server<KafkaConnection> {
+  /** By listener: those that authenticate or encrypt. */
+  readonly gates: ReadonlyMap<string, ListenerGate>;
+  readonly #settings: ListenerSettings;
+
+  constructor(options: KafkaServerOptions) {
+    const gates = gatesOf(options);
+    super({
+      ...options,
+      listeners: options.opened.map(({ name }) => name),
+      connect: (host, socket, listener) => connect(options, gates.get(listener), { host, socket, listener }),
+      onSweep(nowMs) {
+        for (const gate of gates.values()) gate.sweep();
+        options.onSweep?.(nowMs);
+      },
+    });
+    this.gates = gates;
+    this.#settings = options.settings;
+  }
+
+  /** Throws NetError. */
+  open(wanted: ListenerConfig, tuning: Pick<ListenOptions, "backlog" | "buffers">): BoundListener {
+    const { host, name } = wanted;
+    const gate = this.gates.get(name);
+    const { isDualStack, port } = this.listen(name, {
+      ...tuning,
+      host,
+      port: wanted.port,
+      withIpv6: mayServeIpv6(wanted, this.#settings),
+      ...(gate?.tls != null && { tls: gate.tls }),
+    });
+    if (host === "0.0.0.0" && isDualStack === true) {
+      this.logger.info("0.0.0.0 serves IPv6 too, as in Kafka", { listener: name });
+    }
+    return { port, address: formatHostAndPort(host, port), requiresAuthentication: gate?.asks === true };
+  }
+
+  override *problems(): Generator<Problem, void, undefined> {
+    yield* super.problems();
+    for (const { tls } of this.gates.values()) yield* tls?.problems() ?? [];
+  }
+}
+
+/** Most nodes have none, and start without loading TLS and SASL. */
+function gatesOf({ clock, logger, opened, settings, store }: KafkaServerOptions): Map<string, ListenerGate> {
+  const options = { clock, logger, image: () => store.image, configNow: () => store.config };
+  return new Map(opened.filter(({ name }) => settings.security.has(name)).map(({ name }) => {
+    const { ListenerGate: Gate } = require("./listener_gate.ts") as typeof ListenerGates;
+    return [name, new Gate(name, settings.security.get(name)!, options)];
+  }));
+}
+
+interface Arrival {
+  readonly host: ConnectionHost;
+  readonly socket: Socket;
+  readonly listener: string;
+}
+
+function connect(options: KafkaServerOptions, gate: ListenerGate | undefined, arrival: Arrival) {
+  const { host, socket } = arrival;
+  const guard = gate?.guard(options.router, socket) ?? null;
+  const endpoint = endpointOf(options, gate, arrival);
+  const connection = new KafkaConnection(host, socket, endpoint, guard ?? options.router);
+  guard?.watch(connection);
+  return connection;
+}
+
+/** Where clients are told to find this node: as configured, else where this one found it. */
+function endpointOf(
+  { opened, settings }: KafkaServerOptions,
+  gate: ListenerGate | undefined,
+  { listener: listenerName, socket }: Arrival,
+): Endpoint {
+  const advertised = settings.advertised.get(listenerName);
+  if (advertised !== undefined) {
+    const port = advertised.port === 0 ? socket.localPort : advertised.port;
+    return { host: advertised.host, port, listenerName };
+  }
+  const tls = gate?.tls ?? null;
+  if (tls === null) return { host: socket.localAddress, port: socket.localPort, listenerName };
+  const named = opened.find(({ name }) => name === listenerName)!.host;
+  let host: string | undefined;
+  return {
+    // The name that the client asks for is known only after the handshake.
+    get host() {
+      return (host ??= tls.hostFor(socket.identity?.serverName ?? null, socket.localAddress, named));
+    },
+    port: socket.localPort,
+    listenerName,
+  };
+}

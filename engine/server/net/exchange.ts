@@ -1,0 +1,45 @@
+/** What a connection needs to know of a request and its response, whatever the protocol. */
+import { assert } from "../../core/base/assert.ts";
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import { RecordsHole } from "../../core/wire/writer.ts";
+import type { Writer } from "../../core/wire/writer.ts";
+import type { FileRange } from "../../storage/segment/read_plan.ts";
+
+/** One request, from its dispatch until its response is written. */
+export interface Exchange {
+  readonly header: {
+    /** What the request counts for in the memory budget. */
+    readonly frameBytes: number;
+    /** Arrays that hold only its frame, which the socket can reuse after the response. */
+    readonly pieces: readonly Uint8Array[];
+  };
+  readonly takenUpAt: MonotonicMs;
+  /** Null until the response is ready. */
+  readonly reply: object | null;
+  /** False: the handler still needs the request's bytes after the response. */
+  readonly isDoneWithBytes: boolean;
+  /** Where its frame begins in the byte stream of the connection. */
+  streamAt: number;
+  /** For a handler that waits: respond now with what there is. */
+  readonly onHurry: (() => void) | null;
+  /** The connection has closed. */
+  readonly onAbandoned: (() => void) | null;
+  writeAnswer(writer: Writer): void;
+}
+
+/** The reply of a request that has no response at all (acks=0). */
+export const NO_ANSWER = {
+  writeBody(): void {
+    assert(false, "a reply that is never written");
+  },
+};
+
+/** Where the bytes of file ranges belong in a response. */
+export class FileHole extends RecordsHole {
+  readonly ranges: readonly FileRange[];
+
+  constructor(ranges: readonly FileRange[], length: number) {
+    super(length);
+    this.ranges = ranges;
+  }
+}

@@ -1,0 +1,225 @@
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import type { WireError } from "../../core/wire/wire_error.ts";
+import { Writer } from "../../core/wire/writer.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { ListenOptions, Listener, Net, Socket } from "../../io/net.ts";
+import { Admission } from "./admission.ts";
+import type { AdmissionOptions, Visitor } from "./admission.ts";
+import {
+  REFUSALS_TOLD_MS, SWEEP_MS, TOTAL_ANSWER_BYTES_MAX, TOTAL_REQUEST_BYTES_MAX,
+} from "./broker_limits.ts";
+import type { Connection, ConnectionHost } from "./connection.ts";
+
+export interface ServerOptions<Served extends Connection>
+  extends Pick<AdmissionOptions, "config" | "heldMs" | "listeners"> {
+  readonly net: Net;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Bytes of requests held over all connections. */
+  readonly requestBytesMax?: number | undefined;
+  /** The protocol: makes the connection that handles the frames of an admitted socket. */
+  readonly connect: (host: ConnectionHost, socket: Socket, listener: string) => Served;
+  /** The protocol's own periodic work. */
+  readonly onSweep: (nowMs: MonotonicMs) => void;
+}
+
+const NEVER = -Infinity as MonotonicMs;
+
+/**
+ * Server: listens, admits connections, bounds their memory, watches their deadlines, and drains them. It
+ * knows no request: each protocol brings its own kind of Connection.
+ *
+ *   listener -> admission -> connection -> the protocol's handlers
+ *
+ * Invariant: `heldBytes` is the sum over all connections; above the budget no connection is read.
+ *
+ * Owner: a broker or a controller, until `stop`. Errors: `listen` throws NetError; afterwards a failure ends
+ * a connection, never the server.
+ */
+export class Server<Served extends Connection> implements ConnectionHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly writer = new Writer();
+  readonly frameBytesMax: number;
+  sweptAt: MonotonicMs;
+
+  readonly #options: ServerOptions<Served>;
+  readonly #requestBytesMax: number;
+  readonly #admission: Admission;
+  readonly #listeners: Listener[] = [];
+  readonly #connections = new Map<Served, Visitor>();
+  readonly #starved = new Set<Connection>();
+  /** Bad requests by kind: when one was logged last, and how many have not been since. */
+  readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
+  readonly #cancelSweep: Cancel;
+  #heldBytes = 0;
+  #allClosed: (() => void) | null = null;
+
+  constructor(options: ServerOptions<Served>) {
+    this.#options = options;
+    this.clock = options.clock;
+    this.logger = options.logger;
+    this.#requestBytesMax = options.requestBytesMax ?? TOTAL_REQUEST_BYTES_MAX;
+    this.frameBytesMax = options.config().number("socket.request.max.bytes");
+    this.sweptAt = this.clock.monotonicMs();
+    this.#admission = new Admission({
+      ...options,
+      serve: (socket, visitor) => {
+        const connection = options.connect(this, socket, visitor.listener);
+        this.#connections.set(connection, visitor);
+        return connection;
+      },
+      closeIdlest: (count, spared) => this.#closeIdlest(count, spared),
+    });
+    this.#cancelSweep = this.clock.every(SWEEP_MS, () => this.#sweep());
+  }
+
+  /** `name` is one of the `listeners` of the options. */
+  listen(name: string, options: Omit<ListenOptions, "accept">): Listener {
+    const accept = (socket: Socket) => this.#admission.arrive(socket, name);
+    const listener = this.#options.net.listen({ ...options, accept });
+    this.#listeners.push(listener);
+    return listener;
+  }
+
+  /** Accepts no more, sends the responses in flight for up to `drainMsMax`, and closes every connection. */
+  async stop(drainMsMax: number): Promise<void> {
+    for (const listener of this.#listeners) listener.stop();
+    const allClosed = new Promise<void>((resolve) => {
+      this.#allClosed = resolve;
+    });
+    this.#admission.stop();
+    for (const connection of [...this.connections]) connection.end();
+    if (this.#connections.size > 0) {
+      const cancel = this.clock.after(drainMsMax, () => {
+        for (const connection of [...this.connections]) connection.close();
+      });
+      await allClosed;
+      cancel();
+    }
+    this.#cancelSweep();
+  }
+
+  get connections(): Iterable<Served> {
+    return this.#connections.keys();
+  }
+
+  get connectionCount(): number {
+    return this.#connections.size;
+  }
+
+  /** Clients that have connected and wait for admission. */
+  get waitingCount(): number {
+    return this.#admission.waitingCount;
+  }
+
+  /** Request bytes in memory. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  problems(): Iterable<Problem> {
+    return this.#admission.problems();
+  }
+
+  // --- ConnectionHost ------------------------------------------------------------------------------
+
+  get isOverBudget(): boolean {
+    return this.#heldBytes > this.#requestBytesMax;
+  }
+
+  holdBytes(delta: number): void {
+    this.#heldBytes += delta;
+    if (delta < 0 && this.#starved.size > 0 && !this.isOverBudget) this.#feed();
+  }
+
+  waitForBudget(connection: Connection): void {
+    this.#starved.add(connection);
+  }
+
+  closed(connection: Connection): void {
+    const visitor = this.#connections.get(connection as Served);
+    this.#connections.delete(connection as Served);
+    this.#starved.delete(connection);
+    if (visitor !== undefined) this.#admission.left(visitor);
+    if (this.#connections.size === 0) this.#allClosed?.();
+  }
+
+  refused(peer: string, error: WireError): void {
+    const refusal = this.#refusals.get(error.code) ?? { toldAt: NEVER, untold: 0 };
+    this.#refusals.set(error.code, refusal);
+    if (this.sweptAt - refusal.toldAt < REFUSALS_TOLD_MS) {
+      refusal.untold++;
+      return;
+    }
+    refusal.toldAt = this.sweptAt;
+    this.logger.warn(`closing a connection: ${error.message}`, { peer, reason: error.code });
+  }
+
+  #closeIdlest(count: number, spared: string | null): void {
+    [...this.#connections]
+      .filter(([, { listener }]) => listener !== spared)
+      .map(([connection]) => connection)
+      .sort((one, other) => one.activeAt - other.activeAt)
+      .slice(0, count)
+      .forEach((connection) => connection.abort("max.connections is exceeded, and it was idle for longest"));
+  }
+
+  #tellRefusals(): void {
+    for (const [reason, refusal] of this.#refusals) {
+      if (refusal.untold === 0 || this.sweptAt - refusal.toldAt < REFUSALS_TOLD_MS) continue;
+      this.logger.warn("more connections were closed for bad requests", { reason, count: refusal.untold });
+      refusal.toldAt = this.sweptAt;
+      refusal.untold = 0;
+    }
+  }
+
+  #feed(): void {
+    const starved = [...this.#starved];
+    this.#starved.clear();
+    this.clock.atEndOfTick(() => {
+      for (const connection of starved) connection.resume();
+    });
+  }
+
+  #sweep(): void {
+    this.sweptAt = this.clock.monotonicMs();
+    const idleMsMax = this.#options.config().number("connections.max.idle.ms");
+    for (const connection of [...this.connections]) connection.sweep(this.sweptAt, idleMsMax);
+    this.#relieve();
+    this.#admission.sweep();
+    this.#options.onSweep(this.sweptAt);
+    this.#tellRefusals();
+  }
+
+  /**
+   * Where requests that have not arrived whole, or wait for something, fill most of the budget, nobody may
+   * ever be read from again: who holds the most has to go. So it is with answers that nobody reads.
+   */
+  #relieve(): void {
+    if (this.isOverBudget) {
+      const what = "requests that do not end fill the memory for requests";
+      this.#dropLargest(what, this.#requestBytesMax / 2, (connection) => connection.stuckBytes(this.sweptAt));
+    }
+    const what = "answers that nobody reads fill the memory for answers";
+    this.#dropLargest(what, TOTAL_ANSWER_BYTES_MAX, (connection) => connection.unreadBytes(this.sweptAt));
+  }
+
+  #dropLargest(what: string, allBytesMax: number, bytesOf: (connection: Connection) => number): void {
+    let holder: Connection | null = null;
+    let most = 0;
+    let allBytes = 0;
+    for (const connection of this.connections) {
+      const bytes = bytesOf(connection);
+      allBytes += bytes;
+      if (bytes <= most) continue;
+      most = bytes;
+      holder = connection;
+    }
+    if (holder === null || allBytes < allBytesMax) return;
+    this.logger.warn(`${what}: who holds the most is dropped`, { peer: holder.remoteAddress, bytes: most });
+    holder.close();
+  }
+}
