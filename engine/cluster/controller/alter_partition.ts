@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { partitionRecord } from "../metadata/image_records.ts";
@@ -56,6 +57,7 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
   const after = nextPartition(partition, edit, view.rulesOf(topic, partition));
   const { partitionIndex } = proposal;
   const record = partitionChange(topic.id, partitionIndex, partition, after, view.image.metadataVersion);
+  assert(after.isr.every((id) => after.replicas.includes(id)), "an ISR member is no replica", after.isr);
   if (after.leader !== leaderId) {
     return { record, answer: { errorCode: ErrorCode.NEW_LEADER_ELECTED, partition: null } };
   }

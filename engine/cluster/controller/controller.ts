@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -118,6 +119,7 @@ export class Controller {
 
   /** D2. A broker that is fenced has no session that a new process would have to wait for. */
   start(): void {
+    assert(this.#timers.length === 0, "a controller is started twice");
     const { clock, metadata, ownBrokerId, settings } = this.#options;
     for (const { epoch, fenced, id } of metadata.latest.brokers.values()) {
       const isReplaceable = fenced || id === ownBrokerId;

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { NO_LEADER_CHANGE } from "../metadata/image_delta.ts";
@@ -86,7 +87,23 @@ export function nextPartition(
     eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
     lastKnownElr: lastLeaderAfter(moved, leader, epochRises, rules.hasElr),
   };
+  assertSafeChange(before, after, rules);
   return isSame(before, after) ? before : { ...after, partitionEpoch: before.partitionEpoch + 1 };
+}
+
+/** Only what this controller decides is checked: `before` may come from another controller's log. */
+function assertSafeChange(before: PartitionImage, after: PartitionImage, rules: PartitionRules): void {
+  const { eligibleLeaderReplicas: elr, isr, leader, replicas } = after;
+  assert(elr.every((id) => replicas.includes(id) && !isr.includes(id)), "an invalid ELR", elr, isr);
+  assert(isr.length > 0 || rules.hasElr || before.isr.length === 0, "the last ISR member is forgotten");
+  if (leader === before.leader) return;
+  assert(after.leaderEpoch > before.leaderEpoch, "a new leader in an old epoch", after.leaderEpoch);
+  if (leader === NO_LEADER) return;
+  assert(replicas.includes(leader) && isr.includes(leader), "a leader outside the ISR", leader, isr);
+  assert(rules.canLead(leader), "a leader that is out of service", leader);
+  const hadEverything = before.isr.includes(leader) || before.eligibleLeaderReplicas.includes(leader);
+  const isUnclean = after.leaderRecoveryState === RecoveryState.RECOVERING;
+  assert(!isUnclean || hadEverything || isr.length === 1, "an unclean leader shares its ISR", leader, isr);
 }
 
 /** The record that leads from one to the other; null when they are one. */
@@ -98,6 +115,7 @@ export function partitionChange(
   metadataVersion: number,
 ): MetadataRecord | null {
   if (before === after) return null;
+  assert(after.partitionEpoch > before.partitionEpoch, "a change in the same partition epoch", partitionId);
   const version = partitionVersion(metadataVersion);
   const changed = <Item>(from: readonly Item[], to: readonly Item[], since = 0): Item[] | null =>
     version < since || isSameList(from, to) ? null : [...to];

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 
 /** Of a partition, what a reassignment changes. */
@@ -19,6 +20,7 @@ export function startReassignment(before: PartitionImage, wanted: readonly numbe
   const [replicas, isr] = mayGo
     ? [before.replicas.filter((id) => !isGivenUp(id)), before.isr.filter((id) => !isGivenUp(id))]
     : [before.replicas, before.isr];
+  assert(isr.length > 0 || before.isr.length === 0, "a reassignment empties the ISR", before.isr, wanted);
   const removingReplicas = sorted(replicas.filter((id) => !wanted.includes(id)));
   const isNew = (id: number) => !replicas.includes(id) || before.addingReplicas.includes(id);
   const addingReplicas = sorted(wanted.filter(isNew));

@@ -98,6 +98,26 @@ function withServed(before: Election, isServed: boolean): Election {
   return before.role === "follower" && before.isServed !== isServed ? { ...before, isServed } : before;
 }
 
+/** Raft's safety rules, which hold for every change of a node's state. */
+export function assertLegalStep(before: Election, next: Election, { self, voters }: Electorate): void {
+  assert(next.epoch >= before.epoch, "the quorum epoch goes back", before.epoch, next.epoch);
+  if (next.epoch === before.epoch) {
+    const leaders = [before.leaderId, next.leaderId];
+    assert(leaders[0] === leaders[1] || leaders.includes(NOBODY), "two leaders in one epoch", next.epoch);
+    // A node that learns that it led this epoch before it lost its disk must have voted for itself.
+    const keepsVote = before.voted === null || next.voted === before.voted || next.role === "resigned";
+    assert(keepsVote, "two votes in one epoch", next.epoch);
+  }
+  if (next.role === "follower") {
+    assert(next.leaderId !== NOBODY && next.leaderId !== self.id, "a follower without a leader", next.epoch);
+  }
+  if (next.role === "leader" && before.role !== "leader") {
+    assert(before.role !== "resigned", "a resigned leader leads again", next.epoch);
+    assert(next.leaderId === self.id && next.voted?.id === self.id, "a leader without its own vote");
+    assert(isMajority(next.granting.length, voters), "a leader without a majority", next.granting);
+  }
+}
+
 export function hasVote({ self, voters }: Electorate): boolean {
   return voters.some((voter) => isSameReplica(voter, self));
 }

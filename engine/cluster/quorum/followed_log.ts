@@ -231,7 +231,9 @@ export class FollowedLog {
     if (bytes === 0) return;
     const { endOffset } = this.#replay;
     this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) >= endOffset);
+    assert(endOffset <= highWatermark, "uncommitted metadata is replayed", endOffset, highWatermark); // O1
     const { delta, image } = this.#replay.next();
+    assert(image.position.offset >= this.#image.position.offset, "the metadata image goes back"); // O1
     this.#image = image;
     this.#listener(image, delta);
     if (this.#fault === null) this.#keeper.grow(bytes, image, this.#replay.controls);

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { LedMetadata } from "../metadata/led_metadata.ts";
@@ -142,6 +143,7 @@ export class Leading {
 
   /** Resolves when the change is committed. Rejects with KafkaError when this node leads no more. */
   async changeVoters(next: VoterSet): Promise<void> {
+    assert(this.mayChangeVoters, "two voter changes overlap", this.#votersOffset, this.#highWatermark);
     const offset = this.#votersOffset = this.#writeControls(voterControls(next));
     while (this.#highWatermark <= offset && !this.#isOver) await this.#news.wait(CHANGE_LOOK_MS);
     if (this.#highWatermark > offset) return;
@@ -184,6 +186,7 @@ export class Leading {
 
   #write(batch: Uint8Array): Offset {
     const { clock, epoch, log } = this.#options;
+    assert(!this.#isOver, "a deposed leader appends", epoch);
     log.append(stampRaftBatch(batch, log.endOffset, epoch));
     if (!this.#isFlushDue) clock.atEndOfTick(() => this.#flush());
     this.#isFlushDue = true;
@@ -207,6 +210,8 @@ export class Leading {
     const { log } = this.#options;
     const point = this.progress.commitPoint();
     if (point === null) return;
+    assert(point > this.#epochStart, "a commit before the first record of the epoch", point); // E1
+    assert(point <= log.endOffset, "a commit beyond the end of the metadata log", point, log.endOffset);
     const isMore = point > this.#highWatermark;
     if (isMore) this.#highWatermark = point;
     log.commitTo(Math.min(this.#highWatermark, log.syncedOffset) as Offset); // E2

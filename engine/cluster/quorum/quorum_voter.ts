@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
@@ -11,7 +12,7 @@ import type { Crc32c } from "../../core/model/records.ts";
 import { BallotBox } from "./ballot_box.ts";
 import { Campaign } from "./campaign.ts";
 import { isUpToDate } from "./log_agreement.ts";
-import { NOBODY, answerVote, hasVote, restored, step } from "./election.ts";
+import { NOBODY, answerVote, assertLegalStep, hasVote, restored, step } from "./election.ts";
 import type { Election, ElectionEvent, Electorate, ReplicaKey, VoteRequest } from "./election.ts";
 import { FollowedLog } from "./followed_log.ts";
 import type { FollowedLogOptions, ImageListener } from "./followed_log.ts";
@@ -340,6 +341,7 @@ export class QuorumVoter implements MetadataQuorum {
   #become(next: Election): void {
     const before = this.#election;
     if (next === before) return;
+    assertLegalStep(before, next, this.#electorate);
     this.#election = next;
     const isSameEpoch = next.epoch === before.epoch && next.leaderId === before.leaderId;
     if (!isSameEpoch || next.voted !== before.voted) {
@@ -496,6 +498,8 @@ export class QuorumVoter implements MetadataQuorum {
   }
 
   #lead({ epoch, granting }: Election): void {
+    assert(!this.#ballots.isStoring, "a leader begins before its vote is durable", epoch); // V1
+    assert(epoch > this.#log.lastEpoch, "a leader reuses an epoch of its log", epoch, this.#log.lastEpoch);
     const { clock, clusterId, logger, quorum: { fetchMs } } = this.#options;
     const told = { clusterId, leaderId: this.#options.nodeId, epoch, leaderEndpoints: this.#listeners };
     this.#leading = new Leading({

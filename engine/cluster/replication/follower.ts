@@ -98,6 +98,7 @@ export class Follower implements FollowedPartition {
    * with does not wait.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null {
+    assert(this.isFollowing(this.leaderEpoch), "a response of a past leader epoch", this.topic, this.index);
     this.#leaderHighWatermark = leader.highWatermark;
     let settled: Promise<void> | null = null;
     for (const piece of records) {

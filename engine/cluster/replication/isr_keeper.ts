@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -144,6 +145,7 @@ function proposalOf(partition: Partition): IsrProposal | null {
   const { index, leaderEpoch, leadership, topicId } = partition;
   const proposed = leadership?.propose(partition.logEnds) ?? null;
   if (proposed === null) return null;
+  assert(!partition.isFollowing, "a follower proposes an ISR", partition.topic, index);
   return {
     topicId,
     partitionIndex: index,

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
@@ -290,6 +291,7 @@ export class ReplicaFetcher {
 
   #position(followed: Followed): FetchPosition {
     const { key, leaderEpoch, partition, position } = followed;
+    assert(!followed.isBusy, "a fetch during a truncation or an fsync", key); // F1
     const isThere = position !== null && position.fetchOffset === partition.logEndOffset &&
       position.lastFetchedEpoch === lastEpochOf(partition) &&
       position.logStartOffset === partition.logStartOffset;

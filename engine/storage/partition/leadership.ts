@@ -105,6 +105,7 @@ export class Leadership {
   #written: Offset;
 
   constructor(options: LeadershipOptions) {
+    assert(options.highWatermark <= options.epochStart, "a high watermark beyond the log", options.nodeId);
     this.#options = options;
     this.#state = options;
     this.#highWatermark = options.highWatermark;
@@ -213,6 +214,7 @@ export class Leadership {
       if (isr.includes(id) && !stay.includes(id)) follower.hasAdvanced = false;
     }
     this.#proposed = [...stay, ...join.map(([id]) => id)];
+    assert(new Set(this.#proposed).size === this.#proposed.length, "a replica twice in the ISR", isr);
     return {
       isr: this.#proposed,
       partitionEpoch,

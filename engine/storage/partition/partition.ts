@@ -254,6 +254,7 @@ export class Partition {
   /** P2 */
   #commitTo(highWatermark: Offset): void {
     if (highWatermark <= this.#sharedHighWatermark!) return;
+    assert(highWatermark <= this.#log.stableOffset, "a commit beyond what is durable", highWatermark); // P1
     this.#sharedHighWatermark = highWatermark;
     this.#log.commitTo(highWatermark);
     this.#wake();
@@ -308,6 +309,7 @@ export class Partition {
 
   /** The log was cut: this one has taken its place. Meanwhile this node may have begun to lead. */
   replaceLog(log: Log): void {
+    assert(log.topicId === this.topicId && log.partition === this.index, "a log of another partition");
     this.#log.producers.orphanGuards();
     this.#log = log;
     log.onStable(() => this.#logMoved());
