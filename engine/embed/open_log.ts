@@ -4,6 +4,7 @@ import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import type { TopicImage } from "../cluster/metadata/image.ts";
 import type { Outcome } from "../cluster/metadata/plan.ts";
 import { ownTopicConfigs } from "../cluster/metadata/topic_configs.ts";
+import { incrementalAlterConfigs } from "../cluster/store/metadata_changes.ts";
 import { ErrorCode, errorName } from "../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
 import type { Crc32c, TakeField } from "../core/model/records.ts";
@@ -151,7 +152,7 @@ async function applyConfigs(
     .filter(([name, value]) => own.get(name) !== value)
     .map(([name, value]) => ({ name, configOperation: AlterOperation.SET, value }));
   if (configs.length === 0) return;
-  const [altered] = await store.incrementalAlterConfigs(
+  const [altered] = await incrementalAlterConfigs(store,
     [{ resourceType: ConfigResourceType.TOPIC, resourceName: topic.name, configs }],
     { validateOnly: false },
   );

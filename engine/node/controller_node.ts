@@ -18,7 +18,7 @@ import type { MetadataQuorum } from "../cluster/quorum/metadata_quorum.ts";
 import { QuorumVoter } from "../cluster/quorum/quorum_voter.ts";
 import { checkVersion } from "../cluster/store/store_start.ts";
 import { metadataLogSettings } from "../cluster/store/store_settings.ts";
-import { AdministeredStore } from "../server/kafka/administered_store.ts";
+import { ControllerMetadata } from "../cluster/member/controller_metadata.ts";
 import { controllerApis } from "../server/kafka/controller_apis.ts";
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
 import { withDynamicConfigs } from "../cluster/store/served_topics.ts";
@@ -129,7 +129,7 @@ export class ControllerNode {
     this.#listener = new ControllerListener({
       ...options,
       role,
-      store: new AdministeredStore({ clusterId, nodeId }, role, quorum),
+      store: new ControllerMetadata({ clusterId, nodeId }, role, quorum),
       apis: [
         ...quorumApis(quorum),
         ...controllerApis({

@@ -11,7 +11,6 @@ import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import type { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
 import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
 import { MetadataLog } from "../../engine/cluster/metadata/metadata_log.ts";
-import type { Outcome } from "../../engine/cluster/metadata/plan.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
@@ -19,16 +18,15 @@ import { KafkaError } from "../../engine/core/model/errors.ts";
 import { Broker } from "../../engine/server/kafka/broker.ts";
 import { ClusterMember } from "../../engine/cluster/member/cluster_member.ts";
 import type { ControllerLink, MemberSettings } from "../../engine/cluster/member/cluster_member.ts";
-import { FollowedMetadata } from "../../engine/cluster/store/followed_metadata.ts";
-import type { Changed } from "../../engine/cluster/store/followed_metadata.ts";
 import { withDynamicConfigs } from "../../engine/cluster/store/served_topics.ts";
 import { Store } from "../../engine/cluster/store/store.ts";
-import type { Planner } from "../../engine/cluster/store/store_metadata.ts";
 import { numberedId } from "../support/images.ts";
 import { NOW, native } from "../support/log_harness.ts";
 import { METADATA_SETTINGS } from "../support/store_harness.ts";
 import { Machine } from "./machine.ts";
 import type { Cluster, MachineOptions, Way } from "./machine.ts";
+import { PlanningMetadata } from "./planning_metadata.ts";
+import type { SendPlan } from "./planning_metadata.ts";
 import { PORT, SimulatedCodecs, World } from "./world.ts";
 
 export const CONTROLLER = "controller";
@@ -145,12 +143,12 @@ export class SimulatedCluster implements Cluster {
   /** Every commit gets there, in order, however long it takes. */
   async follow(
     name: string,
-    ask: <R extends Outcome>(plan: Planner<R>) => Promise<Changed<R>>,
+    ask: SendPlan,
     isAlive: () => boolean,
-  ): Promise<FollowedMetadata> {
+  ): Promise<PlanningMetadata> {
     const { network, time } = this.world;
     while (network.isCut(name, CONTROLLER)) await new Promise<void>((resolve) => time.after(LATE_MS, resolve));
-    const followed = new FollowedMetadata(this.image, ask);
+    const followed = new PlanningMetadata(this.image, ask);
     const queue: Commit[] = [];
     let isUnderWay = false;
     const next = (): void => {

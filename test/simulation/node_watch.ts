@@ -1,5 +1,5 @@
 /** Invariants of one machine, which hold whatever happens to the others. */
-import type { Call } from "../../engine/server/kafka/call.ts";
+import type { NodeCall } from "../../engine/server/kafka/call.ts";
 import { KafkaConnection } from "../../engine/server/kafka/kafka_connection.ts";
 import type { SocketHandler } from "../../engine/io/net.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";
@@ -24,7 +24,7 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
  */
 export class NodeWatch {
   readonly #connections = new Set<KafkaConnection>();
-  readonly #calls = new Set<Call>();
+  readonly #calls = new Set<NodeCall>();
   #endsAtStop = new Map<string, number>();
   #wrong: string | null = null;
   #frozenUntilMs = 0;

@@ -12,8 +12,7 @@ import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
 import { changedTiering } from "../metadata/tiered_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
-import { ErrorCode } from "../../core/model/error_code.ts";
-import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
@@ -252,7 +251,7 @@ class ClusterConnection {
       return source.close();
     };
     const files = { get sizeBytes() { return source.sizeBytes; }, close };
-    const metadata = new FollowedMetadata(source.image, refusePlans, files);
+    const metadata = new FollowedMetadata(source.image, files);
     source.onCommit((image, delta) => {
       metadata.take(image, delta);
       directories.follow(image, [...delta.changedTopics, ...changedTiering(image, delta)]);
@@ -284,12 +283,6 @@ class ClusterConnection {
     const { clock, dialer } = this.#options;
     return connectPeer({ host, port, clientId, clock, dialer, answerMsMax }, security());
   }
-}
-
-/** Administrators' requests go to the controller as they are (server/kafka/forwarding.ts). */
-function refusePlans(): Promise<never> {
-  const text = "the controllers of this cluster take no plans of brokers";
-  return Promise.reject(new KafkaError(ErrorCode.NOT_CONTROLLER, text));
 }
 
 function memberSettings(config: BrokerConfig): MemberSettings {

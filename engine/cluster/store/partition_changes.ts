@@ -2,12 +2,12 @@ import { planElections, planReassignments } from "../controller/plan_reassignmen
 import type { Reassignment, WantedElection } from "../controller/plan_reassignments.ts";
 import { planUnregisterBroker } from "../controller/plan_unregistration.ts";
 import type { Outcome } from "../metadata/plan.ts";
-import type { Store } from "./store.ts";
+import type { MetadataAccess } from "./metadata_changes.ts";
 
 /** What administrators want of partitions and brokers. The outcomes are in the order of the wishes. */
 
 export function reassignPartitions(
-  store: Store,
+  store: MetadataAccess,
   wishes: readonly Reassignment[],
   allowsOtherFactor: boolean,
 ): Promise<readonly Outcome[]> {
@@ -15,7 +15,7 @@ export function reassignPartitions(
 }
 
 export function electLeaders(
-  store: Store,
+  store: MetadataAccess,
   wishes: readonly WantedElection[],
   kind: "preferred" | "unclean",
 ): Promise<readonly Outcome[]> {
@@ -23,7 +23,7 @@ export function electLeaders(
 }
 
 /** Its replicas stay in the assignments, and are in no in-sync set any more. */
-export async function unregisterBroker(store: Store, brokerId: number): Promise<Outcome> {
+export async function unregisterBroker(store: MetadataAccess, brokerId: number): Promise<Outcome> {
   const [outcome] = await store.change((context) => planUnregisterBroker(context, brokerId));
   return outcome!;
 }

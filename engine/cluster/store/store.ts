@@ -28,7 +28,6 @@ import type { FlushMode, LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { Problems } from "../../core/model/problem.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
-import { Administration } from "./administration.ts";
 import type { AppendStart } from "./adoption.ts";
 import { holdAll, makeDirectories } from "./held_directories.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
@@ -43,6 +42,7 @@ import type { ServedTopicsOptions } from "./served_topics.ts";
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
 import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
+import type { MetadataAccess } from "./metadata_changes.ts";
 import {
   identifyDirectories,
   missingDirectories,
@@ -130,7 +130,7 @@ export interface Joined {
  * Owner: whoever opened it, each with a `close` of his own. Concurrency: operations may overlap; they
  * take effect in the order of the calls. Errors: DataDirectoryError from `open`; results carry codes.
  */
-export class Store extends Administration {
+export class Store implements MetadataAccess {
   readonly dir: string;
   readonly disk: Disk;
   readonly clusterId: string;
@@ -295,7 +295,6 @@ export class Store extends Administration {
 
   /** Partitions and logs follow the metadata from here on, and the directory's upkeep begins. */
   private constructor(parts: StoreParts) {
-    super();
     const { directory, metadata, options } = parts;
     this.#parts = parts;
     this.dir = directory.dir;

@@ -5,7 +5,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type * as AccessControls from "./access/access_control.ts";
 import type * as Controllers from "./access/controllers.ts";
 import type * as Table from "./access/table.ts";
-import type { Access, ServedApi } from "./call.ts";
+import type { Access, ListedApi } from "./call.ts";
 
 /** The metadata as it is whenever somebody asks. */
 interface Guarded {
@@ -17,7 +17,7 @@ interface Guarded {
 export function accessTo(
   store: Guarded,
   place: "broker" | "controller",
-  apis: readonly ServedApi[],
+  apis: readonly ListedApi[],
   logger: Logger,
 ): Access | null {
   const settings = authorizerSettings(store.config);

@@ -3,7 +3,7 @@ import { resourceKey } from "../../cluster/metadata/plan_configs.ts";
 import type {
   AlteredResource, FullAlteration, IncrementalAlteration,
 } from "../../cluster/metadata/plan_configs.ts";
-import type { Call } from "./call.ts";
+import type { NodeCall } from "./call.ts";
 import { mapInTurns } from "./turns.ts";
 
 /** A part takes a few milliseconds; one value full of patterns, which are compiled, two hundred. */
@@ -15,7 +15,7 @@ const PART_TEXT_MAX = 32 * 1024;
  * hundreds of thousands. Those that are named twice are refused, and must be seen together for that.
  */
 export async function alterInParts<Resource extends FullAlteration | IncrementalAlteration>(
-  call: Call,
+  call: NodeCall,
   resources: readonly Resource[],
   alter: (part: readonly Resource[]) => Promise<readonly AlteredResource[]>,
 ): Promise<AlteredResource[]> {

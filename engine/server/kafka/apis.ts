@@ -1,13 +1,41 @@
 import { assert } from "../../core/base/assert.ts";
 import { APIS } from "../../core/wire/apis.ts";
 import type { ApiWithAccess } from "./access/table.ts";
-import type { ServedApi } from "./call.ts";
+import type { NodeServices, ServedApi, Services } from "./call.ts";
 import { apiVersions } from "./handlers/api_versions.ts";
 import { fetch } from "./handlers/fetch.ts";
 import { metadata } from "./handlers/metadata.ts";
 import { produce } from "./handlers/produce.ts";
 
 const API_BY_NAME = new Map(APIS.map((api) => [api.name, api]));
+
+/** What brokers and controllers serve with one handler. */
+export const SHARED_APIS: readonly ServedApi<NodeServices>[] = [
+  apiVersions,
+  forwarded(shared("CreateTopics", () => require("./handlers/create_topics.ts"))),
+  forwarded(shared("DeleteTopics", () => require("./handlers/delete_topics.ts"))),
+  shared("DescribeAcls", () => require("./handlers/acls.ts")),
+  forwarded(shared("CreateAcls", () => require("./handlers/acls.ts"))),
+  forwarded(shared("DeleteAcls", () => require("./handlers/acls.ts"))),
+  shared("DescribeConfigs", () => require("./handlers/describe_configs.ts")),
+  forwarded(shared("AlterConfigs", () => require("./handlers/alter_configs.ts"))),
+  forwarded(shared("CreatePartitions", () => require("./handlers/create_partitions.ts"))),
+  forwarded(shared("IncrementalAlterConfigs", () => require("./handlers/incremental_alter_configs.ts"))),
+  shared("SaslHandshake", () => require("./handlers/sasl.ts")),
+  shared("SaslAuthenticate", () => require("./handlers/sasl.ts")),
+  forwarded(shared("CreateDelegationToken", () => require("./handlers/delegation_tokens.ts"))),
+  forwarded(shared("RenewDelegationToken", () => require("./handlers/delegation_tokens.ts"))),
+  forwarded(shared("ExpireDelegationToken", () => require("./handlers/delegation_tokens.ts"))),
+  shared("DescribeDelegationToken", () => require("./handlers/delegation_tokens.ts")),
+  forwarded(shared("ElectLeaders", () => require("./handlers/elect_leaders.ts"))),
+  forwarded(shared("AlterPartitionReassignments", () => require("./handlers/partition_reassignments.ts"))),
+  forwarded(shared("ListPartitionReassignments", () => require("./handlers/partition_reassignments.ts"))),
+  forwarded(shared("AlterClientQuotas", () => require("./handlers/client_quotas.ts"))),
+  shared("DescribeUserScramCredentials", () => require("./handlers/scram_credentials.ts")),
+  forwarded(shared("AlterUserScramCredentials", () => require("./handlers/scram_credentials.ts"))),
+  forwarded(shared("UpdateFeatures", () => require("./handlers/update_features.ts"))),
+  forwarded(shared("UnregisterBroker", () => require("./handlers/unregister_broker.ts"))),
+];
 
 /**
  * Every API that this broker serves, and so advertises.
@@ -18,6 +46,7 @@ const API_BY_NAME = new Map(APIS.map((api) => [api.name, api]));
  * access/table.ts, where each must have its row.
  */
 export const SERVED_APIS: readonly ServedApi[] = [
+  ...SHARED_APIS,
   produce,
   fetch,
   lazy("ListOffsets", () => require("./handlers/list_offsets.ts")),
@@ -31,9 +60,6 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("Heartbeat", () => require("./handlers/heartbeat.ts")),
   lazy("LeaveGroup", () => require("./handlers/leave_group.ts")),
   lazy("SyncGroup", () => require("./handlers/sync_group.ts")),
-  apiVersions,
-  lazy("CreateTopics", () => require("./handlers/create_topics.ts")),
-  lazy("DeleteTopics", () => require("./handlers/delete_topics.ts")),
   lazy("DeleteRecords", () => require("./handlers/delete_records.ts")),
   lazy("InitProducerId", () => require("./handlers/init_producer_id.ts")),
   lazy("OffsetForLeaderEpoch", () => require("./handlers/offset_for_leader_epoch.ts")),
@@ -41,15 +67,8 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("AddOffsetsToTxn", () => require("./handlers/add_offsets_to_txn.ts")),
   lazy("EndTxn", () => require("./handlers/end_txn.ts")),
   { ...lazy("WriteTxnMarkers", () => require("./handlers/write_txn_markers.ts")), isPipelined: true },
-  lazy("DescribeAcls", () => require("./handlers/acls.ts")),
-  lazy("CreateAcls", () => require("./handlers/acls.ts")),
-  lazy("DeleteAcls", () => require("./handlers/acls.ts")),
-  lazy("DescribeConfigs", () => require("./handlers/describe_configs.ts")),
-  lazy("AlterConfigs", () => require("./handlers/alter_configs.ts")),
   lazy("DescribeLogDirs", () => require("./handlers/describe_log_dirs.ts")),
-  lazy("CreatePartitions", () => require("./handlers/create_partitions.ts")),
   lazy("DeleteGroups", () => require("./handlers/delete_groups.ts")),
-  lazy("IncrementalAlterConfigs", () => require("./handlers/incremental_alter_configs.ts")),
   lazy("DescribeCluster", () => require("./handlers/describe_cluster.ts")),
   lazy("TxnOffsetCommit", () => require("./handlers/txn_offset_commit.ts")),
   lazy("OffsetDelete", () => require("./handlers/offset_delete.ts")),
@@ -59,28 +78,14 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("ConsumerGroupHeartbeat", () => require("./handlers/consumer_group_heartbeat.ts")),
   lazy("ConsumerGroupDescribe", () => require("./handlers/consumer_group_describe.ts")),
   lazy("DescribeTopicPartitions", () => require("./handlers/describe_topic_partitions.ts")),
-  lazy("SaslHandshake", () => require("./handlers/sasl.ts")),
   lazy("AlterReplicaLogDirs", () => require("./handlers/alter_replica_log_dirs.ts")),
-  lazy("SaslAuthenticate", () => require("./handlers/sasl.ts")),
-  lazy("CreateDelegationToken", () => require("./handlers/delegation_tokens.ts")),
-  lazy("RenewDelegationToken", () => require("./handlers/delegation_tokens.ts")),
-  lazy("ExpireDelegationToken", () => require("./handlers/delegation_tokens.ts")),
-  lazy("DescribeDelegationToken", () => require("./handlers/delegation_tokens.ts")),
-  lazy("ElectLeaders", () => require("./handlers/elect_leaders.ts")),
-  lazy("AlterPartitionReassignments", () => require("./handlers/partition_reassignments.ts")),
-  lazy("ListPartitionReassignments", () => require("./handlers/partition_reassignments.ts")),
   lazy("DescribeClientQuotas", () => require("./handlers/client_quotas.ts")),
-  lazy("AlterClientQuotas", () => require("./handlers/client_quotas.ts")),
-  lazy("DescribeUserScramCredentials", () => require("./handlers/scram_credentials.ts")),
-  lazy("AlterUserScramCredentials", () => require("./handlers/scram_credentials.ts")),
-  lazy("DescribeQuorum", () => require("./handlers/describe_quorum.ts")),
-  lazy("UpdateFeatures", () => require("./handlers/update_features.ts")),
-  lazy("UnregisterBroker", () => require("./handlers/unregister_broker.ts")),
+  forwarded(lazy("DescribeQuorum", () => require("./handlers/describe_quorum.ts"))),
   unadvertised("GetTelemetrySubscriptions", () => require("./handlers/telemetry.ts")),
   unadvertised("PushTelemetry", () => require("./handlers/telemetry.ts")),
   lazy("ListConfigResources", () => require("./handlers/list_config_resources.ts")),
-  lazy("AddRaftVoter", () => require("./handlers/raft_voters.ts")),
-  lazy("RemoveRaftVoter", () => require("./handlers/raft_voters.ts")),
+  forwarded(lazy("AddRaftVoter", () => require("./handlers/raft_voters.ts"))),
+  forwarded(lazy("RemoveRaftVoter", () => require("./handlers/raft_voters.ts"))),
   lazy("ShareGroupHeartbeat", () => require("./handlers/share_group_heartbeat.ts")),
   lazy("ShareGroupDescribe", () => require("./handlers/share_group_describe.ts")),
   lazy("ShareFetch", () => require("./handlers/share_fetch.ts")),
@@ -99,27 +104,37 @@ export const SERVED_APIS: readonly ServedApi[] = [
 
 /** `load` gives the module that exports the handler. */
 function lazy(name: ApiWithAccess, load: () => unknown): ServedApi {
-  const api = API_BY_NAME.get(name);
-  assert(api !== undefined, "an API that is not declared", name);
-  let loaded: ServedApi | null = null;
-  return {
-    api,
-    isPipelined: false,
-    serve(call, frame, bodyAt) {
-      loaded ??= handlerOf(name, load());
-      loaded.serve(call, frame, bodyAt);
-    },
-  };
+  return loadedLater<Services>(name, load, false);
+}
+
+function shared(name: ApiWithAccess, load: () => unknown): ServedApi<NodeServices> {
+  return loadedLater(name, load, true);
+}
+
+function forwarded<S extends NodeServices>(served: ServedApi<S>): ServedApi<S> {
+  return { ...served, isForwarded: true };
 }
 
 function unadvertised(name: ApiWithAccess, load: () => unknown): ServedApi {
   return { ...lazy(name, load), isAdvertised: false };
 }
 
-function handlerOf(name: string, module: unknown): ServedApi {
-  const handlers = module as Readonly<Record<string, ServedApi | undefined>>;
+function loadedLater<S extends NodeServices>(name: string, load: () => unknown, isShared: boolean) {
+  const api = API_BY_NAME.get(name);
+  assert(api !== undefined, "an API that is not declared", name);
+  let loaded: ServedApi<S> | null = null;
+  const serve: ServedApi<S>["serve"] = (call, frame, bodyAt) => {
+    loaded ??= handlerOf<S>(name, load(), isShared);
+    loaded.serve(call, frame, bodyAt);
+  };
+  return { api, isPipelined: false, isShared, serve };
+}
+
+function handlerOf<S extends NodeServices>(name: string, module: unknown, isShared: boolean): ServedApi<S> {
+  const handlers = module as Readonly<Record<string, ServedApi<S> | undefined>>;
   const handler = handlers[`${name[0]!.toLowerCase()}${name.slice(1)}`];
   assert(handler !== undefined && handler.api.name === name, "an API without its handler", name);
   assert(!handler.isPipelined, "a handler that is loaded late is not pipelined", name);
+  assert(!isShared || handler.isShared === true, "a broker's handler among the shared ones", name);
   return handler;
 }

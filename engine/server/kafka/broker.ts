@@ -115,7 +115,7 @@ export class Broker implements Services {
       settings,
       opened: settings.listeners,
       config: () => store.config,
-      router: new Router(this),
+      router: new Router<Services>(this, this.apis),
       heldMs: (address) => this.#allQuotas?.connectionWaitMs(address) ?? 0,
       onSweep: (nowMs) => {
         this.settlements.sweep(nowMs);

@@ -11,7 +11,7 @@ import { incrementalAlterConfigsRequest } from "../../core/wire/api/44_increment
 import { joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { CLUSTER_DENIED } from "./access/guard.ts";
-import type { Call } from "./call.ts";
+import type { NodeCall } from "./call.ts";
 import { ALTER_CLUSTER_CONFIGS } from "../security/needs.ts";
 
 interface Resource {
@@ -33,7 +33,7 @@ export interface ConfigRequest {
 }
 
 /** Null: the request is about something else. */
-export function configRequest(call: Call, frame: Frame, bodyAt: number): ConfigRequest | null {
+export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): ConfigRequest | null {
   const { api, services: { access, random, store }, version } = call;
   const { bytes, end, start } = joinFrame(frame);
   const at = bodyAt - frame.start + start;

@@ -1,3 +1,4 @@
+import type { MetadataAccess } from "../../cluster/store/metadata_changes.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -29,13 +30,30 @@ import { refusalIn } from "./refusal_lines.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { Settlements } from "./settlements.ts";
 
-/** What handlers work with, the same for all connections of a broker. */
-export interface Services {
-  readonly store: Store;
+/** What the handlers on every listener work with, a broker's or a controller's. */
+export interface NodeServices {
+  readonly store: MetadataAccess;
   readonly clock: Clock;
   readonly random: Random;
-  readonly codecs: Codecs;
   readonly logger: Logger;
+  /** Coarse monotonic time: that of the last sweep over deadlines. */
+  readonly sweptAt: MonotonicMs;
+  /** What ApiVersions tells. */
+  readonly apis: readonly ListedApi[];
+  /** Null: everybody may do everything. */
+  readonly access: Access | null;
+  /** Null: no client has a quota. */
+  readonly quotas: Quotas | null;
+  /** Null: nobody wants to know. */
+  readonly requestMeter: RequestMeter | null;
+  /** Absent on a controller, which creates no topics on demand. */
+  readonly deletedTopics?: Pick<DeletedTopics, "add">;
+}
+
+/** What a broker's handlers work with, the same for all its connections. */
+export interface Services extends NodeServices {
+  readonly store: Store;
+  readonly codecs: Codecs;
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
   readonly settlements: Settlements;
@@ -45,43 +63,36 @@ export interface Services {
   readonly shares: Shares;
   /** For records on their way from the page cache into an answer; used within one call. */
   readonly scratch: Uint8Array;
-  /** Coarse monotonic time: that of the last sweep over deadlines. */
-  readonly sweptAt: MonotonicMs;
-  /** What ApiVersions tells. */
-  readonly apis: readonly ServedApi[];
-  /** Null: everybody may do everything. */
-  readonly access: Access | null;
-  /** Null: no client has a quota. */
-  readonly quotas: Quotas | null;
   /** Absent: this node is one of several already, or cannot become one. */
   readonly openToOthers?: OpenToOthers | undefined;
-  /** Null: nobody wants to know. */
-  readonly requestMeter: RequestMeter | null;
 }
+
+/** A request on any listener. */
+export type NodeCall = Call<NodeServices>;
 
 /** Counts requests and their times (metrics/request_times.ts). */
 export interface RequestMeter {
   /** For how many requests the time of this one stands; 0: it is not timed. */
-  weightOf(call: Call): number;
-  answered(call: Call): void;
+  weightOf(call: NodeCall): number;
+  answered(call: NodeCall): void;
   readCold(): void;
 }
 
 /** What clients with quotas have to wait for (quotas/client_quotas.ts). Times are in milliseconds. */
 export interface Quotas {
   /** Counts a request that is about to be answered. Returns how long its client has to wait. */
-  charge(call: Call): number;
+  charge(call: NodeCall): number;
   /**
    * Counts records on their way to a client. Above 0: they are not counted, and sent only after so long.
    * Below: they go, being the first for long, and the client waits for so long then.
    */
-  chargeFetched(call: Call, byteCount: number): number;
+  chargeFetched(call: NodeCall, byteCount: number): number;
   /** Counts records that go to a share consumer in any case. Returns how long it has to wait. */
-  chargeAcquired(call: Call, byteCount: number): number;
+  chargeAcquired(call: NodeCall, byteCount: number): number;
   /** More at a time would never be let through. */
-  fetchBytesMax(call: Call): number;
+  fetchBytesMax(call: NodeCall): number;
   /** For changes of topics and partitions; null: they have no quota. */
-  mutationsOf(call: Call): MutationQuota | null;
+  mutationsOf(call: NodeCall): MutationQuota | null;
   /** Time of the processor that a connection took. */
   worked(caller: Caller, clientId: string | null, workedMs: number): void;
 }
@@ -94,12 +105,12 @@ export interface MutationQuota {
 
 /** Stands before the handlers where not everybody may do everything (access/table.ts). */
 export interface Access {
-  rightsOf(call: Call): Rights;
+  rightsOf(call: NodeCall): Rights;
   /** Gives the handler what is allowed of the request, and answers the rest. */
-  serve<Request, Answer>(
+  serve<Request, Answer, Asked extends NodeCall>(
     request: Request,
-    call: Call,
-    handle: (request: Request, call: Call) => Answer | Promise<Answer>,
+    call: Asked,
+    handle: (request: Request, call: Asked) => Answer | Promise<Answer>,
   ): Promise<Answer>;
 }
 
@@ -128,7 +139,7 @@ export interface Caller {
    */
   produceHold: Promise<void> | null;
   /** The call has its reply. */
-  answered(call: Call): void;
+  answered(call: NodeCall): void;
   /** Takes up no other request for so long. What is asked already is answered. */
   mute(delayMs: number): void;
   /** Ends the connection without an answer. */
@@ -147,7 +158,7 @@ export interface Login {
 
 /** Writes the body of an answer, when its turn to leave has come. */
 export interface Reply {
-  writeBody(writer: Writer, call: Call): void;
+  writeBody(writer: Writer, call: NodeCall): void;
 }
 
 /** What a request says of itself, and what it takes. */
@@ -163,8 +174,8 @@ export interface CallHeader {
 }
 
 /** One request of one connection, from its header to its reply. */
-export class Call implements Exchange {
-  readonly services: Services;
+export class Call<S extends NodeServices = Services> implements Exchange {
+  readonly services: S;
   readonly caller: Caller;
   readonly header: CallHeader;
   /** As of the last sweep. */
@@ -186,7 +197,7 @@ export class Call implements Exchange {
   throttleMs = 0;
   #reply: Reply | null = null;
 
-  constructor(services: Services, caller: Caller, header: CallHeader) {
+  constructor(services: S, caller: Caller, header: CallHeader) {
     this.services = services;
     this.caller = caller;
     this.header = header;
@@ -250,18 +261,26 @@ export class Call implements Exchange {
   }
 }
 
-/** One API key as this broker serves it. */
-export interface ServedApi {
+/** One API key as ApiVersions lists it. */
+export interface ListedApi {
   readonly api: Api;
+  /** False: answered when it is asked, but no client is told. Absent: advertised. */
+  readonly isAdvertised?: boolean;
+  /** In a cluster a broker forwards it to the active controller (KIP-590). */
+  readonly isForwarded?: boolean;
+}
+
+/** One API key as a listener with these services serves it. */
+export interface ServedApi<S extends NodeServices = Services> extends ListedApi {
   /**
    * Later requests of the connection may be taken up before the answer is there. Anything else waits
    * until all before it are answered, and holds up what comes after it.
    */
   readonly isPipelined: boolean;
-  /** False: answered when it is asked, but no client is told. Absent: advertised. */
-  readonly isAdvertised?: boolean;
+  /** The handler needs no more than NodeServices. */
+  readonly isShared?: boolean;
   /** The body starts at `bodyAt` of the frame's first array. Throws WireError for bad bytes. */
-  serve(call: Call, frame: Frame, bodyAt: number): void;
+  readonly serve: (call: Call<S>, frame: Frame, bodyAt: number) => void;
 }
 
 /** A message as the answer to a call. */
@@ -274,7 +293,7 @@ export class MessageReply<F extends Fields> implements Reply {
     this.#value = value;
   }
 
-  writeBody(writer: Writer, call: Call): void {
+  writeBody(writer: Writer, call: NodeCall): void {
     const { throttleMs } = call;
     const value = throttleMs === 0 ? this.#value : { ...this.#value, throttleTimeMs: throttleMs };
     encodeInto(writer, this.#message, call.version, value);
@@ -284,16 +303,35 @@ export class MessageReply<F extends Fields> implements Reply {
 /** What a handler answers: the response without the throttle time, which is the broker's to say. */
 export type AnswerOf<M> = Omit<InputOf<M>, "throttleTimeMs">;
 
-/** The declared kind of handler: a request in, a response out, now or later. */
+type Handler<Q extends Fields, R extends Fields, S extends NodeServices> =
+  (request: ValueOfFields<Q>, call: Call<S>) => AnswerOf<Message<R>> | Promise<AnswerOf<Message<R>>>;
+
+/** A handler that controllers can run too: it reads the metadata, and changes it by `store.change`. */
+export function sharedApi<Q extends Fields, R extends Fields>(
+  api: Api | undefined,
+  request: Message<Q>,
+  response: Message<R>,
+  handle: Handler<Q, R, NodeServices>,
+): ServedApi<NodeServices> {
+  return { ...declaredApi(api, request, response, handle), isShared: true };
+}
+
+/** A broker's handler: a request in, a response out, now or later. */
 export function servedApi<Q extends Fields, R extends Fields>(
   api: Api | undefined,
   request: Message<Q>,
   response: Message<R>,
-  handle: (
-    request: ValueOfFields<Q>,
-    call: Call,
-  ) => AnswerOf<Message<R>> | Promise<AnswerOf<Message<R>>>,
+  handle: Handler<Q, R, Services>,
 ): ServedApi {
+  return declaredApi(api, request, response, handle);
+}
+
+function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>(
+  api: Api | undefined,
+  request: Message<Q>,
+  response: Message<R>,
+  handle: Handler<Q, R, S>,
+): ServedApi<S> {
   assert(api !== undefined && api.key === request.apiKey, "an API that is not declared", request.name);
   const reply = (answer: AnswerOf<Message<R>>) =>
     new MessageReply(response, { ...answer, throttleTimeMs: 0 } as unknown as InputOfFields<R>);
@@ -316,7 +354,7 @@ export function servedApi<Q extends Fields, R extends Fields>(
   };
 }
 
-function tellRefusal({ api, caller, clientId, services }: Call, answer: object, request: object): void {
+function tellRefusal({ api, caller, clientId, services }: NodeCall, answer: object, request: object): void {
   const refusal = refusalIn(answer, request);
   if (refusal === null) return;
   const from = { client: clientId, peer: caller.remoteAddress };
@@ -324,7 +362,7 @@ function tellRefusal({ api, caller, clientId, services }: Call, answer: object, 
 }
 
 /** For what no handler foresaw: the client learns nothing but the end of its connection. */
-export function failCall(call: Call, error: unknown): void {
+export function failCall(call: NodeCall, error: unknown): void {
   const { logger } = call.services;
   if (error instanceof WireError) {
     const fields = { peer: call.caller.remoteAddress, reason: error.code };

@@ -1,7 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import { SERVED_APIS } from "./apis.ts";
-import type { ServedApi } from "./call.ts";
-import { servedApi } from "./call.ts";
+import type { NodeServices, ServedApi } from "./call.ts";
+import { sharedApi } from "./call.ts";
 import type { IsrProposal } from "../../cluster/controller/alter_partition.ts";
 import type { ControllerImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -49,18 +48,11 @@ export interface ControllerApisOptions {
 const EPOCHS_SINCE_VERSION = 3;
 const CONTROLLERS = 2;
 
-/** Served by handlers of the controllers' own, or by the quorum. */
-const ANSWERED_OTHERWISE: ReadonlySet<string> = new Set(["Fetch", "DescribeCluster", "DescribeQuorum"]);
-
-/** Administrators' requests, which a broker passes on, or a tool sends with --bootstrap-controller. */
-export const ADMINISTRATORS_APIS: readonly ServedApi[] = SERVED_APIS.filter(({ api }) =>
-  api.listeners.includes("controller") && !ANSWERED_OTHERWISE.has(api.name));
-
 /** What brokers and other controllers ask of the active controller (KIP-631). */
-export function controllerApis(options: ControllerApisOptions): ServedApi[] {
+export function controllerApis(options: ControllerApisOptions): ServedApi<NodeServices>[] {
   const { clusterId, controllers, leaderId, role, watch } = options;
   return [
-    servedApi(
+    sharedApi(
       findApi(brokerRegistrationRequest.apiKey),
       brokerRegistrationRequest,
       brokerRegistrationResponse,
@@ -79,7 +71,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi[] {
         return { errorCode: ErrorCode.NONE, brokerEpoch };
       }),
     ),
-    servedApi(
+    sharedApi(
       findApi(brokerHeartbeatRequest.apiKey),
       brokerHeartbeatRequest,
       brokerHeartbeatResponse,
@@ -90,13 +82,13 @@ export function controllerApis(options: ControllerApisOptions): ServedApi[] {
         });
       },
     ),
-    servedApi(
+    sharedApi(
       findApi(alterPartitionRequest.apiKey),
       alterPartitionRequest,
       alterPartitionResponse,
       (request, { version }) => orCode(() => alterPartitions(role, request, version), { topics: [] }),
     ),
-    servedApi(
+    sharedApi(
       findApi(allocateProducerIdsRequest.apiKey),
       allocateProducerIdsRequest,
       allocateProducerIdsResponse,
@@ -105,13 +97,13 @@ export function controllerApis(options: ControllerApisOptions): ServedApi[] {
         return { errorCode: ErrorCode.NONE, producerIdStart: first, producerIdLen: end - first };
       }, { producerIdStart: 0, producerIdLen: 0 }),
     ),
-    servedApi(
+    sharedApi(
       findApi(assignReplicasToDirsRequest.apiKey),
       assignReplicasToDirsRequest,
       assignReplicasToDirsResponse,
       (request) => orCode(() => assignDirectories(role, request), { directories: [] }),
     ),
-    servedApi(
+    sharedApi(
       findApi(controllerRegistrationRequest.apiKey),
       controllerRegistrationRequest,
       controllerRegistrationResponse,
@@ -122,7 +114,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi[] {
           return { errorCode: ErrorCode.NONE, errorMessage: null };
         }, { errorMessage: null }),
     ),
-    servedApi(
+    sharedApi(
       findApi(describeClusterRequest.apiKey),
       describeClusterRequest,
       describeClusterResponse,

@@ -1,7 +1,7 @@
-import { ADMINISTRATORS_APIS } from "./controller_apis.ts";
-import type { Administered } from "./administered_store.ts";
+import type { MetadataAccess } from "../../cluster/store/metadata_changes.ts";
+import { SERVED_APIS, SHARED_APIS } from "./apis.ts";
 import { accessTo } from "./access_to.ts";
-import type { Access, RequestMeter, ServedApi, Services } from "./call.ts";
+import type { Access, NodeServices, RequestMeter, ServedApi } from "./call.ts";
 import type { ConnectionLimits } from "../net/connection_limits.ts";
 import { MutationQuotas } from "./quotas/mutation_quotas.ts";
 import { Router } from "./router.ts";
@@ -18,15 +18,17 @@ import { envelopeApi } from "./envelope.ts";
 import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 import { KafkaServer } from "./kafka_server.ts";
 
+type ControllerApi = ServedApi<NodeServices>;
+
 export interface ControllerListenerOptions {
   readonly net: Net;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly store: Administered;
+  readonly store: MetadataAccess;
   readonly role: ControllerRole;
   /** What the quorum and the controller answer, beside administrators' requests. */
-  readonly apis: readonly ServedApi[];
+  readonly apis: readonly ControllerApi[];
   readonly requestMeter?: RequestMeter;
 }
 
@@ -45,12 +47,11 @@ export class ControllerListener {
   constructor(options: ControllerListenerOptions) {
     const { apis, clock, role, store } = options;
     this.#options = options;
-    const ofQuorum = apis.filter(({ api }) => OF_QUORUM.has(api.name));
-    const access = accessTo(store, "controller", [...ADMINISTRATORS_APIS, ...apis], options.logger);
-    const forwarded = servicesFor(options, withLater(ADMINISTRATORS_APIS, ofQuorum), access);
-    const all = withLater(ADMINISTRATORS_APIS, [...apis, envelopeApi(role, forwarded)]);
+    const own = withLater(SHARED_APIS, apis);
+    const access = accessTo(store, "controller", own, options.logger);
+    const envelope = envelopeApi(role, routerFor(options, own.filter(isEnveloped), access));
     const [settings, limits] = [store.config.listeners, limitsOf(store)];
-    const router = new Router(servicesFor(options, all, access));
+    const router = routerFor(options, [...own, envelope], access);
     const opened = settings.controllers;
     this.#server = new KafkaServer({ ...options, settings, opened, router, config: () => limits });
     this.#cancelTokenSweep = sweepTokens(store, clock);
@@ -90,7 +91,7 @@ export class ControllerListener {
  * The limits of the properties, and those set at run time for a controller listener by name. A general limit
  * set at run time is for brokers: if it kept the voters apart, no quorum would be left to take it back.
  */
-function limitsOf(store: Administered): ConnectionLimits {
+function limitsOf(store: MetadataAccess): ConnectionLimits {
   const fixed = store.config.withDynamic(new Map(), new Map());
   return {
     number: (name) => fixed.number(name),
@@ -100,41 +101,32 @@ function limitsOf(store: Administered): ConnectionLimits {
   };
 }
 
-/** What the quorum answers, and brokers pass on. */
-const OF_QUORUM: ReadonlySet<string> =
-  new Set(["AddRaftVoter", "ApiVersions", "DescribeQuorum", "RemoveRaftVoter", "UpdateFeatures"]);
-
 /** The later ones take the place of those before. */
-function withLater(apis: readonly ServedApi[], later: readonly ServedApi[]): ServedApi[] {
+function withLater(apis: readonly ControllerApi[], later: readonly ControllerApi[]): ControllerApi[] {
   return [...new Map([...apis, ...later].map((served) => [served.api.key, served])).values()];
 }
 
 /** Whoever is not answered by then asks another controller. */
 const STOP_ANSWERS_MS_MAX = 1_000;
 
-/** Of a store without partitions, groups or transactions: no handler of these APIs asks for more. */
-type ControllersServices = Pick<
-  Services,
-  "access" | "quotas" | "requestMeter" | "clock" | "random" | "logger" | "apis" | "sweptAt"
-> & {
-  readonly store: Administered;
-  readonly deletedTopics: Pick<Services["deletedTopics"], "add">;
-};
+/** What a broker may send in an envelope. */
+function isEnveloped({ api }: ControllerApi): boolean {
+  const ofBroker = SERVED_APIS.find((served) => served.api === api);
+  return ofBroker?.isShared === true || ofBroker?.isForwarded === true;
+}
 
-function servicesFor(
-  options: ControllerListenerOptions,
-  apis: readonly ServedApi[],
+function routerFor(
+  { clock, logger, random, requestMeter, store }: ControllerListenerOptions,
+  apis: readonly ControllerApi[],
   access: Access | null,
-): Services {
-  const { clock, logger, random, store } = options;
-  const services: ControllersServices = {
+): Router<NodeServices> {
+  const services: NodeServices = {
     clock, random, logger, store, apis, access,
     quotas: new MutationQuotas({ clock, config: () => store.config }, () => store.image),
-    requestMeter: options.requestMeter ?? null,
-    deletedTopics: { add: () => {} }, // brokers make topics anew, not controllers
+    requestMeter: requestMeter ?? null,
     get sweptAt() {
       return clock.monotonicMs();
     },
   };
-  return services as unknown as Services;
+  return new Router(services, apis);
 }

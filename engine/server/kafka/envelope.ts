@@ -1,7 +1,7 @@
-import type { Call, Caller, ServedApi, Services } from "./call.ts";
-import { servedApi } from "./call.ts";
+import type { Caller, NodeCall, NodeServices, ServedApi } from "./call.ts";
+import { sharedApi } from "./call.ts";
 import { addressOfBytes } from "../../core/base/ip_address.ts";
-import { Router } from "./router.ts";
+import type { Router } from "./router.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ANONYMOUS } from "../../core/model/principal.ts";
 import type { Principal } from "../../core/model/principal.ts";
@@ -19,16 +19,15 @@ import type { ControllerRole } from "../../cluster/member/controller_role.ts";
  * served as if it had come here; its answer goes back as it is. When another controller has taken over
  * meanwhile, that is the answer, so that the broker asks there.
  */
-export function envelopeApi(role: ControllerRole, services: Services): ServedApi {
-  const router = new Router(services);
+export function envelopeApi(role: ControllerRole, router: Router<NodeServices>): ServedApi<NodeServices> {
   const api = findApi(envelopeRequest.apiKey);
-  return servedApi(api, envelopeRequest, envelopeResponse, async (request, call) => {
+  return sharedApi(api, envelopeRequest, envelopeResponse, async (request, call) => {
     const { active } = role;
     if (active === null) return { errorCode: ErrorCode.NOT_CONTROLLER };
     const bytes = request.requestData;
     const { clientHostAddress, requestPrincipal } = request;
     const frame = { bytes, start: 0, end: bytes.length, length: bytes.length, own: [], rest: [] };
-    const answered = Promise.withResolvers<Call | null>();
+    const answered = Promise.withResolvers<NodeCall | null>();
     try {
       const client = { address: clientHostAddress, principal: principalOf(requestPrincipal) };
       const caller = callerFor(call.caller, client, answered.resolve);
@@ -58,7 +57,7 @@ function principalOf(bytes: Uint8Array | null): Principal {
 function callerFor(
   { endpoint }: Caller,
   { address, principal }: { readonly address: Uint8Array; readonly principal: Principal },
-  answered: (call: Call | null) => void,
+  answered: (call: NodeCall | null) => void,
 ): Caller {
   return {
     endpoint,

@@ -10,15 +10,17 @@ import type { AlteredResource } from "../../cluster/metadata/plan_configs.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { mayAskForTokens } from "../../core/model/principal.ts";
 import type { RemoteController } from "../../cluster/store/remote_controller.ts";
-import type { Call, Reply, ServedApi } from "./call.ts";
+import type { NodeCall, NodeServices, Reply, ServedApi } from "./call.ts";
 import { MessageReply, failCall } from "./call.ts";
 import { configRequest } from "./broker_configs.ts";
-import { FORWARDED } from "./forwarded_apis.ts";
 import { requesterOf } from "./requester.ts";
 
 /** The API as a broker serves it whose controller is another process: most as they are. */
-export function besideController(served: ServedApi, controller: RemoteController): ServedApi {
-  if (!FORWARDED.has(served.api.name)) return served;
+export function besideController<S extends NodeServices>(
+  served: ServedApi<S>,
+  controller: RemoteController,
+): ServedApi<S> {
+  if (served.isForwarded !== true) return served;
   const isOfTokens = served.api.name.endsWith("DelegationToken");
   return {
     ...served,
@@ -42,7 +44,7 @@ function bytesOf(frame: Frame): Uint8Array {
 
 /** `refused`: resources whose configs are not to be altered; they are told beside the controller's answer. */
 async function forward(
-  call: Call,
+  call: NodeCall,
   bytes: Uint8Array,
   controller: RemoteController,
   refused: readonly AlteredResource[] = [],
@@ -66,7 +68,7 @@ async function forward(
 }
 
 /** Both requests that alter configs are answered alike. */
-function refusal({ api }: Call, responses: readonly AlteredResource[]): Reply {
+function refusal({ api }: NodeCall, responses: readonly AlteredResource[]): Reply {
   return new MessageReply(api.response, { throttleTimeMs: 0, responses });
 }
 

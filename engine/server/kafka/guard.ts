@@ -12,7 +12,7 @@ import { joinFrame } from "../../core/wire/frame_splitter.ts";
 import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
 import type { Writer } from "../../core/wire/writer.ts";
 import { Call } from "./call.ts";
-import type { AnswerOf, Caller, Login, Reply, Services } from "./call.ts";
+import type { AnswerOf, Caller, Login, NodeCall, NodeServices, Reply } from "./call.ts";
 import { NO_ANSWER } from "../net/exchange.ts";
 import type { SaslExchange, SaslStep } from "../security/sasl_exchange.ts";
 import type { Dispatcher, KafkaConnection } from "./kafka_connection.ts";
@@ -103,7 +103,7 @@ export class Guard implements Dispatcher, Login {
     connection.restrict(this.#gate.sasl?.requestBytesMax ?? null);
   }
 
-  dispatch(connection: Caller, frame: Frame): Call | null {
+  dispatch(connection: Caller, frame: Frame): NodeCall | null {
     if (this.#state === "open") {
       const isOver = this.#sessionEndsAt < Infinity && this.#now > this.#sessionEndsAt;
       if (!isOver || apiKeyOf(frame) === SASL_HANDSHAKE) return this.#router.dispatch(connection, frame);
@@ -157,7 +157,7 @@ export class Guard implements Dispatcher, Login {
   }
 
   /** After a handshake of version 0: a token behind its length, no header, and the same back. */
-  #takeBareToken(connection: Caller, frame: Frame): Call {
+  #takeBareToken(connection: Caller, frame: Frame): NodeCall {
     const { bytes, end, start } = joinFrame(frame);
     const call = new BareCall(this.services, connection, {
       api: findApi(SASL_AUTHENTICATE)!,
@@ -221,7 +221,7 @@ export class Guard implements Dispatcher, Login {
   }
 
   /** The certificate was judged with the handshake; here it gets the name that others know. */
-  #seeCertificate(connection: Caller, frame: Frame): Call | null {
+  #seeCertificate(connection: Caller, frame: Frame): NodeCall | null {
     const subject = this.#socket.identity?.subject ?? null;
     if (subject !== null) {
       const name = this.#gate.userOf(subject);
@@ -263,7 +263,7 @@ export class Guard implements Dispatcher, Login {
 
   // --- Dispatcher ----------------------------------------------------------------------------------
 
-  get services(): Services {
+  get services(): NodeServices {
     return this.#router.services;
   }
 
@@ -296,7 +296,7 @@ function apiKeyOf({ bytes, end, start }: Frame): number {
   return end - start < 2 ? -1 : readInt16(bytes, start);
 }
 
-class BareCall extends Call {
+class BareCall extends Call<NodeServices> {
   override writeAnswer(writer: Writer): void {
     writer.beginFrame();
     this.reply!.writeBody(writer, this);

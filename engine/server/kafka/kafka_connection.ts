@@ -6,21 +6,21 @@ import type { Socket } from "../../io/net.ts";
 import { Connection } from "../net/connection.ts";
 import type { ConnectionHost } from "../net/connection.ts";
 import type { Rights } from "../security/authorizer.ts";
-import type { Call, Caller, Endpoint, Login, Services } from "./call.ts";
+import type { Caller, Endpoint, Login, NodeCall, NodeServices } from "./call.ts";
 
 /** Where the frames of a connection go: the Router, or a Guard in front of it. */
 export interface Dispatcher {
-  readonly services: Services;
+  readonly services: NodeServices;
   /** Whether later requests may be dispatched while one of this key has no response yet. */
   isPipelined(apiKey: number): boolean;
   /** Reads the header and runs the handler. Null: the request was refused, and the connection is closed. */
-  dispatch(caller: Caller, frame: Frame): Call | null;
+  dispatch(caller: Caller, frame: Frame): NodeCall | null;
   /** The connection has closed. */
   closed?(): void;
 }
 
 /** A connection that speaks Kafka's protocol, with what handlers keep about its client. */
-export class KafkaConnection extends Connection<Call> implements Caller {
+export class KafkaConnection extends Connection<NodeCall> implements Caller {
   readonly endpoint: Endpoint;
   /** Set once by authentication, before any request is handled that depends on it. */
   principal: Principal = ANONYMOUS;
@@ -42,7 +42,7 @@ export class KafkaConnection extends Connection<Call> implements Caller {
     return end - start >= 2 && this.#dispatcher.isPipelined(readInt16(bytes, start));
   }
 
-  protected override dispatch(frame: Frame): Call | null {
+  protected override dispatch(frame: Frame): NodeCall | null {
     const call = this.#dispatcher.dispatch(this, frame);
     if (call !== null) this.#clientId = call.clientId;
     return call;

@@ -1,5 +1,5 @@
-import { servedApi } from "./call.ts";
-import type { AnswerOf, Call, ServedApi } from "./call.ts";
+import { sharedApi } from "./call.ts";
+import type { AnswerOf, NodeCall, NodeServices, ServedApi } from "./call.ts";
 import { answerVersions } from "./handlers/api_versions.ts";
 import { answerUpdateFeatures } from "./handlers/update_features.ts";
 import { strangerTo } from "../../cluster/metadata/known_features.ts";
@@ -20,11 +20,11 @@ type Quorum = Pick<MetadataQuorum, "kraftVersion" | "makeVotersChangeable">;
  * The feature kraft.version among the others: it stands in the quorum's own records, not in the metadata, and
  * never goes back (KIP-853).
  */
-export function kraftVersionApis(quorum: Quorum): ServedApi[] {
+export function kraftVersionApis(quorum: Quorum): ServedApi<NodeServices>[] {
   return [
-    servedApi(findApi(apiVersionsRequest.apiKey), apiVersionsRequest, apiVersionsResponse, (request, call) =>
+    sharedApi(findApi(apiVersionsRequest.apiKey), apiVersionsRequest, apiVersionsResponse, (request, call) =>
       answerVersions(request, call, quorum.kraftVersion)),
-    servedApi(
+    sharedApi(
       findApi(updateFeaturesRequest.apiKey),
       updateFeaturesRequest,
       updateFeaturesResponse,
@@ -35,7 +35,7 @@ export function kraftVersionApis(quorum: Quorum): ServedApi[] {
 
 async function updateFeatures(
   request: ValueOf<typeof updateFeaturesRequest>,
-  call: Call,
+  call: NodeCall,
   quorum: Quorum,
 ): Promise<AnswerOf<typeof updateFeaturesResponse>> {
   const own = request.featureUpdates.findLast(({ feature }) => feature === KRAFT_VERSION);

@@ -1,5 +1,5 @@
 import type { Outcome } from "../../cluster/metadata/plan.ts";
-import type { Call } from "./call.ts";
+import type { NodeCall } from "./call.ts";
 import { mapInTurns } from "./turns.ts";
 
 /** Planned in some milliseconds. */
@@ -16,7 +16,7 @@ interface AskedTopic<Asked> {
  * their turn in between. Resolves to the outcomes of each topic, in the order of the request.
  */
 export async function changePartitions<Asked>(
-  call: Call,
+  call: NodeCall,
   topics: readonly AskedTopic<Asked>[],
   change: (part: readonly (Asked & { readonly topic: string })[]) => Promise<readonly Outcome[]>,
 ): Promise<(readonly Outcome[])[]> {

@@ -1,5 +1,5 @@
-import { servedApi } from "./call.ts";
-import type { AnswerOf, ServedApi } from "./call.ts";
+import { sharedApi } from "./call.ts";
+import type { AnswerOf, NodeServices, ServedApi } from "./call.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
 import type { QuorumAnswer } from "../../cluster/quorum/quorum_requests.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
@@ -18,7 +18,7 @@ import type { Fields, Message, ValueOfFields } from "../../core/wire/schema.ts";
 import { kraftVersionApis } from "./kraft_version.ts";
 
 /** What the quorum itself answers: other voters, and those who follow the metadata log, ask it. */
-export function quorumApis(quorum: MetadataQuorum): ServedApi[] {
+export function quorumApis(quorum: MetadataQuorum): ServedApi<NodeServices>[] {
   const { requests } = quorum;
   return [
     ...kraftVersionApis(quorum),
@@ -47,7 +47,7 @@ function passed<Q extends Fields, S extends Fields>(
   request: Message<Q>,
   response: Message<S>,
   answer: (value: ValueOfFields<Q>, version: number) => Later<QuorumAnswer<Message<S>>>,
-): ServedApi {
-  return servedApi(findApi(request.apiKey), request, response, (value, { version }) =>
+): ServedApi<NodeServices> {
+  return sharedApi(findApi(request.apiKey), request, response, (value, { version }) =>
     answer(value, version) as Later<AnswerOf<Message<S>>>);
 }

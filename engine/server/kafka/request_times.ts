@@ -1,6 +1,6 @@
 import { Durations } from "../../core/base/durations.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Call, RequestMeter } from "./call.ts";
+import type { NodeCall, RequestMeter } from "./call.ts";
 
 /**
  * Two looks at the clock are a hundredth of what a small request costs. So between two sweeps only the first
@@ -43,7 +43,7 @@ export class RequestTimes implements RequestMeter {
     this.#clock = clock;
   }
 
-  weightOf({ api, takenUpAt }: Call): number {
+  weightOf({ api, takenUpAt }: NodeCall): number {
     const requests = this.#byKey[api.key] ??= new Requests(api.name);
     if (requests.sweptAt !== takenUpAt) {
       requests.sweptAt = takenUpAt;
@@ -53,7 +53,7 @@ export class RequestTimes implements RequestMeter {
     return requests.begun % ONE_OF === ONE_OF >> 1 ? ONE_OF : 0;
   }
 
-  answered(call: Call): void {
+  answered(call: NodeCall): void {
     const { api } = call;
     this.#count(this.#byKey[api.key] ??= new Requests(api.name), call);
     if (api.key === FETCH) this.#count(call.isOfConsumer ? this.#ofConsumers : this.#ofFollowers, call);
@@ -68,7 +68,7 @@ export class RequestTimes implements RequestMeter {
     return [...this.#byKey.filter((kind) => kind !== undefined), this.#ofConsumers, this.#ofFollowers];
   }
 
-  #count(requests: Requests, call: Call): void {
+  #count(requests: Requests, call: NodeCall): void {
     requests.answered++;
     if (call.weight === 0) return;
     const nowMs = this.#clock.monotonicMs();

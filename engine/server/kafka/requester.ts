@@ -2,10 +2,10 @@ import { addressBytes } from "../../core/base/ip_address.ts";
 import type { Requester } from "../../cluster/store/remote_controller.ts";
 import { encode } from "../../core/wire/codec.ts";
 import { defaultPrincipalData } from "../../core/wire/records/principal.ts";
-import type { Call } from "./call.ts";
+import type { NodeCall } from "./call.ts";
 
 /** The controller's authorizer and quotas judge whoever asked this broker. */
-export function requesterOf({ caller, clientId, principal }: Call): Requester {
+export function requesterOf({ caller, clientId, principal }: NodeCall): Requester {
   const { name, tokenAuthenticated = false, type } = principal;
   const data = encode(defaultPrincipalData, 0, { type, name, tokenAuthenticated });
   return {

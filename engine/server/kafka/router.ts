@@ -7,7 +7,7 @@ import { internString } from "../../core/wire/string_cache.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
 import { Call, failCall } from "./call.ts";
-import type { Caller, ServedApi, Services } from "./call.ts";
+import type { Caller, NodeServices, ServedApi, Services } from "./call.ts";
 import type * as Forwarding from "./forwarding.ts";
 import { answerUnsupportedVersion } from "./handlers/api_versions.ts";
 
@@ -25,18 +25,18 @@ const HEADER_HEAP_BYTES_MAX = 64 * 1024;
  * the protocol has no answer for them (WireError). Only ApiVersions is answered in any version, in the
  * form of version 0, so that the client can come down to a common one.
  */
-export class Router {
-  readonly services: Services;
-  readonly #served: (ServedApi | undefined)[] = [];
+export class Router<S extends NodeServices = Services> {
+  readonly services: S;
+  readonly #served: (ServedApi<S> | undefined)[] = [];
   /** Where the body of the frame at hand starts. */
   #bodyAt = 0;
 
-  constructor(services: Services) {
+  constructor(services: S, apis: readonly ServedApi<S>[]) {
     this.services = services;
     const { controller } = services.store;
-    const asServed = (served: ServedApi): ServedApi =>
+    const asServed = (served: ServedApi<S>): ServedApi<S> =>
       controller === null ? served : loadForwarding().besideController(served, controller);
-    for (const served of services.apis) this.#served[served.api.key] = asServed(served);
+    for (const served of apis) this.#served[served.api.key] = asServed(served);
   }
 
   isPipelined(apiKey: number): boolean {
@@ -44,7 +44,7 @@ export class Router {
   }
 
   /** Null: the connection was ended. Throws WireError for bad bytes. */
-  dispatch(caller: Caller, frame: Frame): Call | null {
+  dispatch(caller: Caller, frame: Frame): Call<S> | null {
     const { bytes, start, end } = frame;
     if (end - start < HEADER_BYTES_MIN) throw new WireError("TRUNCATED", "request without a header");
     const apiKey = readInt16(bytes, start);

@@ -7,7 +7,7 @@ import type {
   createDelegationTokenResponse,
 } from "../../core/wire/api/38_create_delegation_token.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
-import type { AnswerOf, Call } from "./call.ts";
+import type { AnswerOf, NodeCall } from "./call.ts";
 
 export const NO_TIME = -1;
 const REQUESTER_SINCE_VERSION = 3;
@@ -29,12 +29,12 @@ export function named({ name, type }: Principal): NamedPrincipal {
   return { principalType: type, principalName: name };
 }
 
-export function ownerOf(request: ValueOf<typeof createDelegationTokenRequest>, call: Call): Principal {
+export function ownerOf(request: ValueOf<typeof createDelegationTokenRequest>, call: NodeCall): Principal {
   const name = request.ownerPrincipalName ?? "";
   return name === "" ? call.principal : { type: request.ownerPrincipalType ?? USER, name };
 }
 
-export function requesterFields({ name, type }: Principal, { version }: Call): object {
+export function requesterFields({ name, type }: Principal, { version }: NodeCall): object {
   const fields = { tokenRequesterPrincipalType: type, tokenRequesterPrincipalName: name };
   return version >= REQUESTER_SINCE_VERSION ? fields : {};
 }
@@ -43,7 +43,7 @@ export function requesterFields({ name, type }: Principal, { version }: Call): o
 export function withoutToken(
   errorCode: ErrorCode,
   owner: Principal,
-  call: Call,
+  call: NodeCall,
 ): AnswerOf<typeof createDelegationTokenResponse> {
   return {
     errorCode,

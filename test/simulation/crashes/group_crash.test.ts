@@ -3,6 +3,7 @@
  * ended with its transaction is so after the next start, and the coordinator goes on.
  */
 import { expect, test } from "bun:test";
+import { deleteTopics } from "../../../engine/cluster/store/metadata_changes.ts";
 import { GroupCoordinator } from "../../../engine/server/coordinators/group/group_coordinator.ts";
 import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
@@ -107,7 +108,7 @@ async function work(opened: Opened, model: Model): Promise<void> {
   gone();
   expect(await groups.deleteGroup("a")).toBe(GROUP_ID_NOT_FOUND);
   model.isTopicDoomed = true;
-  await store.deleteTopics([{ name: "brief", topicId: ZERO_UUID }]);
+  await deleteTopics(store, [{ name: "brief", topicId: ZERO_UUID }]);
   await commit("a", "t", 30);
 }
 

@@ -7,6 +7,7 @@ import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { ownTopicConfigs } from "../../../engine/cluster/metadata/topic_configs.ts";
+import { deleteTopics, incrementalAlterConfigs } from "../../../engine/cluster/store/metadata_changes.ts";
 import type { Store } from "../../../engine/cluster/store/store.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import { simulatedDisk } from "../../support/log_harness.ts";
@@ -38,7 +39,7 @@ async function work(store: Store, model: Model): Promise<void> {
   };
   const remove = async (name: string) => {
     model.doomed.add(store.image.topic(name)!.id);
-    await store.deleteTopics([{ name, topicId: ZERO_UUID }]);
+    await deleteTopics(store, [{ name, topicId: ZERO_UUID }]);
     model.topics.set(name, null);
   };
   await create("a");
@@ -46,7 +47,7 @@ async function work(store: Store, model: Model): Promise<void> {
   await write("a", 1, "a1-1");
   await create("b", { "flush.mode": "os" });
   const alter = { resourceType: 2, resourceName: "a", configs: [{ name: "retention.ms", configOperation: 0, value: "77" }] };
-  await store.incrementalAlterConfigs([alter], NOW);
+  await incrementalAlterConfigs(store, [alter], NOW);
   model.retention = "77";
   model.producerIds = Math.max(model.producerIds, await store.allocateProducerId() + 1);
   await remove("a");

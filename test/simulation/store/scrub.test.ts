@@ -4,6 +4,7 @@ import { Exposition } from "../../../engine/server/metrics/exposition.ts";
 import { addUpkeep } from "../../../engine/server/metrics/storage_metrics.ts";
 import type { ScrubFigures } from "../../../engine/storage/directory/scrubber.ts";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
+import { incrementalAlterConfigs } from "../../../engine/cluster/store/metadata_changes.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
@@ -124,7 +125,7 @@ test("the scrub can be off, be started while running, and says when its rate is 
   world.time.advance(5 * MINUTE_MS);
   expect(scrubbed.figures.readBytes).toBe(0);
   const configs = [{ name: "log.scrub.interval.ms", configOperation: 0, value: "10000" }];
-  world.wait(store!.incrementalAlterConfigs([{ resourceType: ConfigResourceType.BROKER, resourceName: "", configs }], { validateOnly: false }));
+  world.wait(incrementalAlterConfigs(store!, [{ resourceType: ConfigResourceType.BROKER, resourceName: "", configs }], { validateOnly: false }));
   scrubbed.until(() => scrubbed.figures.completedMs > 0, MINUTE_MS);
   expect(store!.problems.list(5).problems).toMatchObject([{ kind: "config_not_in_force" }]);
 });

@@ -54,7 +54,7 @@ function broker(disks: readonly SimulatedDisk[]) {
       },
       alterPartitions: () => Promise.resolve([]),
     },
-    followMetadata: () => Promise.resolve(new FollowedMetadata(image, () => Promise.reject(new Error("no plans")))),
+    followMetadata: () => Promise.resolve(new FollowedMetadata(image)),
     connect: () => new Promise(() => {}),
   });
   const [first, ...others] = disks.map((disk, at) => ({ dir: `/${"abc"[at]}`, disk }));

@@ -1,5 +1,6 @@
 /** Backups by another process while everything happens that changes files. MILLRACE_ROUNDS: more of them. */
 import { expect, test } from "bun:test";
+import { deleteTopics } from "../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { until } from "../../support/broker/harness.ts";
 import { printed } from "../../support/cli/harness.ts";
@@ -37,7 +38,7 @@ async function churn(node: Node, acknowledged: number[], isOver: () => boolean) 
     if (number % 20 !== 0) continue;
     for (const topic of ["table", "short", ...number % 100 === 0 ? ["plain", "ledger"] : []]) node.partition(topic).log.roll();
     node.store.moves!.request(node.partition("plain"), node.store.directories[number / 20 % 2]!.dir);
-    await node.store.deleteTopics([{ name: "passing", topicId: ZERO_UUID }]);
+    await deleteTopics(node.store, [{ name: "passing", topicId: ZERO_UUID }]);
     await node.create({ passing: 1 });
     await node.append("passing", [node.store.image.topic("passing")!.id]);
   }

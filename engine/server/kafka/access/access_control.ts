@@ -5,7 +5,7 @@ import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { AuthorizerSettings } from "../../../core/config/authorizer_settings.ts";
 import { Authorizer } from "../../security/authorizer.ts";
 import type { Rights } from "../../security/authorizer.ts";
-import type { Access, Call, ServedApi } from "../call.ts";
+import type { Access, NodeCall, ListedApi } from "../call.ts";
 import type { Guard, Guarded } from "./guard.ts";
 
 export interface AccessOptions {
@@ -14,7 +14,7 @@ export interface AccessOptions {
   readonly logger: Logger;
   /** By the name of the API. */
   readonly guards: Readonly<Record<string, Guard | undefined>>;
-  readonly apis: readonly ServedApi[];
+  readonly apis: readonly ListedApi[];
 }
 
 /**
@@ -39,16 +39,16 @@ export class AccessControl implements Access {
     }
   }
 
-  rightsOf({ caller }: Call): Rights {
+  rightsOf({ caller }: NodeCall): Rights {
     // Whoever logs in is somebody else from then on.
     if (caller.rights?.principal === caller.principal) return caller.rights;
     return (caller.rights = this.#authorizer.rightsOf(caller.principal, caller.remoteAddress));
   }
 
-  serve<Request, Answer>(
+  serve<Request, Answer, Asked extends NodeCall>(
     request: Request,
-    call: Call,
-    handle: (request: Request, call: Call) => Answer | Promise<Answer>,
+    call: Asked,
+    handle: (request: Request, call: Asked) => Answer | Promise<Answer>,
   ): Promise<Answer> {
     const guard = this.#guards[call.api.name];
     assert(guard !== undefined, "an API without a row in ACCESS", call.api.name);

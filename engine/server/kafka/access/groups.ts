@@ -19,7 +19,7 @@ import type { listGroupsRequest, listGroupsResponse } from "../../../core/wire/a
 import type { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
 import type { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/api/47_offset_delete.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 import { everythingOnce, forGroups, once } from "../turns.ts";
 import {
   ACT_IN_CLUSTER,
@@ -125,7 +125,7 @@ type AskedTopic = NonNullable<AskedGroup["topics"]>[number];
 
 async function fetchOffsets(
   asked: AskedGroup,
-  { services }: Call,
+  { services }: NodeCall,
   rights: Rights,
   go: (allowed: AskedGroup) => Promise<FetchedGroup>,
 ): Promise<FetchedGroup> {

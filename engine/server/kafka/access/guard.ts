@@ -1,12 +1,12 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Rights } from "../../security/authorizer.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 import { mapInTurns } from "../turns.ts";
 
 /** What a guard works with. `go` is the handler: it is given what is allowed of the request. */
 export interface Guarded<Request, Answer> {
-  readonly call: Call;
+  readonly call: NodeCall;
   readonly rights: Rights;
   readonly go: (request: Request) => Promise<Answer>;
 }
@@ -57,7 +57,7 @@ export interface Judged<Item> {
 
 /** Requests may name thousands of things: others have their turn meanwhile. */
 export async function judge<Item>(
-  { clock }: Call["services"],
+  { clock }: NodeCall["services"],
   items: Iterable<Item>,
   isAllowed: (item: Item) => boolean,
 ): Promise<Judged<Item>> {
@@ -70,7 +70,7 @@ export async function judge<Item>(
 
 /** What is allowed of a request goes on together, if anything is; the rest is answered behind it. */
 export async function eachAllowed<Item, Answer>(
-  services: Call["services"],
+  services: NodeCall["services"],
   items: readonly Item[],
   isAllowed: (item: Item) => boolean,
   {
@@ -89,7 +89,7 @@ export async function eachAllowed<Item, Answer>(
 
 /** Of lists that may be long, too. */
 export async function inTurns<Item>(
-  services: Call["services"],
+  services: NodeCall["services"],
   items: Iterable<Item>,
   isKept: (item: Item) => boolean,
 ): Promise<Item[]> {

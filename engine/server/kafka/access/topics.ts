@@ -28,7 +28,7 @@ import type {
   describeTopicPartitionsResponse,
 } from "../../../core/wire/api/75_describe_topic_partitions.ts";
 import type { Rights } from "../../security/authorizer.ts";
-import type { Call } from "../call.ts";
+import type { NodeCall } from "../call.ts";
 import {
   ACT_IN_CLUSTER,
   ALTER_TOPIC,
@@ -99,7 +99,7 @@ type AskedTopic = { readonly name: string | null; readonly topicId: typeof ZERO_
 async function judgeTopics<Asked extends AskedTopic>(
   topics: readonly Asked[],
   { allowAutoTopicCreation }: { readonly allowAutoTopicCreation: boolean },
-  { services, version }: Call,
+  { services, version }: NodeCall,
   rights: Rights,
 ) {
   const { clock, store } = services;

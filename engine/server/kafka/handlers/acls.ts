@@ -23,29 +23,29 @@ import { deleteAclsRequest, deleteAclsResponse } from "../../../core/wire/api/31
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { WireError } from "../../../core/wire/wire_error.ts";
-import { servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 
 const DISABLED = {
   errorCode: ErrorCode.SECURITY_DISABLED,
   errorMessage: "No Authorizer is configured on the broker",
 } as const;
 
-export const describeAcls = servedApi(
+export const describeAcls = sharedApi(
   findApi(describeAclsRequest.apiKey),
   describeAclsRequest,
   describeAclsResponse,
   describe,
 );
 
-export const createAcls = servedApi(
+export const createAcls = sharedApi(
   findApi(createAclsRequest.apiKey),
   createAclsRequest,
   createAclsResponse,
   create,
 );
 
-export const deleteAcls = servedApi(
+export const deleteAcls = sharedApi(
   findApi(deleteAclsRequest.apiKey),
   deleteAclsRequest,
   deleteAclsResponse,
@@ -54,7 +54,7 @@ export const deleteAcls = servedApi(
 
 function describe(
   filter: ValueOf<typeof describeAclsRequest>,
-  { services: { access, store } }: Call,
+  { services: { access, store } }: NodeCall,
 ): AnswerOf<typeof describeAclsResponse> {
   if (access === null) return { ...DISABLED, resources: [] };
   requireKnown(isKnownFilter(filter));
@@ -70,7 +70,7 @@ function describe(
 
 async function create(
   { creations }: ValueOf<typeof createAclsRequest>,
-  { services: { access, store } }: Call,
+  { services: { access, store } }: NodeCall,
 ): Promise<AnswerOf<typeof createAclsResponse>> {
   if (access === null) return { results: creations.map(() => DISABLED) };
   const acls = creations.map(({ resourcePatternType: patternType, ...acl }): Acl =>
@@ -81,7 +81,7 @@ async function create(
 
 async function remove(
   { filters }: ValueOf<typeof deleteAclsRequest>,
-  { services: { access, store } }: Call,
+  { services: { access, store } }: NodeCall,
 ): Promise<AnswerOf<typeof deleteAclsResponse>> {
   if (access === null) return { filterResults: filters.map(() => ({ ...DISABLED, matchingAcls: [] })) };
   requireKnown(filters.every(isKnownFilter));

@@ -18,9 +18,8 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { MessageReply, servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
-import { FORWARDED } from "../forwarded_apis.ts";
+import { MessageReply, sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 
 const SOFTWARE_WORD = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;
 const SOFTWARE_SINCE_VERSION = 3;
@@ -28,9 +27,9 @@ const ZERO_LEVELS_SINCE_VERSION = 4;
 
 const API_VERSIONS = findApi(apiVersionsRequest.apiKey)!;
 
-export const apiVersions = servedApi(API_VERSIONS, apiVersionsRequest, apiVersionsResponse, answerVersions);
+export const apiVersions = sharedApi(API_VERSIONS, apiVersionsRequest, apiVersionsResponse, answerVersions);
 
-export function answerUnsupportedVersion(call: Call): void {
+export function answerUnsupportedVersion(call: NodeCall): void {
   const { first, last } = API_VERSIONS.versions;
   call.answer(new MessageReply(apiVersionsResponse, {
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
@@ -41,7 +40,7 @@ export function answerUnsupportedVersion(call: Call): void {
 /** `kraftVersion`: the level of the quorum's own feature; a node that is alone does not offer it. */
 export function answerVersions(
   request: ValueOf<typeof apiVersionsRequest>,
-  call: Call,
+  call: NodeCall,
   kraftVersion = call.services.store.controller?.kraftVersion,
 ): AnswerOf<typeof apiVersionsResponse> {
   const { clientSoftwareName: name, clientSoftwareVersion: version } = request;
@@ -52,15 +51,15 @@ export function answerVersions(
   const { controller } = call.services.store;
   const apiKeys = call.services.apis
     .filter(({ isAdvertised }) => isAdvertised !== false)
-    .flatMap(({ api: { advertisedVersions: own, key, name: apiName } }) => {
-      const range = controller !== null && FORWARDED.has(apiName) ? controller.commonVersions(key, own) : own;
+    .flatMap(({ api: { advertisedVersions: own, key }, isForwarded = false }) => {
+      const range = controller !== null && isForwarded ? controller.commonVersions(key, own) : own;
       return range === null ? [] : [{ apiKey: key, minVersion: range.first, maxVersion: range.last }];
     })
     .sort((one, other) => one.apiKey - other.apiKey);
   return { errorCode: ErrorCode.NONE, apiKeys, ...features(call, kraftVersion) };
 }
 
-function features(call: Call, kraftVersion: number | undefined) {
+function features(call: NodeCall, kraftVersion: number | undefined) {
   const { image } = call.services.store;
   const [served, levels] = [new Map(SERVED_FEATURES), new Map(image.features)];
   if (kraftVersion !== undefined) {

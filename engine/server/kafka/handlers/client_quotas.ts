@@ -12,16 +12,16 @@ import {
   alterClientQuotasResponse,
 } from "../../../core/wire/api/49_alter_client_quotas.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { servedApi } from "../call.ts";
+import { sharedApi } from "../call.ts";
 
-export const describeClientQuotas = servedApi(
+export const describeClientQuotas = sharedApi(
   findApi(describeClientQuotasRequest.apiKey),
   describeClientQuotasRequest,
   describeClientQuotasResponse,
   (request, call) => describe(call.services.store.image, request),
 );
 
-export const alterClientQuotas = servedApi(
+export const alterClientQuotas = sharedApi(
   findApi(alterClientQuotasRequest.apiKey),
   alterClientQuotasRequest,
   alterClientQuotasResponse,

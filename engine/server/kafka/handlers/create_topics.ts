@@ -6,13 +6,13 @@
 import { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 import { OVER_QUOTA, withinQuota } from "../quotas/mutations.ts";
 
 const REFUSED_SINCE = 6;
 
-export const createTopics = servedApi(
+export const createTopics = sharedApi(
   findApi(createTopicsRequest.apiKey),
   createTopicsRequest,
   createTopicsResponse,
@@ -21,7 +21,7 @@ export const createTopics = servedApi(
 
 async function handle(
   request: ValueOf<typeof createTopicsRequest>,
-  call: Call,
+  call: NodeCall,
 ): Promise<AnswerOf<typeof createTopicsResponse>> {
   const { validateOnly } = request;
   const { store } = call.services;

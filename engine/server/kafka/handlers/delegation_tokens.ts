@@ -33,8 +33,8 @@ import {
   describeDelegationTokenResponse,
 } from "../../../core/wire/api/41_describe_delegation_token.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { servedApi } from "../call.ts";
-import type { Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { NodeCall } from "../call.ts";
 import {
   NO_TIME,
   named,
@@ -48,7 +48,7 @@ import { mapInTurns } from "../turns.ts";
 
 const NOT_ALLOWED = ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
 
-export const createDelegationToken = servedApi(
+export const createDelegationToken = sharedApi(
   findApi(createDelegationTokenRequest.apiKey),
   createDelegationTokenRequest,
   createDelegationTokenResponse,
@@ -72,7 +72,7 @@ export const createDelegationToken = servedApi(
   },
 );
 
-export const renewDelegationToken = servedApi(
+export const renewDelegationToken = sharedApi(
   findApi(renewDelegationTokenRequest.apiKey),
   renewDelegationTokenRequest,
   renewDelegationTokenResponse,
@@ -80,7 +80,7 @@ export const renewDelegationToken = servedApi(
     newEnd(await change(call, planTokenRenewal, { hmac, periodMs, caller: call.principal })),
 );
 
-export const expireDelegationToken = servedApi(
+export const expireDelegationToken = sharedApi(
   findApi(expireDelegationTokenRequest.apiKey),
   expireDelegationTokenRequest,
   expireDelegationTokenResponse,
@@ -88,7 +88,7 @@ export const expireDelegationToken = servedApi(
     newEnd(await change(call, planTokenExpiry, { hmac, periodMs, caller: call.principal })),
 );
 
-export const describeDelegationToken = servedApi(
+export const describeDelegationToken = sharedApi(
   findApi(describeDelegationTokenRequest.apiKey),
   describeDelegationTokenRequest,
   describeDelegationTokenResponse,
@@ -115,7 +115,7 @@ export const describeDelegationToken = servedApi(
 );
 
 async function change<Wish>(
-  { principal, services: { clock, store } }: Call,
+  { principal, services: { clock, store } }: NodeCall,
   plan: (context: PlanContext, wish: Wish, nowMs: number) => Plan<TokenOutcome>,
   wish: Wish,
 ): Promise<TokenOutcome> {

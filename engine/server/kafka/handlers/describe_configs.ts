@@ -5,14 +5,15 @@
  */
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { resourceKey } from "../../../cluster/metadata/plan_configs.ts";
+import * as changes from "../../../cluster/store/metadata_changes.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import {
   describeConfigsRequest, describeConfigsResponse,
 } from "../../../core/wire/api/32_describe_configs.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 import { CONFIGS_TOLD_MAX } from "../../net/broker_limits.ts";
 import { describeLoggers } from "../logger_configs.ts";
 import { mapInTurns, once } from "../turns.ts";
@@ -23,7 +24,7 @@ const TOO_MANY = {
   configs: [],
 };
 
-export const describeConfigs = servedApi(
+export const describeConfigs = sharedApi(
   findApi(describeConfigsRequest.apiKey),
   describeConfigsRequest,
   describeConfigsResponse,
@@ -32,7 +33,7 @@ export const describeConfigs = servedApi(
 
 async function handle(
   request: ValueOf<typeof describeConfigsRequest>,
-  call: Call,
+  call: NodeCall,
 ): Promise<AnswerOf<typeof describeConfigsResponse>> {
   const { clock, logger, store } = call.services;
   const resources = once(request.resources, resourceKey);
@@ -41,7 +42,7 @@ async function handle(
     if (told >= CONFIGS_TOLD_MAX) return { ...resource, ...TOO_MANY };
     const one = resource.resourceType === ConfigResourceType.BROKER_LOGGER
       ? describeLoggers(logger, store.nodeId, resource)
-      : store.describeConfigs([resource])[0]!;
+      : changes.describeConfigs(store, [resource])[0]!;
     told += one.configs.length;
     return one;
   });

@@ -8,22 +8,22 @@ import { electLeaders as elect } from "../../../cluster/store/partition_changes.
 import { electLeadersRequest, electLeadersResponse } from "../../../core/wire/api/43_elect_leaders.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 import { changePartitions } from "../partition_parts.ts";
 
 type Response = AnswerOf<typeof electLeadersResponse>;
 const ElectionType = { PREFERRED: 0, UNCLEAN: 1 } as const;
 const CODE_SINCE_VERSION = 1;
 
-export const electLeaders = servedApi(
+export const electLeaders = sharedApi(
   findApi(electLeadersRequest.apiKey),
   electLeadersRequest,
   electLeadersResponse,
   handle,
 );
 
-async function handle(request: ValueOf<typeof electLeadersRequest>, call: Call): Promise<Response> {
+async function handle(request: ValueOf<typeof electLeadersRequest>, call: NodeCall): Promise<Response> {
   const { store } = call.services;
   const electionType = call.version >= CODE_SINCE_VERSION ? request.electionType : ElectionType.PREFERRED;
   if (electionType !== ElectionType.PREFERRED && electionType !== ElectionType.UNCLEAN) {
@@ -48,7 +48,7 @@ async function handle(request: ValueOf<typeof electLeadersRequest>, call: Call):
 
 function allRefused(
   { topicPartitions }: ValueOf<typeof electLeadersRequest>,
-  { version }: Call,
+  { version }: NodeCall,
   errorCode: ErrorCode,
   errorMessage: string,
 ): Response {

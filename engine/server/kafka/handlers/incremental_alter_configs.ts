@@ -7,18 +7,19 @@ import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { separateDuplicates } from "../../../cluster/metadata/plan.ts";
 import { resourceKey } from "../../../cluster/metadata/plan_configs.ts";
 import type { IncrementalAlteration } from "../../../cluster/metadata/plan_configs.ts";
+import * as changes from "../../../cluster/store/metadata_changes.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
 } from "../../../core/wire/api/44_incremental_alter_configs.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 import { alterInParts } from "../alter_in_parts.ts";
 import { alterLoggers } from "../logger_configs.ts";
 
-export const incrementalAlterConfigs = servedApi(
+export const incrementalAlterConfigs = sharedApi(
   findApi(incrementalAlterConfigsRequest.apiKey),
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
@@ -27,7 +28,7 @@ export const incrementalAlterConfigs = servedApi(
 
 async function handle(
   request: ValueOf<typeof incrementalAlterConfigsRequest>,
-  call: Call,
+  call: NodeCall,
 ): Promise<AnswerOf<typeof incrementalAlterConfigsResponse>> {
   const { resources, validateOnly } = request;
   const { logger, store } = call.services;
@@ -41,7 +42,7 @@ async function handle(
     responses: [
       ...loggers.map((resource) => alterLoggers(logger, store.nodeId, resource, validateOnly)),
       ...await alterInParts(call, others, (part) =>
-        store.incrementalAlterConfigs(part, { validateOnly })),
+        changes.incrementalAlterConfigs(store, part, { validateOnly })),
     ],
   };
 }

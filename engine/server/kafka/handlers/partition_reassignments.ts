@@ -14,10 +14,10 @@ import {
   listPartitionReassignmentsResponse,
 } from "../../../core/wire/api/46_list_partition_reassignments.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { servedApi } from "../call.ts";
+import { sharedApi } from "../call.ts";
 import { changePartitions } from "../partition_parts.ts";
 
-export const alterPartitionReassignments = servedApi(
+export const alterPartitionReassignments = sharedApi(
   findApi(alterPartitionReassignmentsRequest.apiKey),
   alterPartitionReassignmentsRequest,
   alterPartitionReassignmentsResponse,
@@ -34,7 +34,7 @@ export const alterPartitionReassignments = servedApi(
   },
 );
 
-export const listPartitionReassignments = servedApi(
+export const listPartitionReassignments = sharedApi(
   findApi(listPartitionReassignmentsRequest.apiKey),
   listPartitionReassignmentsRequest,
   listPartitionReassignmentsResponse,

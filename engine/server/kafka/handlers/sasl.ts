@@ -8,9 +8,9 @@ import {
   saslAuthenticateRequest, saslAuthenticateResponse,
 } from "../../../core/wire/api/36_sasl_authenticate.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { servedApi } from "../call.ts";
+import { sharedApi } from "../call.ts";
 
-export const saslHandshake = servedApi(
+export const saslHandshake = sharedApi(
   findApi(saslHandshakeRequest.apiKey),
   saslHandshakeRequest,
   saslHandshakeResponse,
@@ -18,7 +18,7 @@ export const saslHandshake = servedApi(
     login?.handshake(mechanism, version) ?? { errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms: [] },
 );
 
-export const saslAuthenticate = servedApi(
+export const saslAuthenticate = sharedApi(
   findApi(saslAuthenticateRequest.apiKey),
   saslAuthenticateRequest,
   saslAuthenticateResponse,

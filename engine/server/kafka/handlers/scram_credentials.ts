@@ -13,9 +13,9 @@ import {
   alterUserScramCredentialsResponse,
 } from "../../../core/wire/api/51_alter_user_scram_credentials.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { servedApi } from "../call.ts";
+import { sharedApi } from "../call.ts";
 
-export const describeUserScramCredentials = servedApi(
+export const describeUserScramCredentials = sharedApi(
   findApi(describeUserScramCredentialsRequest.apiKey),
   describeUserScramCredentialsRequest,
   describeUserScramCredentialsResponse,
@@ -26,7 +26,7 @@ export const describeUserScramCredentials = servedApi(
   }),
 );
 
-export const alterUserScramCredentials = servedApi(
+export const alterUserScramCredentials = sharedApi(
   findApi(alterUserScramCredentialsRequest.apiKey),
   alterUserScramCredentialsRequest,
   alterUserScramCredentialsResponse,

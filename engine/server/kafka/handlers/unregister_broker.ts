@@ -4,9 +4,9 @@ import {
   unregisterBrokerRequest, unregisterBrokerResponse,
 } from "../../../core/wire/api/64_unregister_broker.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { servedApi } from "../call.ts";
+import { sharedApi } from "../call.ts";
 
-export const unregisterBroker = servedApi(
+export const unregisterBroker = sharedApi(
   findApi(unregisterBrokerRequest.apiKey),
   unregisterBrokerRequest,
   unregisterBrokerResponse,

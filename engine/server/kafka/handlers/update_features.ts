@@ -11,12 +11,12 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../../core/wire/api/57_update_features.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { servedApi } from "../call.ts";
-import type { AnswerOf, Call } from "../call.ts";
+import { sharedApi } from "../call.ts";
+import type { AnswerOf, NodeCall } from "../call.ts";
 
 const RESULTS_UP_TO_VERSION = 1;
 
-export const updateFeatures = servedApi(
+export const updateFeatures = sharedApi(
   findApi(updateFeaturesRequest.apiKey),
   updateFeaturesRequest,
   updateFeaturesResponse,
@@ -25,7 +25,7 @@ export const updateFeatures = servedApi(
 
 export async function answerUpdateFeatures(
   { featureUpdates, validateOnly }: ValueOf<typeof updateFeaturesRequest>,
-  { services: { store }, version }: Call,
+  { services: { store }, version }: NodeCall,
 ): Promise<AnswerOf<typeof updateFeaturesResponse>> {
   const plan = (context: PlanContext) => planUpdateFeatures(context, featureUpdates);
   const [outcome] = await store.change(plan, { validateOnly });

@@ -6,7 +6,7 @@ import { QuotaRules } from "../../security/quota_rules.ts";
 import type { QuotaKind } from "../../security/quota_rules.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { isLoopback } from "../../../core/config/listener.ts";
-import type { Call, Caller, MutationQuota, Quotas } from "../call.ts";
+import type { Caller, MutationQuota, NodeCall, Quotas } from "../call.ts";
 import { clientHostOf } from "../../net/client_host.ts";
 import { Credit } from "./credit.ts";
 import { WindowedRate } from "./windowed_rate.ts";
@@ -83,7 +83,7 @@ export class ClientQuotas implements Quotas {
     return kinds.some((kind) => this.#rules.has(kind));
   }
 
-  charge(call: Call): number {
+  charge(call: NodeCall): number {
     const { produced, time } = this.#accountOf(call.caller, call.clientId);
     const nowMs = this.#clock.monotonicMs();
     let waitMs = 0;
@@ -98,7 +98,7 @@ export class ClientQuotas implements Quotas {
     return time === null ? 0 : Math.min(time.meter.waitMs(time.limit, nowMs), this.#windows.ms);
   }
 
-  chargeFetched(call: Call, byteCount: number): number {
+  chargeFetched(call: NodeCall, byteCount: number): number {
     const { fetched, time } = this.#accountOf(call.caller, call.clientId);
     const nowMs = this.#clock.monotonicMs();
     const timeMs = this.#timeWaitMs(time, nowMs);
@@ -112,20 +112,20 @@ export class ClientQuotas implements Quotas {
     return Math.max(waitMs, timeMs);
   }
 
-  chargeAcquired(call: Call, byteCount: number): number {
+  chargeAcquired(call: NodeCall, byteCount: number): number {
     const { fetched, time } = this.#accountOf(call.caller, call.clientId);
     const nowMs = this.#clock.monotonicMs();
     if (byteCount > 0) fetched?.meter.record(byteCount, nowMs);
     return Math.max(fetched?.meter.waitMs(fetched.limit, nowMs) ?? 0, this.#timeWaitMs(time, nowMs));
   }
 
-  fetchBytesMax({ caller, clientId }: Call): number {
+  fetchBytesMax({ caller, clientId }: NodeCall): number {
     const { fetched } = this.#accountOf(caller, clientId);
     if (fetched === null) return Infinity;
     return (fetched.limit * (this.#windows.count - 1) * this.#windows.ms) / 1000;
   }
 
-  mutationsOf({ caller, clientId }: Call): MutationQuota | null {
+  mutationsOf({ caller, clientId }: NodeCall): MutationQuota | null {
     const { changes } = this.#accountOf(caller, clientId);
     if (changes === null) return null;
     const { limit, meter } = changes;

@@ -1,5 +1,5 @@
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
-import type { Call, MutationQuota, Quotas } from "../call.ts";
+import type { MutationQuota, NodeCall, Quotas } from "../call.ts";
 import { ClientQuotas } from "./client_quotas.ts";
 import type { QuotaEnvironment } from "./client_quotas.ts";
 
@@ -18,7 +18,7 @@ export class MutationQuotas implements Quotas {
     this.#image = image;
   }
 
-  mutationsOf(call: Call): MutationQuota | null {
+  mutationsOf(call: NodeCall): MutationQuota | null {
     this.#all.follow(this.#image());
     return this.#all.mutationsOf(call);
   }

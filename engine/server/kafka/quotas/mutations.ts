@@ -1,5 +1,5 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import type { Call } from "../call.ts";
+import type { NodeCall } from "../call.ts";
 
 export const OVER_QUOTA = {
   errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
@@ -16,7 +16,7 @@ export interface WithinQuota<Change> {
  * their change, and have to wait afterwards. `partitionsOf` is 0 for a change that is refused anyway.
  */
 export function withinQuota<Change>(
-  call: Call,
+  call: NodeCall,
   changes: readonly Change[],
   refusedSinceVersion: number,
   partitionsOf: (change: Change) => number,

@@ -9,6 +9,7 @@ import { planRestore } from "../../../../engine/cli/backup/restore_plan.ts";
 import { SegmentCopier } from "../../../../engine/cli/backup/segment_copier.ts";
 import { takeBackup } from "../../../../engine/cli/backup/take_backup.ts";
 import { withBackups } from "../../../../engine/cli/backup/backup_tools.ts";
+import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Disk } from "../../../../engine/io/disk.ts";
 import { WriteFault } from "../../../../engine/io/disk.ts";
 import { scratchDisk } from "../../../../engine/io/system/disk_scratch.ts";
@@ -46,7 +47,7 @@ test("only what is new is copied, old backups go, and all is private", async () 
   expect([backups, dir, ...below(backups), ...below(dir)].filter((name) => (statSync(name).mode & 0o077) !== 0)).toEqual([]);
   await using copy = await startNode(dir);
   expect(copy.values("t")).toEqual([large, "small"]);
-  await copy.store.deleteTopics([{ name: null, topicId: copy.store.image.topic("t")!.id }]);
+  await deleteTopics(copy.store, [{ name: null, topicId: copy.store.image.topic("t")!.id }]);
   await command("backup", dir, backups, "--keep", 1);
   expect(chunksIn(backups).filter((name) => statSync(name).size > large.length)).toEqual([]);
 });

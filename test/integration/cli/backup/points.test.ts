@@ -2,6 +2,7 @@
 import { afterEach, expect, setDefaultTimeout, setSystemTime, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { CompressionTypes } from "kafkajs";
+import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
@@ -60,7 +61,7 @@ test("a time before topics and records were deleted, and before a compaction", a
   await command("backup", node.dir, backups);
   await node.append("trimmed", ["second"]);
   const time = await moment();
-  await node.store.deleteTopics([{ name: "gone", topicId: ZERO_UUID }]);
+  await deleteTopics(node.store, [{ name: "gone", topicId: ZERO_UUID }]);
   await node.create({ gone: 1, later: 1 });
   for (const topic of ["gone", "trimmed", "table", "later"]) await node.append(topic, ["late"], "k");
   node.partition("trimmed").deleteRecordsBefore(2 as Offset);

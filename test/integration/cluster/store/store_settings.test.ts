@@ -1,5 +1,6 @@
 /** Configs of topics and brokers that change what a log keeps, and for how long. */
 import { expect, test } from "bun:test";
+import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { batchOf } from "../../../support/broker/harness.ts";
@@ -28,7 +29,7 @@ test("producer.id.expiration.ms is how long an idle producer is known, also when
   const anHourLater = timestamp + 3_600_000 as TimestampMs;
   expect(log.expireProducers(anHourLater)).toBe(0);
   const configs = [{ name: "producer.id.expiration.ms", configOperation: 0, value: "60000" }];
-  await store.incrementalAlterConfigs([{ resourceType: 4, resourceName: "", configs }], { validateOnly: false });
+  await incrementalAlterConfigs(store, [{ resourceType: 4, resourceName: "", configs }], { validateOnly: false });
   expect(log.expireProducers(anHourLater)).toBe(1);
   await store.close();
 });

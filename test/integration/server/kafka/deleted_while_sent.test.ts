@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import type { Socket as BunSocket } from "bun";
+import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { LineLogger } from "../../../../engine/io/logger.ts";
@@ -117,7 +118,7 @@ function fetchFrame(topic: string): Uint8Array {
 }
 
 const deleteTopic = async (name: string) => {
-  const [result] = await running.store.deleteTopics([{ name, topicId: ZERO_UUID }]);
+  const [result] = await deleteTopics(running.store, [{ name, topicId: ZERO_UUID }]);
   expect(result!.errorCode).toBe(0);
 };
 

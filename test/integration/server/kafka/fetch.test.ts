@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
@@ -461,7 +462,7 @@ describe("sessions", () => {
 
 describe("a topic that is deleted", () => {
   const drop = async (name: string) => {
-    const [result] = await running.store.deleteTopics([{ name, topicId: ZERO_UUID }]);
+    const [result] = await deleteTopics(running.store, [{ name, topicId: ZERO_UUID }]);
     expect(result!.errorCode).toBe(0);
   };
 

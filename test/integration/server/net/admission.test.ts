@@ -5,6 +5,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { ConnectionLost } from "../../../../engine/cluster/client/connection_lost.ts";
+import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
@@ -118,7 +119,7 @@ test("a limit that is raised while running lets in who waits, one that is lowere
   const allow = async (value: string): Promise<void> => {
     const configs = [{ name: "max.connections", configOperation: SET, value }];
     const change = { resourceType: BROKER, resourceName: "", configs };
-    await running.store.incrementalAlterConfigs([change], { validateOnly: false });
+    await incrementalAlterConfigs(running.store, [change], { validateOnly: false });
     clock.leap(1000);
   };
   await allow("2");

@@ -7,6 +7,7 @@ import { connect } from "node:tls";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../../engine/cluster/client/client_security.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { certificatePath } from "../../../support/certificates.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -33,7 +34,7 @@ async function restart(properties: Record<string, string> = {}) {
 /** The message of a refusal, or null. */
 async function alter(values: Record<string, string | null>): Promise<string | null> {
   const configs = Object.entries(values).map(([name, value]) => ({ name, value, configOperation: value === null ? 1 : 0 }));
-  const [result] = await running.store.incrementalAlterConfigs([{ resourceType: 4, resourceName: "1", configs }], { validateOnly: false });
+  const [result] = await incrementalAlterConfigs(running.store, [{ resourceType: 4, resourceName: "1", configs }], { validateOnly: false });
   return result!.errorMessage;
 }
 

@@ -1,5 +1,6 @@
 /** Replicas that change directories while they are in use: whatever happens meanwhile, nothing is lost. */
 import { describe, expect, test } from "bun:test";
+import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
@@ -98,7 +99,7 @@ test("a topic that is deleted on its way, at any step, is gone from both directo
     let points = 0;
     disks[0].plan = disks[1].plan = () => {
       if (++points === step) {
-        deleted = Promise.resolve().then(() => store.deleteTopics([{ name: "t", topicId: ZERO_UUID }]));
+        deleted = Promise.resolve().then(() => deleteTopics(store, [{ name: "t", topicId: ZERO_UUID }]));
       }
       return "go";
     };
@@ -107,7 +108,7 @@ test("a topic that is deleted on its way, at any step, is gone from both directo
     isOver = deleted === null;
     disks[0].plan = disks[1].plan = null;
     await deleted;
-    if (isOver) await store.deleteTopics([{ name: "t", topicId: ZERO_UUID }]);
+    if (isOver) await deleteTopics(store, [{ name: "t", topicId: ZERO_UUID }]);
     await createTopics(store, topic("t"));
     const anew = store.partitions.find("t", 0)!;
     expect(valuesOf(anew)).toEqual([]);

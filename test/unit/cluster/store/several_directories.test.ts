@@ -5,6 +5,7 @@ import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import type { Logger } from "../../../../engine/io/logger.ts";
 import { formatFurther } from "../../../../engine/cluster/metadata/format.ts";
+import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { DataDirectoryError, DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { NOW, native } from "../../../support/log_harness.ts";
@@ -106,7 +107,7 @@ describe("placing", () => {
     const store = await openOn(disks);
     await createTopics(store, topic("t", 4));
     await fill(store, "t");
-    const [deleted] = await store.deleteTopics([{ name: "t", topicId: ZERO_UUID }]);
+    const [deleted] = await deleteTopics(store, [{ name: "t", topicId: ZERO_UUID }]);
     expect(deleted!.errorCode).toBe(0);
     expect(disks.map((disk, at) => foldersOf(disk, DIRS[at]!))).toEqual([[], []]);
     await createTopics(store, topic("t", 2));
@@ -231,7 +232,7 @@ describe("a disk that fails", () => {
     expectFilled(back, "t");
     await back.close();
     const without = await openOn([disks[0]!, fresh]);
-    const [deleted] = await without.deleteTopics([{ name: "t", topicId: ZERO_UUID }]);
+    const [deleted] = await deleteTopics(without, [{ name: "t", topicId: ZERO_UUID }]);
     expect(deleted!.errorCode).toBe(0);
     await createTopics(without, topic("t", 4));
     await fill(without, "t");

@@ -6,6 +6,7 @@ import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
 import { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts";
+import { createPartitions, deleteTopics, describeConfigs, incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { DATA_DIR, microtasks, native, simulatedDisk } from "../../../support/log_harness.ts";
@@ -31,14 +32,14 @@ async function withStore(use: (store: Store, disk: SimulatedDisk) => Promise<voi
 }
 
 const setTopic = (store: Store, name: string, key: string, value: string) =>
-  store.incrementalAlterConfigs([{
+  incrementalAlterConfigs(store, [{
     resourceType: 2, resourceName: name, configs: [{ name: key, configOperation: 0, value }],
   }], NOW_IN_FORCE);
 const setBrokers = (store: Store, key: string, value: string) =>
-  store.incrementalAlterConfigs([{
+  incrementalAlterConfigs(store, [{
     resourceType: 4, resourceName: "", configs: [{ name: key, configOperation: 0, value }],
   }], NOW_IN_FORCE);
-const remove = (store: Store, name: string) => store.deleteTopics([{ name, topicId: ZERO_UUID }]);
+const remove = (store: Store, name: string) => deleteTopics(store, [{ name, topicId: ZERO_UUID }]);
 
 describe("formatting", () => {
   test("makes a directory of Kafka's out of nothing", async () => {
@@ -168,7 +169,7 @@ describe("topics", () => {
     await withStore(async (store) => {
       await createTopics(store, topic("t"));
       const first = store.partitions.find("t", 0)!;
-      await store.createPartitions([{ name: "t", count: 3, assignments: null }], NOW_IN_FORCE);
+      await createPartitions(store, [{ name: "t", count: 3, assignments: null }], NOW_IN_FORCE);
       expect(store.partitions.find("t", 0)).toBe(first);
       expect(store.partitions.find("t", 2)).toBeDefined();
     });
@@ -242,7 +243,7 @@ describe("configs", () => {
       await setBrokers(store, "message.max.bytes", "7000");
       expect([a.log.config.maxMessageBytes, b.log.config.maxMessageBytes]).toEqual([7000, 5000]);
       expect(store.config.number("message.max.bytes")).toBe(7000);
-      const [described] = store.describeConfigs([{ resourceType: 2, resourceName: "a", configurationKeys: ["max.message.bytes"] }]);
+      const [described] = describeConfigs(store, [{ resourceType: 2, resourceName: "a", configurationKeys: ["max.message.bytes"] }]);
       expect(described!.configs[0]).toMatchObject({ value: "7000", configSource: 3 });
     });
   });

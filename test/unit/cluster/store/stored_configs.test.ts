@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { groupConfig } from "../../../../engine/cluster/metadata/group_configs.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
 import { RecordingLogger, createTopics, openMetadataLog, openStore, topic } from "../../../support/store_harness.ts";
@@ -37,7 +38,7 @@ test("configs that would do harm are left out and told at the start, and can be 
   const wrong = () => store.problems.list(10).problems.map(({ kind, topic: name }) => [kind, name]);
   const [ofOthers, ofTopic] = [["config_not_in_force", null], ["config_not_in_force", "t"]];
   expect(wrong()).toEqual([ofOthers, ofOthers, ofOthers, ofTopic]);
-  const taken = await store.incrementalAlterConfigs([{
+  const taken = await incrementalAlterConfigs(store, [{
     resourceType: BROKER, resourceName: "", configs: [{ name: "max.connections", configOperation: 1, value: null }],
   }], { validateOnly: false });
   expect(taken[0]).toMatchObject({ errorCode: 0 });
@@ -75,7 +76,7 @@ test("configs that only Apache Kafka honours are reported, and do not keep a top
   const reasons = (): string[] => store.problems.list(10).problems.map(({ reason }) => reason);
   const alter = async (name: string, value: string | null): Promise<number> => {
     const configs = [{ name, configOperation: value === null ? 1 : 0, value }];
-    const [result] = await store.incrementalAlterConfigs([{ resourceType: TOPIC, resourceName: "t", configs }], { validateOnly: false });
+    const [result] = await incrementalAlterConfigs(store, [{ resourceType: TOPIC, resourceName: "t", configs }], { validateOnly: false });
     return result!.errorCode;
   };
   expect(await alter("retention.ms", "1000")).toBe(0);

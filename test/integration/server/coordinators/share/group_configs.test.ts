@@ -1,5 +1,6 @@
 /** What a share group may be configured with changes what its members are told and given. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
+import { incrementalAlterConfigs } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { batchOf, startTestBroker } from "../../../../support/broker/harness.ts";
@@ -35,7 +36,7 @@ async function readers(configs: Readonly<Record<string, string>>): Promise<Share
     const all = { "share.auto.offset.reset": "earliest", ...own };
     const changes = Object.entries(all).map(([name, value]) => ({ name, value, configOperation: 0 }));
     const resource = { resourceType: GROUP, resourceName: group, configs: changes };
-    const [result] = await running.store.incrementalAlterConfigs([resource], { validateOnly: false });
+    const [result] = await incrementalAlterConfigs(running.store, [resource], { validateOnly: false });
     expect(result!.errorMessage).toBeNull();
     const member = new ShareMemberClient(await running.connect(), group, `${group}-member`);
     await member.join("work");

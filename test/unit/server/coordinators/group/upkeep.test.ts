@@ -1,5 +1,6 @@
 /** What a group coordinator does by itself: offsets expire, deleted topics take theirs along. */
 import { expect, test } from "bun:test";
+import { deleteTopics } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
 import { GroupCoordinator } from "../../../../../engine/server/coordinators/group/group_coordinator.ts";
 import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
@@ -84,10 +85,10 @@ test("offsets of a topic that was deleted go, also when nobody was there to hear
   await commit(opened, "g", "t", 1);
   await commit(opened, "g", "u", 2);
   await commit(opened, "g", "w", 3);
-  await opened.store.deleteTopics([{ name: "t", topicId: ZERO_UUID }]);
+  await deleteTopics(opened.store, [{ name: "t", topicId: ZERO_UUID }]);
   expect(await committed(opened, "g")).toEqual(["u", "w"]);
   opened.groups.stop();
-  await opened.store.deleteTopics([{ name: "u", topicId: ZERO_UUID }]);
+  await deleteTopics(opened.store, [{ name: "u", topicId: ZERO_UUID }]);
   const again = await open(afterKill(opened.disk));
   await createTopics(again.store, topic("u"));
   expect(await committed(again, "g")).toEqual(["w"]);
@@ -146,7 +147,7 @@ test("offsets of a deleted topic go while others have their turn", async () => {
     pauses++;
     atEndOfTick(action);
   };
-  await store.deleteTopics([{ name: "t", topicId: ZERO_UUID }]);
+  await deleteTopics(store, [{ name: "t", topicId: ZERO_UUID }]);
   for (let turn = 0; turn < 10; turn++) await settled();
   expect(pauses).toBeGreaterThan(4);
   expect(await names(opened)).toHaveLength(300);

@@ -1,5 +1,6 @@
 /** Shards of an internal topic: what is written is replayed, durable, found again, and gone when it failed. */
 import { describe, expect, test } from "bun:test";
+import { deleteTopics, incrementalAlterConfigs } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import type { Coordinator } from "../../../../../engine/server/coordinators/runtime/coordinator.ts";
 import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
 import { Codec } from "../../../../../engine/core/model/compression.ts";
@@ -191,7 +192,7 @@ describe("without anybody asking", () => {
   test("a write that the disk has no room to begin unloads as well", async () => {
     const opened = await open(simulatedDisk(), toyTopic(1));
     const { clock, coordinator, disk, store } = opened;
-    await store.incrementalAlterConfigs([{
+    await incrementalAlterConfigs(store, [{
       type: 2, name: "__toys", configs: [{ name: "segment.bytes", operation: 0, value: "1048576" }],
     }] as never, { validateOnly: false });
     const shard = await coordinator.shardFor("k");
@@ -378,7 +379,7 @@ describe("the topic", () => {
     const { coordinator, store } = await open();
     const shard = await coordinator.shardFor("k");
     await shard.write([set("k", "1")]);
-    await store.deleteTopics([{ name: "__toys", topicId: ZERO_UUID }]);
+    await deleteTopics(store, [{ name: "__toys", topicId: ZERO_UUID }]);
     expect(shard.state.state).toBe("unloaded");
     expect(await codeOf(coordinator.shardFor("k"))).toBe("NOT_COORDINATOR");
     await coordinator.ensureTopic();

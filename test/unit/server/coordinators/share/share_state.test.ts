@@ -1,5 +1,6 @@
 /** What is stored of share partitions: how states meet, epochs that fence, snapshots, and the log cut below them. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { deleteTopics } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
@@ -172,7 +173,7 @@ describe("a coordinator", () => {
     expect(await begin(1, 3)).toBe(null);
     expect(resets).toEqual(["g:1", "g:1", "g:1", "g:1"]);
     const before = stateTopic().log.logEndOffset;
-    await store.deleteTopics([{ name: "t", topicId: ZERO_UUID }]);
+    await deleteTopics(store, [{ name: "t", topicId: ZERO_UUID }]);
     expect(await code(coordinator.readSummary(key))).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
     expect(stateTopic().log.logEndOffset).toBe((before + 1) as Offset);
   });

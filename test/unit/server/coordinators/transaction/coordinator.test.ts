@@ -1,5 +1,6 @@
 /** The coordinator with time and a disk that obey the test: timeouts, waiting, retries, expiry, old formats. */
 import { describe, expect, test } from "bun:test";
+import { deleteTopics } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import { ErrorCode, errorName } from "../../../../../engine/core/model/error_code.ts";
 import { stateName } from "../../../../../engine/server/coordinators/transaction/transaction_state.ts";
 import { committedValues } from "../../../../support/committed_view.ts";
@@ -163,7 +164,7 @@ describe("markers", () => {
     await producer.send(0, "a");
     await producer.send(1, "b");
     const { id: topicId } = world.store.image.topic(TOPIC)!;
-    await world.store.deleteTopics([{ name: null as never, topicId }]);
+    await deleteTopics(world.store, [{ name: null as never, topicId }]);
     expect(await producer.end(true)).toBe(NONE);
     await settle();
     expect(await statesIn(world)).toEqual({ id: "CompleteCommit" });

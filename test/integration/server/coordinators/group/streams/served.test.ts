@@ -1,6 +1,7 @@
 /** Streams groups over the wire: lives of members, internal topics, offsets, configs, and what a restart finds. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import type { Client } from "../../../../../../engine/cluster/client/client.ts";
+import { incrementalAlterConfigs } from "../../../../../../engine/cluster/store/metadata_changes.ts";
 import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
 import { joinGroupRequest, joinGroupResponse } from "../../../../../../engine/core/wire/api/11_join_group.ts";
 import {
@@ -61,7 +62,7 @@ async function ready(groupId: string, memberId = "m1", fields: Beat = {}): Promi
 async function configure(groupId: string, configs: Readonly<Record<string, string>>): Promise<void> {
   const changes = Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: 0 }));
   const resource = { resourceType: GROUP_RESOURCE, resourceName: groupId, configs: changes };
-  const [result] = await running.store.incrementalAlterConfigs([resource], { validateOnly: false });
+  const [result] = await incrementalAlterConfigs(running.store, [resource], { validateOnly: false });
   expect(result!.errorMessage).toBeNull();
 }
 

@@ -1,36 +1,27 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
-import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import type { Outcome, PlanContext } from "../../cluster/metadata/plan.ts";
-import { refused } from "../../cluster/metadata/plan.ts";
-import type { CreatedTopic, TopicRequest } from "../../cluster/metadata/plan_topics.ts";
-import { planCreateTopics } from "../../cluster/metadata/plan_topics.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import type { Outcome, PlanContext } from "../metadata/plan.ts";
+import { refused } from "../metadata/plan.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
+import { planCreateTopics } from "../metadata/plan_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
-import { Administration } from "../../cluster/store/administration.ts";
-import type { Store } from "../../cluster/store/store.ts";
-import { CHANGE, refuseGranted } from "../../cluster/store/store_metadata.ts";
-import type { Planner, Validation } from "../../cluster/store/store_metadata.ts";
-import type { ControllerRole } from "../../cluster/member/controller_role.ts";
-
-/** What the handlers of administrators' requests ask of a store. */
-export type Administered = Pick<
-  Store,
-  | "clusterId" | "nodeId" | "image" | "config" | "controller" | "peers" | "change" | "createTopics"
-  | "deleteTopics" | "createPartitions" | "incrementalAlterConfigs" | "alterConfigs" | "describeConfigs"
->;
+import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
+import type { MetadataAccess } from "../store/metadata_changes.ts";
+import { CHANGE, refuseGranted } from "../store/store_metadata.ts";
+import type { Planner, Validation } from "../store/store_metadata.ts";
+import type { ControllerRole } from "./controller_role.ts";
 
 const NOT_HERE = refused(ErrorCode.NOT_CONTROLLER, "This server is not the active controller.");
 
 /**
- * AdministeredStore: a cluster as its controllers have it, without any data: what administrators change.
+ * ControllerMetadata: the cluster's metadata as the handlers on a controller listener see it.
  *
  * Errors: every part of a request that reaches another controller than the active one is NOT_CONTROLLER.
  */
-export class AdministeredStore extends Administration implements Administered {
+export class ControllerMetadata implements MetadataAccess {
   readonly controller = null;
-  readonly peers = null;
   readonly clusterId: string;
   readonly nodeId: number;
   readonly #role: ControllerRole;
@@ -41,7 +32,6 @@ export class AdministeredStore extends Administration implements Administered {
     role: ControllerRole,
     quorum: Pick<MetadataQuorum, "image">,
   ) {
-    super();
     this.clusterId = identity.clusterId;
     this.nodeId = identity.nodeId;
     this.#role = role;

@@ -1,0 +1,73 @@
+import type { DescribeRequest, DescribedResource } from "../metadata/describe_configs.ts";
+import { describeResource } from "../metadata/describe_configs.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import type { Outcome } from "../metadata/plan.ts";
+import { refused } from "../metadata/plan.ts";
+import type { AlteredResource, FullAlteration, IncrementalAlteration } from "../metadata/plan_configs.ts";
+import { planAlterConfigs, planIncrementalAlterConfigs } from "../metadata/plan_configs.ts";
+import type { GrownTopic, PartitionsRequest } from "../metadata/plan_partitions.ts";
+import { planCreatePartitions } from "../metadata/plan_partitions.ts";
+import type { DeletedTopic, TopicReference } from "../metadata/plan_topic_deletion.ts";
+import { planDeleteTopics } from "../metadata/plan_topic_deletion.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
+import type { RemoteController } from "./remote_controller.ts";
+import type { Planner, Validation } from "./store_metadata.ts";
+
+/** The cluster's metadata as one node has it: a Store, or a controller. */
+export interface MetadataAccess {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly image: MetadataImage;
+  /** Dynamic values included. */
+  readonly config: BrokerConfig;
+  /** Null: this node changes the metadata itself. */
+  readonly controller: RemoteController | null;
+  /** The one way to change metadata: runs `plan` on the latest image, and commits its records. */
+  change<Result extends Outcome>(plan: Planner<Result>, how?: Validation): Promise<readonly Result[]>;
+  /** `change` with `planCreateTopics`, once deleted topics of the same names have left this node's disks. */
+  createTopics(requests: readonly TopicRequest[], how: Validation): Promise<readonly CreatedTopic[]>;
+}
+
+export function deleteTopics(
+  metadata: MetadataAccess,
+  references: readonly TopicReference[],
+): Promise<readonly DeletedTopic[]> {
+  if (!metadata.config.flag("delete.topic.enable")) {
+    const disabled = refused(ErrorCode.TOPIC_DELETION_DISABLED, "Topic deletion is disabled.");
+    return Promise.resolve(references.map((reference) => ({ ...reference, ...disabled })));
+  }
+  return metadata.change((context) => planDeleteTopics(context, references));
+}
+
+export function createPartitions(
+  metadata: MetadataAccess,
+  requests: readonly PartitionsRequest[],
+  how: Validation,
+): Promise<readonly GrownTopic[]> {
+  return metadata.change((context) => planCreatePartitions(context, requests), how);
+}
+
+export function incrementalAlterConfigs(
+  metadata: MetadataAccess,
+  resources: readonly IncrementalAlteration[],
+  how: Validation,
+): Promise<readonly AlteredResource[]> {
+  return metadata.change((context) => planIncrementalAlterConfigs(context, resources), how);
+}
+
+export function alterConfigs(
+  metadata: MetadataAccess,
+  resources: readonly FullAlteration[],
+  how: Validation,
+): Promise<readonly AlteredResource[]> {
+  return metadata.change((context) => planAlterConfigs(context, resources), how);
+}
+
+export function describeConfigs(
+  { config, image }: MetadataAccess,
+  requests: readonly DescribeRequest[],
+): readonly DescribedResource[] {
+  return requests.map((request) => describeResource(image, config, request));
+}
