@@ -187,7 +187,7 @@ export interface Native {
    */
   copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array;
   /** CRC-32C of bytes[start, end), unsigned. `seed`: the CRC of what comes before, 0 for nothing. */
-  crc32c(bytes: Uint8Array, start: number, end: number, seed?: number): number;
+  readonly crc32c: (bytes: Uint8Array, start: number, end: number, seed?: number) => number;
   crc32cPieces(pieces: readonly Uint8Array[], seed?: number): number;
   /**
    * Validates exactly one record batch, spread over the pieces, in one pass with its CRC. Returns

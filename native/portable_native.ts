@@ -269,10 +269,10 @@ export class PortableNative {
     return Uint8Array.prototype.slice.call(bytes, start, end);
   }
 
-  crc32c(bytes: Uint8Array, start: number, end: number, seed = 0): number {
+  readonly crc32c = (bytes: Uint8Array, start: number, end: number, seed = 0): number => {
     assert(start >= 0 && start <= end && end <= bytes.length, "bad range", start, end);
     return crc32c(bytes, start, end, seed);
-  }
+  };
 
   crc32cPieces(pieces: readonly Uint8Array[], seed = 0): number {
     return crc32cPieces(pieces, seed);

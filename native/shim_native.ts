@@ -404,10 +404,10 @@ export class ShimNative {
     return copy;
   }
 
-  crc32c(bytes: Uint8Array, start: number, end: number, seed = 0): number {
+  readonly crc32c = (bytes: Uint8Array, start: number, end: number, seed = 0): number => {
     assertRange(bytes, start, end - start);
     return this.#c.mr_crc32c(bytes, start, end, seed);
-  }
+  };
 
   crc32cPieces(pieces: readonly Uint8Array[], seed = 0): number {
     if (pieces.length === 1) return this.crc32c(pieces[0]!, 0, pieces[0]!.length, seed);

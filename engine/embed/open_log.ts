@@ -7,7 +7,7 @@ import { ownTopicConfigs } from "../cluster/metadata/topic_configs.ts";
 import { incrementalAlterConfigs } from "../cluster/store/metadata_changes.ts";
 import { ErrorCode, errorName } from "../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
-import type { Crc32c, TakeField } from "../core/model/records.ts";
+import type { TakeField } from "../core/model/records.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { ReadOnlyPartition } from "../cluster/store/read_only_partition.ts";
 import type { Store } from "../cluster/store/store.ts";
@@ -73,7 +73,7 @@ export async function openLog(options: OpenLogOptions): Promise<EmbeddedLog> {
     await applyConfigs(store, topic, configs);
     const partition = servedPartition(store, topic, index);
     const { native } = store.disk;
-    const crc32c: Crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    const { crc32c } = native;
     const copy: TakeField = (bytes, start, end) => native.copyOf(bytes, start, end);
     const release = () => store.close();
     return new EmbeddedLog({ ...machine, source: partition, partition, store, crc32c, copy, release });
@@ -92,7 +92,7 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const disk = systemDisk({ readOnly: true });
   if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
   const source = ReadOnlyPartition.open({ ...machine, disk, dir, topic, index });
-  const crc32c: Crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+  const { crc32c } = disk.native;
   const copy: TakeField = (bytes, start, end) => disk.native.copyOf(bytes, start, end);
   const release = async () => source.close();
   return new EmbeddedLog({ ...machine, source, partition: null, store: null, crc32c, copy, release });

@@ -38,7 +38,7 @@ export async function withBackups<Result>(
       clock,
       random: new SystemRandom(),
       codecs: new NativeCodecs(),
-      crc32c: (bytes, start, end) => disk.native.crc32c(bytes, start, end),
+      crc32c: disk.native.crc32c,
       onProgress(step, done, total) {
         if (!bars.has(step)) bars.set(step, new Progress(step, terminal, clock));
         bars.get(step)!.update(done, total, "bytes");

@@ -16,7 +16,6 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
-import type { Crc32c } from "../../core/model/records.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
 import { QuorumLeader } from "../quorum/quorum_leader.ts";
@@ -226,7 +225,7 @@ class ClusterConnection {
     if (address === null) throw new ConnectionLost(whyUnknown);
     const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");
     const client = await this.#connect(address, String(config.nodeId), answerMsMax);
-    const crc32c: Crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    const { crc32c } = native;
     try {
       return await rebuildImage({ client, leaderEpoch, crc32c, clusterId: this.#clusterId }, offset);
     } finally {

@@ -51,7 +51,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     // Above all that the others may have begun and told nobody here of.
     const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;
     const alone = { ...self, key: { id: nodeId, directoryId }, versions: KRAFT_VERSIONS };
-    const crc32c = (bytes: Uint8Array, start: number, end: number) => disk.native.crc32c(bytes, start, end);
+    const { crc32c } = disk.native;
     const batch = encodeControlBatch(voterControls({ version: 1, voters: [alone] }), clock.wallMs(), crc32c);
     log.append(stampRaftBatch(batch, log.endOffset, epoch as LeaderEpoch));
     await log.flush();

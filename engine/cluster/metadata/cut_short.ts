@@ -1,7 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../../storage/segment/segment_names.ts";
-import type { Crc32c } from "../../core/model/records.ts";
 import { RaftBatchError, readRaftBatches } from "./raft_batch.ts";
 
 /**
@@ -9,7 +8,7 @@ import { RaftBatchError, readRaftBatches } from "./raft_batch.ts";
  * it can be read to its end. A write that a power cut interrupted looks no different from later damage.
  */
 export function topicsBeforeDamage(disk: Disk, metadataDir: string): ReadonlySet<Uuid> | null {
-  const crc32c: Crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+  const { crc32c } = disk.native;
   const topicIds = new Set<Uuid>();
   const isLog = (name: string) => name.endsWith(LOG_SUFFIX) && parseSegmentFileName(name) !== null;
   for (const name of disk.list(metadataDir).filter(isLog)) {

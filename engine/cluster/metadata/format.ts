@@ -109,7 +109,7 @@ export function firstRecords(disk: Disk, dir: string): MetadataRecord[] {
   const bytes = disk.readAll(`${dir}/${BOOTSTRAP_FILE}`);
   // Kafka, too, takes a missing file for the latest metadata.version and nothing else.
   if (bytes === null) return defaultRecords();
-  return bootstrapRecords(bytes, (from, start, end) => disk.native.crc32c(from, start, end));
+  return bootstrapRecords(bytes, disk.native.crc32c);
 }
 
 function bootstrapFile(disk: Disk, nowMs: TimestampMs, records: MetadataRecord[]): Uint8Array {
@@ -119,7 +119,7 @@ function bootstrapFile(disk: Disk, nowMs: TimestampMs, records: MetadataRecord[]
     epoch: 0 as LeaderEpoch,
     lastContainedLogTimestamp: 0 as TimestampMs,
   };
-  return encodeSnapshot(content, nowMs, (bytes, start, end) => disk.native.crc32c(bytes, start, end));
+  return encodeSnapshot(content, nowMs, disk.native.crc32c);
 }
 
 function defaultRecords(): MetadataRecord[] {
@@ -140,7 +140,7 @@ function storeVoters(disk: Disk, dir: string, controls: readonly ControlRecord[]
   disk.syncDirectory(dir);
   const epoch = 0 as LeaderEpoch;
   const content = { records: [], controls, epoch, lastContainedLogTimestamp: 0 as TimestampMs };
-  const bytes = encodeSnapshot(content, nowMs, (from, start, end) => disk.native.crc32c(from, start, end));
+  const bytes = encodeSnapshot(content, nowMs, disk.native.crc32c);
   disk.replaceFile(`${metadataDir}/${snapshotFileName({ endOffset: 0 as Offset, epoch })}`, bytes);
 }
 

@@ -119,7 +119,7 @@ export class MetadataLog {
     const { disk } = options.environment;
     this.#options = options;
     this.#log = log;
-    this.#crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+    this.#crc32c = disk.native.crc32c;
     this.#controls = loaded.controls;
     this.#image = loaded.image;
     this.#isInTransaction = loaded.isInTransaction;

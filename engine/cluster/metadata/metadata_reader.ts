@@ -47,7 +47,7 @@ export function loadMetadata(
   metadataDir: string,
   endOffset: Offset | null,
 ): LoadedMetadata {
-  const crc32c: Crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+  const { crc32c } = disk.native;
   const found = findSnapshot(disk, metadataDir);
   const replay = new MetadataReplay(found.snapshot);
   const snapshotEndOffset = replay.endOffset;
@@ -84,7 +84,7 @@ export interface FoundSnapshot extends Pick<LoadedMetadata, "snapshots" | "rests
 
 /** Reads the newest snapshot that is whole, without changing anything. Throws DataDirectoryError. */
 export function findSnapshot(disk: Disk, metadataDir: string): FoundSnapshot {
-  const crc32c: Crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+  const { crc32c } = disk.native;
   const names = disk.exists(metadataDir) ? disk.list(metadataDir) : [];
   const files = names.map(parseSnapshotName).filter((file) => file !== null);
   const snapshots = files.filter((file) => !file.isRest)

@@ -101,7 +101,7 @@ export class FollowedLog {
     this.#options = options;
     this.#listener = listener;
     this.#dir = `${options.dir}/${METADATA_LOG_DIRECTORY}`;
-    this.#crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+    this.#crc32c = disk.native.crc32c;
     const { snapshot, ...files } = findSnapshot(disk, this.#dir);
     for (const note of files.notes) options.logger.warn("metadata snapshot skipped", { note });
     this.#replay = new MetadataReplay(snapshot);

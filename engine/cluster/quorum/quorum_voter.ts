@@ -131,7 +131,7 @@ export class QuorumVoter implements MetadataQuorum {
   constructor(options: VoterOptions) {
     const { connect, directoryId, dir, environment: { disk }, nodeId, voters } = options;
     this.#options = options;
-    this.#crc32c = (bytes, start, end) => disk.native.crc32c(bytes, start, end);
+    this.#crc32c = disk.native.crc32c;
     this.#failure.promise.catch(() => {}); // it is logged, whether or not somebody waits
     this.#ballots = new BallotBox(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
     this.#log = new FollowedLog(

@@ -194,7 +194,7 @@ class Kit implements TestBroker {
 
   async #append(topic: string, records: readonly PlacedRecord[]): Promise<void> {
     const { native } = this.#stores[0]!.disk;
-    const crc32c = (bytes: Uint8Array, start: number, end: number) => native.crc32c(bytes, start, end);
+    const { crc32c } = native;
     await Promise.all(records.map(async (record) => {
       const partition = this.#led(topic, record.partition);
       const result = await partition.appendInOrder([plainBatch([record], this.#clock.wallMs(), crc32c)]);

@@ -36,7 +36,7 @@ export interface FetchedBatch {
 }
 
 export function crc32cOf({ broker }: Visit): Crc32c {
-  return (bytes, start, end) => broker.store.disk.native.crc32c(bytes, start, end);
+  return broker.store.disk.native.crc32c;
 }
 
 /** One fetch, which never waits. None: the log has nothing from that offset on. */

@@ -106,7 +106,7 @@ class LogCleaning {
       chunkBytes: this.#bufferBytes,
       guard: (segment) => this.#guard([segment]),
     });
-    this.#crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    this.#crc32c = native.crc32c;
     let keysMax = 0;
     for (const { baseOffset, nextOffset } of this.#dirty()) {
       keysMax += nextOffset - Math.max(baseOffset, range.firstDirtyOffset);

@@ -114,7 +114,7 @@ export class CleanReader {
   async #upgrade(needed: number): Promise<void> {
     const { codecs, native, pace } = this.#options;
     const source = this.#chunk.subarray(0, Math.min(this.#filled, Math.max(needed, UPGRADED_BYTES_MAX)));
-    const crc32c = (bytes: Uint8Array, start: number, end: number) => native.crc32c(bytes, start, end);
+    const { crc32c } = native;
     const tools = { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX, keepsCodec: true };
     try {
       const run = await pace.during(upgradedRun(source, tools));
@@ -258,7 +258,7 @@ export class CleanReader {
   async split(): Promise<void> {
     const { codecs, native, pace } = this.#options;
     const { baseOffset, bytes, sizeBytes, start } = this;
-    const crc32c = (source: Uint8Array, from: number, to: number) => native.crc32c(source, from, to);
+    const { crc32c } = native;
     // What follows in a chunk is read again, but what was made of earlier formats is only here.
     const rest = this.isUpgraded ? bytes.subarray(start + sizeBytes, this.#filled) : new Uint8Array(0);
     try {

@@ -180,8 +180,7 @@ class PartitionChecker {
       const path = segmentPath(dir, baseOffset, SNAPSHOT_SUFFIX);
       const bytes = disk.readAll(path);
       if (bytes === null) continue; // gone since it was listed
-      const crc32c = (data: Uint8Array, start: number, end: number) =>
-        tools.native.crc32c(data, start, end);
+      const { crc32c } = tools.native;
       const parsed = parseProducerSnapshot(bytes, crc32c);
       // One beyond the recovery point of an unclean stop was perhaps never synced: the next start removes it.
       const isDoubted = !this.#check.isClean && baseOffset > this.#check.recoveryPoint;

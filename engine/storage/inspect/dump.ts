@@ -126,7 +126,7 @@ function* dumpTxnIndex(disk: Disk, path: string): Generator<string, void, undefi
 }
 
 function* dumpProducers(disk: Disk, path: string): Generator<string, void, undefined> {
-  const crc32c = (data: Uint8Array, start: number, end: number) => disk.native.crc32c(data, start, end);
+  const { crc32c } = disk.native;
   const snapshot = parseProducerSnapshot(disk.readAll(path)!, crc32c);
   if (!snapshot.ok) {
     yield `Damaged in bytes [${snapshot.start}, ${snapshot.end}): ${snapshot.reason}`;

@@ -124,7 +124,7 @@ export class Journal implements Syncer {
     this.#spareBlock = new JournalBlock(options.dir, blockBytesMax);
     this.#dir = `${options.dir}/${JOURNAL_DIRECTORY}`;
     this.#files = new FileSyncer(options.disk, options.clock);
-    this.#crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    this.#crc32c = native.crc32c;
   }
 
   sync(job: SyncJob, waiter: SyncWaiter): void {

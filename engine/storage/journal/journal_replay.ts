@@ -95,7 +95,7 @@ class JournalReader {
     if (length > this.#bytes.length) this.#bytes = new Uint8Array(pagesUpTo(length));
     if (length > PAGE_BYTES || length > count) this.#file.read(this.#bytes, 0, length, position);
     const { native } = this.#disk;
-    return readBlock(this.#bytes, (bytes, start, end) => native.crc32c(bytes, start, end));
+    return readBlock(this.#bytes, native.crc32c);
   }
 }
 

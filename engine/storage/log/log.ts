@@ -354,7 +354,7 @@ export class Log {
   /** The end of a transaction: refused when its coordinator or its producer's epoch was replaced. */
   appendMarker(end: TransactionEnd, leaderEpoch: LeaderEpoch): AppendResult {
     const { clock, disk: { native } } = this.#environment;
-    const crc32c = (bytes: Uint8Array, from: number, to: number) => native.crc32c(bytes, from, to);
+    const { crc32c } = native;
     const batch = encodeMarker(end, clock.wallMs(), crc32c);
     return this.#appendChecked([batch], leaderEpoch, "coordinator", null, end.transactionVersion);
   }

@@ -138,7 +138,7 @@ class LogRecovery {
       disk,
       options.dir,
       this.#listing.snapshotOffsets,
-      (bytes, start, end) => disk.native.crc32c(bytes, start, end),
+      disk.native.crc32c,
       hasPeers,
     );
     this.#rememberedUpTo = options.isRemembered && !options.cleanStop ? this.#snapshots.newestWhole() : null;

@@ -81,7 +81,7 @@ export class Coordinator<S extends StateMachine> {
   constructor(options: CoordinatorOptions<S>) {
     this.#options = options;
     const { native } = options.store.disk;
-    this.#crc32c = (bytes, start, end) => native.crc32c(bytes, start, end);
+    this.#crc32c = native.crc32c;
   }
 
   get topicName(): string {
