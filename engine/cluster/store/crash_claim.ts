@@ -1,3 +1,4 @@
+import { durabilityOf } from "../../core/config/durability.ts";
 import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
 import type { LogStorage } from "../../storage/directory/log_directories.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
@@ -36,7 +37,7 @@ export function hasDamagedReplica(node: ClaimingNode, directory: LogStorage): bo
  */
 export function keepCrashNotes(node: ClaimingNode, notes: CrashNotes): void {
   const syncs = (topics: Iterable<TopicImage>): boolean =>
-    [...topics].every((topic) => node.logConfigOf(topic).flushMode === "commit");
+    [...topics].every((topic) => durabilityOf(node.logConfigOf(topic)).syncsBeforeAck);
   let hasSynced = syncs(node.image.topics());
   node.onImage((image, { changedConfigs, changedTopics }) => {
     const changed = Array.from(changedTopics, (id) => image.topicById(id)!);

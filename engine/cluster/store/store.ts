@@ -19,12 +19,11 @@ import type { Outcome, PlanContext } from "../metadata/plan.ts";
 import { DONE, refused } from "../metadata/plan.ts";
 import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
 import { planCreateTopics } from "../metadata/plan_topics.ts";
-import { ownTopicConfigs } from "../metadata/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import type { FlushMode, LogConfig } from "../../core/config/log_config.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { Problems } from "../../core/model/problem.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
@@ -37,7 +36,7 @@ import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController, Requester } from "./remote_controller.ts";
 import { replicaCopies } from "./replica_copies.ts";
 import { ReplicaMoves } from "./replica_moves.ts";
-import { ServedTopics, withDynamicConfigs } from "./served_topics.ts";
+import { ServedTopics } from "./served_topics.ts";
 import type { ServedTopicsOptions } from "./served_topics.ts";
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
 import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
@@ -223,7 +222,6 @@ export class Store implements MetadataAccess {
         incarnationId: random.uuid(),
         directoryId: identity.directoryId,
         several: placing,
-        flushModes: (image) => flushModes(identity.config, image),
       });
       isUnchanged = false;
       metadata.lead();
@@ -490,22 +488,6 @@ export class Store implements MetadataAccess {
     this.#notes?.write(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides
     await directory.close(epoch === this.#retractedEpoch ? NO_BROKER_EPOCH : epoch, isMetadataClosed);
   }
-}
-
-/** By topic. Reading a config takes 15 us: topics without any of their own share one. */
-function flushModes(config: BrokerConfig, image: MetadataImage): (topic: TopicImage) => FlushMode {
-  const dynamic = withDynamicConfigs(config, image);
-  const common = dynamic.logConfig(new Map()).flushMode;
-  const known = new Map<TopicImage, FlushMode>();
-  return (topic) => {
-    let mode = known.get(topic);
-    if (mode === undefined) {
-      const own = ownTopicConfigs(image, topic);
-      mode = own.size === 0 ? common : dynamic.logConfig(own).flushMode;
-      known.set(topic, mode);
-    }
-    return mode;
-  };
 }
 
 /** Of this process, by the real path of their directory. */

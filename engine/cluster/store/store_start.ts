@@ -14,10 +14,12 @@ import type { SeveralDirectories } from "../metadata/plan_broker.ts";
 import { isMigratingFromZooKeeper } from "../metadata/preserved.ts";
 import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
-import { orphanedConfigRecords } from "../metadata/topic_configs.ts";
+import { orphanedConfigRecords, ownTopicConfigs } from "../metadata/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { Durability } from "../../core/config/durability.ts";
+import { durabilityOf } from "../../core/config/durability.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
-import type { FlushMode } from "../../core/config/log_config.ts";
+import { withDynamicConfigs } from "./served_topics.ts";
 import { registeredEndpoints } from "./store_settings.ts";
 
 export interface IdentityOptions {
@@ -61,7 +63,6 @@ export interface StartOptions {
   readonly incarnationId: Uuid;
   readonly directoryId: Uuid;
   readonly several: SeveralDirectories | null;
-  readonly flushModes: (image: MetadataImage) => (topic: TopicImage) => FlushMode;
 }
 
 /**
@@ -77,9 +78,9 @@ export function startRecords(options: StartOptions): (firstOffset: number) => Me
     before.push(...minIsrRecords(image, config));
     image = afterwards(metadata.image, before);
   }
-  const flushModeOf = options.flushModes(image);
-  const mustRaiseEpoch = (topic: TopicImage, index: number) =>
-    !directory.wasCleanlyClosed && flushModeOf(topic) === "os" && directory.hasPartition(topic.name, index);
+  const durabilityOfTopic = durabilities(config, image);
+  const mustRaiseEpoch = (topic: TopicImage, index: number) => !directory.wasCleanlyClosed &&
+    !durabilityOfTopic(topic).syncsBeforeAck && directory.hasPartition(topic.name, index);
   return (firstOffset) => [
     ...before,
     ...planStart(image, {
@@ -93,6 +94,22 @@ export function startRecords(options: StartOptions): (firstOffset: number) => Me
     }, mustRaiseEpoch),
     ...orphanedConfigRecords(image),
   ];
+}
+
+/** By topic. Reading a config takes 15 us: topics without any of their own share one. */
+function durabilities(config: BrokerConfig, image: MetadataImage): (topic: TopicImage) => Durability {
+  const dynamic = withDynamicConfigs(config, image);
+  const common = durabilityOf(dynamic.logConfig(new Map()));
+  const known = new Map<TopicImage, Durability>();
+  return (topic) => {
+    let durability = known.get(topic);
+    if (durability === undefined) {
+      const own = ownTopicConfigs(image, topic);
+      durability = own.size === 0 ? common : durabilityOf(dynamic.logConfig(own));
+      known.set(topic, durability);
+    }
+    return durability;
+  };
 }
 
 /** The image once these records are in the log. */

@@ -1,6 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { durabilityOf } from "../../core/config/durability.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
@@ -513,7 +514,7 @@ export class Log {
         this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
       }
       // Once a partition, whatever the mode: Kafka does not start on a directory that lost its topic's id.
-      if (isNew && this.#config.flushMode === "os") this.#commit.flush().catch(ignore);
+      if (isNew && !durabilityOf(this.#config).syncsBeforeAck) this.#commit.flush().catch(ignore);
       return null;
     } catch (error) {
       if (error instanceof DiskFault) return error;
@@ -593,7 +594,7 @@ export class Log {
     this.#storeNewEpochs();
     this.#segments.roll(baseOffset, this.#config, this.#producers);
     // Nobody may be waiting, but the recovery point should move on.
-    if (this.#config.flushMode === "os") this.#commit.flush().catch(ignore);
+    if (!durabilityOf(this.#config).syncsBeforeAck) this.#commit.flush().catch(ignore);
   }
 
   #assignEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
@@ -942,7 +943,7 @@ export class Log {
     if (recovered.epochsChanged && this.#environment.disk.isDirectory(this.dir)) {
       this.#files.storeEpochs(this.#epochs.entries);
     }
-    if (this.#config.flushMode === "commit") {
+    if (durabilityOf(this.#config).syncsBeforeAck) {
       if (hasScanned && recovered.logEndOffset > recoveryPoint) {
         for (const { files } of recovered.remembered) files.log.syncNow();
         for (const file of recovered.scannedLogs) file.syncNow();

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
+import { durabilityOf } from "../../core/config/durability.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
@@ -52,9 +53,9 @@ interface HalfSwap {
 
 /** What of a topic's configs a segment needs. */
 export function segmentSettings(config: LogConfig): SegmentSettings {
-  const { flushMode, indexIntervalBytes, preallocate, segmentBytes, segmentIndexBytes } = config;
-  const reserve = preallocate ? "segment" : flushMode === "commit" ? "steps" : "room";
-  const zeroesAhead = flushMode === "commit";
+  const { indexIntervalBytes, preallocate, segmentBytes, segmentIndexBytes } = config;
+  const { reserve: growth, zeroesAhead } = durabilityOf(config);
+  const reserve = preallocate ? "segment" : growth;
   return { indexIntervalBytes, segmentBytes, segmentIndexBytes, reserve, zeroesAhead };
 }
 

@@ -1,4 +1,5 @@
 import { INT64_MAX } from "../../core/base/int64.ts";
+import { durabilityOf } from "../../core/config/durability.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
@@ -109,7 +110,7 @@ export class LogTail implements StagedTail {
   }
 
   get stableOffset(): Offset {
-    if (this.#config.flushMode === "os") return this.#commit.writtenOffset;
+    if (!durabilityOf(this.#config).syncsBeforeAck) return this.#commit.writtenOffset;
     return Math.max(this.#commit.syncedOffset, this.#stableFloor) as Offset;
   }
 
@@ -189,7 +190,7 @@ export class LogTail implements StagedTail {
     if (waiting !== null) return waiting.promise;
     const group = endOffset <= this.#commit.writtenOffset ? this.#lastWritten : this.#group;
     if (group !== null) return group.promise;
-    if (this.#config.flushMode === "os") return SETTLED;
+    if (!durabilityOf(this.#config).syncsBeforeAck) return SETTLED;
     return this.#commit.flush();
   }
 
@@ -226,7 +227,7 @@ export class LogTail implements StagedTail {
 
   /** Whether what is written must be synced before it is acknowledged. */
   get #wantsSync(): boolean {
-    if (this.#config.flushMode === "commit") return true;
+    if (durabilityOf(this.#config).syncsBeforeAck) return true;
     const unsynced = this.#commit.writtenOffset - this.#commit.syncedOffset;
     return unsynced >= this.#config.flushMessages;
   }
@@ -250,7 +251,7 @@ export class LogTail implements StagedTail {
     this.#commit.wrote(active.file, this.#endOffset, from, active.readableBytes);
     if (active.hasTxnIndex) this.#commit.touchDerived(active.files.txnIndex);
     if (this.#unrememberedBytes > this.#environment.unrememberedBytesMax) this.#remember();
-    if (this.#config.flushMode === "os") {
+    if (!durabilityOf(this.#config).syncsBeforeAck) {
       this.stableMayHaveMoved();
       this.#flushLater();
     } else {

@@ -1,0 +1,21 @@
+import type { LogConfig } from "./log_config.ts";
+
+/** What a `flush.mode` means for a log. Nothing else compares the mode's name. */
+export interface Durability {
+  /**
+   * An append is acknowledged and readable only after an fsync that covers it. Otherwise that happens once it
+   * is in the page cache, and a power cut may lose it.
+   */
+  readonly syncsBeforeAck: boolean;
+  /** How a segment file grows without `preallocate`: see SegmentSettings. */
+  readonly reserve: "steps" | "room";
+  /** Zeroes are written ahead of the log's end, so that an fdatasync has no file metadata to write. */
+  readonly zeroesAhead: boolean;
+}
+
+const COMMIT: Durability = { syncsBeforeAck: true, reserve: "steps", zeroesAhead: true };
+const OS: Durability = { syncsBeforeAck: false, reserve: "room", zeroesAhead: false };
+
+export function durabilityOf({ flushMode }: Pick<LogConfig, "flushMode">): Durability {
+  return flushMode === "commit" ? COMMIT : OS;
+}
