@@ -1,5 +1,6 @@
 import { RunScan } from "../../../native/scan.ts";
 import { assert } from "../../core/base/assert.ts";
+import { decide } from "../../core/base/decision_table.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
@@ -21,6 +22,8 @@ import type { ReadableSegment } from "../segment/segment.ts";
 import { SealedSegment } from "../segment/sealed_segment.ts";
 import { SegmentFiles } from "../segment/segment_files.ts";
 import { LOG_SUFFIX, segmentPath } from "../segment/segment_names.ts";
+import { SEGMENT_OPENINGS } from "./segment_opening.ts";
+import type { SegmentOpening } from "./segment_opening.ts";
 import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 
 export interface RecoveryOptions {
@@ -237,31 +240,43 @@ class LogRecovery {
     const scanFrom = this.#options.cleanStop ? Infinity : this.#floorIndex();
     for (let index = 0; index < segments.length; index++) {
       const listing = segments[index]!;
-      const next = segments[index + 1];
       const hasIndexes = listing.hasOffsetIndex && listing.hasTimeIndex;
       if (!hasIndexes) this.#notes.push(`${this.#logPath(listing)}: an index was missing`);
-      if (index < scanFrom && hasIndexes) {
-        if (next !== undefined) {
-          this.#sealed.push(this.#takeSealed(listing, next.baseOffset));
-          continue;
-        }
-        this.#active = this.#takeActive(listing);
-        if (this.#active !== null) return;
-      } else if (next !== undefined && hasIndexes && next.baseOffset <= (this.#rememberedUpTo ?? 0)) {
-        const segment = this.#takeSealed(listing, next.baseOffset);
-        if (this.#readEnd(segment.files, segment.readableBytes) === next.baseOffset) {
-          this.#sealed.push(segment);
-          this.#remembered.push(segment);
-          this.#noteIndexes(segment.files, listing.hasTxnIndex);
-          continue;
-        }
-        segment.close();
-      }
-      if (!this.#rebuild(listing, next?.baseOffset ?? null)) {
-        this.#deletedSegments = segments.length - index - 1;
-        return;
-      }
+      const nextBase = segments[index + 1]?.baseOffset ?? null;
+      const opening = decide(SEGMENT_OPENINGS, {
+        hasIndexes,
+        isDurable: index < scanFrom,
+        isLast: nextBase === null,
+        isRemembered: nextBase !== null && nextBase <= (this.#rememberedUpTo ?? 0),
+      });
+      if (this.#takeUnscanned(opening, listing, nextBase) || this.#rebuild(listing, nextBase)) continue;
+      this.#deletedSegments = segments.length - index - 1;
+      return;
     }
+  }
+
+  /** False: the segment has to be scanned. */
+  #takeUnscanned(opening: SegmentOpening, listing: SegmentListing, nextBase: Offset | null): boolean {
+    switch (opening) {
+      case "scan": return false;
+      case "reopen": return (this.#active = this.#takeActive(listing)) !== null;
+      case "check end": return this.#takeRemembered(listing, nextBase!);
+      case "trust":
+        this.#sealed.push(this.#takeSealed(listing, nextBase!));
+        return true;
+    }
+  }
+
+  #takeRemembered(listing: SegmentListing, nextBase: Offset): boolean {
+    const segment = this.#takeSealed(listing, nextBase);
+    if (this.#readEnd(segment.files, segment.readableBytes) !== nextBase) {
+      segment.close();
+      return false;
+    }
+    this.#sealed.push(segment);
+    this.#remembered.push(segment);
+    this.#noteIndexes(segment.files, listing.hasTxnIndex);
+    return true;
   }
 
   /**

@@ -1,0 +1,13 @@
+import { expect, test } from "bun:test";
+import { CUT_TABLE, RANGE_TABLE } from "../../engine/cluster/replication/log_cut.ts";
+import { oddCombinations } from "../../engine/core/base/decision_table.ts";
+import { SEGMENT_OPENINGS } from "../../engine/storage/log/segment_opening.ts";
+
+test("every segment that recovery finds meets exactly one row", () => {
+  expect(oddCombinations(SEGMENT_OPENINGS)).toEqual([]);
+});
+
+test("every diverging or out-of-range follower meets exactly one row", () => {
+  expect(oddCombinations(CUT_TABLE)).toEqual([]);
+  expect(oddCombinations(RANGE_TABLE)).toEqual([]);
+});
