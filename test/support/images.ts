@@ -52,7 +52,7 @@ export function bootstrapped(features: Readonly<Record<string, number>> = { "met
     brokerEpoch: records.length,
     endpoints: [{ name: "PLAINTEXT", host: "localhost", port: 9092, securityProtocol: 0 }],
     rack: null,
-    directoryId: DIRECTORY_ID,
+    directories: { ids: [DIRECTORY_ID], placeOf: () => DIRECTORY_ID },
   }, () => false);
   records.push(...registration);
   image = replayed(image, registration);

@@ -22,12 +22,10 @@ export interface Registration {
   readonly brokerEpoch: number;
   readonly endpoints: readonly EndpointImage[];
   readonly rack: string | null;
-  readonly directoryId: Uuid;
-  /** Where a node has several directories. */
-  readonly several?: SeveralDirectories;
+  readonly directories: RegisteredDirectories;
 }
 
-export interface SeveralDirectories {
+export interface RegisteredDirectories {
   /** The ids of all, also of those that are missing and still hold partitions. */
   readonly ids: readonly Uuid[];
   readonly placeOf: PlaceOf;
@@ -113,7 +111,7 @@ function registrationRecord(image: MetadataImage, registration: Registration): M
       rack: registration.rack,
       fenced: false,
       inControlledShutdown: false,
-      logDirs: version >= 3 ? [...registration.several?.ids ?? [registration.directoryId]] : [],
+      logDirs: version >= 3 ? [...registration.directories.ids] : [],
       cordonedLogDirs: version >= 4 ? [] : null,
     },
   };
@@ -135,7 +133,7 @@ function featureRanges(image: MetadataImage): FeatureRange[] {
 
 function leadershipRecord(
   image: MetadataImage,
-  { nodeId, directoryId: only, several }: Registration,
+  { nodeId, directories }: Registration,
   topic: TopicImage,
   partitionId: number,
   { raise }: { readonly raise: boolean },
@@ -146,7 +144,7 @@ function leadershipRecord(
   const inSync = partition.isr.includes(nodeId);
   const at = partition.replicas.indexOf(nodeId);
   const version = partitionVersion(image.metadataVersion);
-  const directoryId = several?.placeOf(topic.name, partitionId, partition.directories[at]) ?? only;
+  const directoryId = directories.placeOf(topic.name, partitionId, partition.directories[at]);
   const moved = version >= 1 && partition.directories[at] !== directoryId;
   if (!elect && inSync && !moved) return null;
   const hasElr = partition.eligibleLeaderReplicas.length + partition.lastKnownElr.length > 0;

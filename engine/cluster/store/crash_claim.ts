@@ -1,6 +1,6 @@
 import { durabilityOf } from "../../core/config/durability.ts";
 import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
-import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
@@ -20,7 +20,7 @@ export interface ClaimingNode {
  * Right after the logs were recovered: whether a replica that others could be truncated to may lack records
  * that it acknowledged. A torn write cannot be told from damage, so it counts.
  */
-export function hasDamagedReplica(node: ClaimingNode, directory: LogStorage): boolean {
+export function hasDamagedReplica(node: ClaimingNode, directory: LogDirectories): boolean {
   return [...directory.partitions()].some(({ partition: index, topic }) => {
     if ((node.image.topic(topic)?.partitions[index]?.replicas.length ?? 0) < 2) return false;
     const log = node.partitions.find(topic, index)?.log;

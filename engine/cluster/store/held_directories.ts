@@ -5,7 +5,7 @@ import type { Random } from "../../io/random.ts";
 import type { ExpectedIdentity } from "../../storage/directory/directory_state.ts";
 import { Journal } from "../../storage/journal/journal.ts";
 import { LogDirectories, abandonAll } from "../../storage/directory/log_directories.ts";
-import type { LeftOut, LogStorage, MemberDirectory } from "../../storage/directory/log_directories.ts";
+import type { LeftOut, MemberDirectory } from "../../storage/directory/log_directories.ts";
 import { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
@@ -19,15 +19,13 @@ import { directorySettings } from "./store_settings.ts";
 /** The data directories of one node, for this process alone. */
 export interface Held {
   /** All of them as one. */
-  readonly directory: LogStorage;
+  readonly directory: LogDirectories;
   readonly first: LogDirectory;
   /** Of the first. */
   readonly environment: LogEnvironment;
   readonly others: readonly MemberDirectory[];
   /** All that were named. The disk of one that was left out has a fault. */
   readonly places: readonly DirectoryPlace[];
-  /** Null: there is one. */
-  readonly several: LogDirectories | null;
 }
 
 /**
@@ -39,20 +37,17 @@ export function holdAll(holding: Holding): Held {
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
   const others: MemberDirectory[] = [];
   const leftOut: LeftOut[] = [];
-  if ((holding.others ?? []).length === 0) {
-    return { directory: first, first, environment, others, places, several: null };
-  }
   try {
     const { clusterId, nodeId } = first.meta ?? holding.expected;
-    for (const { dir: path, disk } of holding.others!) {
+    for (const { dir: path, disk } of holding.others ?? []) {
       try {
         makeDirectories(disk, path);
         const dir = disk.realPath(path);
         if (places.some((place) => place.dir === dir)) {
           throw new DataDirectoryError("FOREIGN", `log.dirs names ${dir} twice`);
         }
-        const { directory } = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } });
-        others.push({ directory, disk });
+        const held = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } });
+        others.push({ directory: held.directory, disk });
         places.push({ dir, disk });
       } catch (error) {
         const reason = whyUnusable(disk, path, error);
@@ -65,10 +60,11 @@ export function holdAll(holding: Holding): Held {
     refuseMisplaced(first.dir, places.slice(1));
     refuseNewFirst(first, others);
     const members = [{ directory: first, disk: holding.disk }, ...others];
-    const several = new LogDirectories(members, leftOut, holding.config.isMetadataApart);
-    return { directory: several, first, environment, others, places, several };
+    const isFirstApart = holding.config.isMetadataApart && places.length > 1;
+    const directory = new LogDirectories(members, leftOut, isFirstApart);
+    return { directory, first, environment, others, places };
   } catch (error) {
-    abandonAll([first, ...others.map(({ directory }) => directory)], true);
+    abandonAll([first, ...others.map((other) => other.directory)], true);
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 import type { Disk } from "../../io/disk.ts";
 import { METADATA_LOG_DIRECTORY, parsePartitionDirectory } from "../../storage/log/directory_names.ts";
-import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
 import { topicsBeforeDamage } from "../metadata/cut_short.ts";
@@ -45,7 +45,7 @@ export function refuseLost(dir: string, topics: readonly string[]): void {
  */
 export function refuseDamage(
   disk: Disk,
-  directory: Pick<LogStorage, "dir" | "partitions" | "topicIdOnDisk">,
+  directory: Pick<LogDirectories, "dir" | "partitions" | "topicIdOnDisk">,
   image: MetadataImage,
 ): void {
   const { dir } = directory;

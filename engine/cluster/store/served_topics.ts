@@ -2,7 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../../storage/log/log.ts";
-import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ConfigResourceType, configKey } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
@@ -27,7 +27,7 @@ export interface ServedNode {
 }
 
 export interface ServedTopicsOptions {
-  readonly directory: LogStorage;
+  readonly directory: LogDirectories;
   /** server.properties and the command line, without what the metadata adds. */
   readonly config: BrokerConfig;
   readonly image: MetadataImage;

@@ -10,8 +10,7 @@ import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts
 import { directoryIdOf, formatFurther } from "../metadata/format.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { PlaceOf } from "../metadata/place_replicas.ts";
-import type { SeveralDirectories } from "../metadata/plan_broker.ts";
-import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { RegisteredDirectories } from "../metadata/plan_broker.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { hasMetadataFiles } from "./lost_metadata.ts";
 
@@ -31,11 +30,6 @@ export interface BrokerDirectories {
   readonly failedIds: () => readonly Uuid[];
   /** Whose faults `failedIds` tells of. */
   readonly disks: readonly Disk[];
-}
-
-/** What `BrokerDirectories` says of one alone. */
-export function oneDirectory(id: Uuid, disk: Disk): BrokerDirectories {
-  return { ids: [id], placeOf: () => id, failedIds: () => (disk.fault === null ? [] : [id]), disks: [disk] };
 }
 
 export interface NodeIdentity {
@@ -119,9 +113,9 @@ export function identifyDirectories(
   others: readonly MemberDirectory[],
   identity: NodeIdentity,
   missing: readonly Uuid[],
-  options: { readonly clock: Clock; readonly random: Random; readonly config: BrokerConfig },
-): SeveralDirectories {
-  const { clock, config, random } = options;
+  options: { readonly clock: Clock; readonly random: Random },
+): RegisteredDirectories {
+  const { clock, random } = options;
   const ids = [identity.directoryId, ...others.map(({ directory, disk }) => {
     const parts = { clock, random, disk, dir: directory.dir, ...identity };
     directory.meta ??= formatFurther(parts);
@@ -135,5 +129,5 @@ export function identifyDirectories(
   }
   directories.identify(ids, missing);
   const placeOf: PlaceOf = (topic, partition, named) => directories.settle(topic, partition, named);
-  return { ids: [...ids.slice(config.isMetadataApart ? 1 : 0), ...missing], placeOf };
+  return { ids: [...ids.slice(directories.isFirstApart ? 1 : 0), ...missing], placeOf };
 }

@@ -6,7 +6,7 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
-import type { LogDirectories, LogStorage } from "../../storage/directory/log_directories.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { DirectoryFigures, LastStop } from "../../storage/directory/log_directory.ts";
@@ -45,7 +45,6 @@ import type { MetadataAccess } from "./metadata_changes.ts";
 import {
   identifyDirectories,
   missingDirectories,
-  oneDirectory,
   refuseMisplaced,
   refuseNew,
 } from "./several_directories.ts";
@@ -75,10 +74,8 @@ export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 interface StoreParts {
   readonly options: StoreOptions;
   readonly environment: LogEnvironment;
-  readonly directory: LogStorage;
+  readonly directory: LogDirectories;
   readonly places: readonly DirectoryPlace[];
-  /** Null: there is one directory. */
-  readonly several: LogDirectories | null;
   readonly metadata: StoreMetadata;
   readonly clusterId: string;
   readonly directoryId: Uuid;
@@ -94,7 +91,7 @@ export interface Joining {
   readonly directoryId: Uuid;
   /** Of the run before, if that has lost nothing that it acknowledged; else -1. */
   readonly previousEpoch: number;
-  readonly directory: LogStorage;
+  readonly directory: LogDirectories;
   /** Of the first directory, which has the metadata log. */
   readonly environment: LogEnvironment;
   readonly directories: BrokerDirectories;
@@ -144,8 +141,7 @@ export class Store implements MetadataAccess {
   readonly peers: Peers | null;
   /** Who answers the requests of administrators; null: this store does. */
   readonly controller: RemoteController | null;
-  /** Null: there is one directory. */
-  readonly moves: ReplicaMoves | null;
+  readonly moves: ReplicaMoves;
   /** What is wrong now. */
   readonly problems = new Problems();
   readonly #parts: StoreParts;
@@ -189,7 +185,7 @@ export class Store implements MetadataAccess {
     if (adopt !== undefined && (options.others ?? []).length > 0) {
       throw new UsageError("--adopt works with one data directory: leave it out, or name one in log.dirs");
     }
-    const { directory, environment, first, others, places, several } = holdAll(held);
+    const { directory, environment, first, others, places } = holdAll(held);
     let metadata: MetadataLog | null = null;
     let missing: readonly Uuid[] = [];
     let isUnchanged = true;
@@ -205,23 +201,20 @@ export class Store implements MetadataAccess {
         settings: metadataLogSettings(config),
         check: (image) => {
           const directoryId = config.isMetadataApart ? null : identity.directoryId; // not registered then
-          checkServable(dir, image, { ...identity, directoryId }, several !== null);
-          if (several !== null) missing = missingDirectories(image, identity, others);
+          checkServable(dir, image, { ...identity, directoryId }, places.length > 1);
+          missing = missingDirectories(image, identity, others);
           if (adopt === undefined) refuseDamage(disk, directory, image);
         },
       });
       directory.recall(metadata.epoch - 1);
-      const placing = several === null
-        ? null
-        : identifyDirectories(several, others, identity, missing, options);
+      const directories = identifyDirectories(directory, others, identity, missing, options);
       const records = startRecords({
         metadata,
         directory,
         config: identity.config,
         disk,
         incarnationId: random.uuid(),
-        directoryId: identity.directoryId,
-        several: placing,
+        directories,
       });
       isUnchanged = false;
       metadata.lead();
@@ -234,10 +227,10 @@ export class Store implements MetadataAccess {
         logger,
         random,
         config: () => store!.config,
-        ...(placing === null ? {} : { placeOf: placing.placeOf }),
+        placeOf: directories.placeOf,
       });
       const alone = { roles: null, peers: null };
-      const held = { environment, directory, places, several };
+      const held = { environment, directory, places };
       store = new Store({ options, ...held, metadata: own, ...alone, ...identity });
       return store;
     } catch (error) {
@@ -261,23 +254,22 @@ export class Store implements MetadataAccess {
     let store: Store | null = null;
     const expected = { clusterId, nodeId: config.nodeId };
     const held = { ...options, hasPeers: true, expected, configNow: () => store?.config ?? config };
-    const { directory, environment, first, others, places, several } = holdAll(held);
+    const { directory, environment, first, others, places } = holdAll(held);
     const notes = new CrashNotes([{ directory: first, disk }, ...others]);
     const killedEpoch = directory.lastStop === "unclean" ? notes.read() : NO_BROKER_EPOCH;
     try {
       const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
       const { directoryId } = identity;
-      let directories = oneDirectory(directoryId, disk);
-      if (several !== null) {
-        refuseNew(others);
-        // Replicas that a missing directory had are copied from other brokers.
-        const { ids, placeOf } = identifyDirectories(several, others, identity, [], options);
-        const failedIds = () => several.failedIds();
-        directories = { ids, placeOf, failedIds, disks: places.map((place) => place.disk) };
-      }
+      refuseNew(others);
+      // Replicas that a missing directory had are copied from other brokers.
+      const directories: BrokerDirectories = {
+        ...identifyDirectories(directory, others, identity, [], options),
+        failedIds: () => directory.failedIds(),
+        disks: places.map((place) => place.disk),
+      };
       const previousEpoch = Math.max(directory.previousBrokerEpoch, killedEpoch);
       const joined = await join({ directoryId, previousEpoch, directory, environment, directories });
-      store = new Store({ options, environment, directory, places, several, ...identity, ...joined });
+      store = new Store({ options, environment, directory, places, ...identity, ...joined });
       store.#notes = notes;
       if (killedEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory)) {
         store.#retractedEpoch = joined.retractCleanShutdown();
@@ -301,14 +293,14 @@ export class Store implements MetadataAccess {
     this.nodeId = parts.config.nodeId;
     this.directoryId = parts.directoryId;
     this.directories = parts.places;
-    this.logDirectories = parts.places.slice(parts.several !== null && parts.config.isMetadataApart ? 1 : 0);
+    this.logDirectories = parts.places.slice(directory.isFirstApart ? 1 : 0);
     this.peers = parts.peers;
     this.controller = parts.controller ?? null;
     const { config, roles } = parts;
     const { clock, logger } = options;
     this.#topics = new ServedTopics({ directory, config, image: metadata.image, clock, logger, roles });
     this.partitions = this.#topics.partitions;
-    this.moves = parts.several === null ? null : this.#prepareMoves(parts.several);
+    this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());
     this.problems.add(() => this.#topics.problems());
     this.#producerIds = new ProducerIds(() =>
@@ -328,7 +320,7 @@ export class Store implements MetadataAccess {
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
     });
     this.#topics.openReplicas();
-    void this.moves?.resume();
+    void this.moves.resume();
     options.clock.after(0, () => void directory.noteRun(metadata.epoch));
   }
 
@@ -480,7 +472,7 @@ export class Store implements MetadataAccess {
 
   async #closeNow(): Promise<void> {
     const { directory, metadata } = this.#parts;
-    if (this.moves !== null) await this.moves.stop();
+    await this.moves.stop();
     this.#topics.retire();
     this.peers?.stop();
     const epoch = this.image.brokers.get(this.nodeId)?.epoch;

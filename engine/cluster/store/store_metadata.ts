@@ -53,8 +53,8 @@ export interface OwnMetadataOptions {
   readonly random: Random;
   /** With the dynamic values of now. */
   readonly config: () => BrokerConfig;
-  /** Where a node has several directories: which one a new partition goes to. */
-  readonly placeOf?: PlaceOf;
+  /** Which directory a new partition goes to. */
+  readonly placeOf: PlaceOf;
 }
 
 /** The metadata of a cluster of one: its log lies beside the data, and this node decides. */
@@ -93,9 +93,7 @@ export class OwnMetadata implements StoreMetadata {
       tryTls,
     });
     if (how.validateOnly || planned.records.length === 0) return planned.results;
-    const { latest } = this.#log;
-    const { records } = planned;
-    const placed = placeOf === undefined ? records : placeReplicas(records, latest, nodeId, placeOf);
+    const placed = placeReplicas(planned.records, this.#log.latest, nodeId, placeOf);
     try {
       await this.#log.append(placed);
       return planned.results;

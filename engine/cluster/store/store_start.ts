@@ -2,7 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
-import type { LogStorage } from "../../storage/directory/log_directories.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { hasElr, minIsrRecords } from "../metadata/eligible_leaders.ts";
 import { directoryIdOf, firstRecords, formatDirectory } from "../metadata/format.ts";
@@ -10,7 +10,7 @@ import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { ImageDelta } from "../metadata/image_delta.ts";
 import type { MetadataLog } from "../metadata/metadata_log.ts";
 import { checkWhole, planStart } from "../metadata/plan_broker.ts";
-import type { SeveralDirectories } from "../metadata/plan_broker.ts";
+import type { RegisteredDirectories } from "../metadata/plan_broker.ts";
 import { isMigratingFromZooKeeper } from "../metadata/preserved.ts";
 import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
@@ -57,12 +57,11 @@ export function openIdentity(options: IdentityOptions): Identity {
 
 export interface StartOptions {
   readonly metadata: MetadataLog;
-  readonly directory: Pick<LogStorage, "dir" | "hasPartition" | "wasCleanlyClosed">;
+  readonly directory: Pick<LogDirectories, "dir" | "hasPartition" | "wasCleanlyClosed">;
   readonly config: BrokerConfig;
   readonly disk: Disk;
   readonly incarnationId: Uuid;
-  readonly directoryId: Uuid;
-  readonly several: SeveralDirectories | null;
+  readonly directories: RegisteredDirectories;
 }
 
 /**
@@ -70,7 +69,7 @@ export interface StartOptions {
  * features of a new cluster, this broker's registration, and the partitions that it takes over.
  */
 export function startRecords(options: StartOptions): (firstOffset: number) => MetadataRecord[] {
-  const { config, directory, directoryId, disk, incarnationId, metadata, several } = options;
+  const { config, directories, directory, disk, incarnationId, metadata } = options;
   const before: MetadataRecord[] = metadata.leftovers();
   if (metadata.image.metadataVersion === 0) before.push(...firstRecords(disk, directory.dir));
   let image = afterwards(metadata.image, before);
@@ -89,8 +88,7 @@ export function startRecords(options: StartOptions): (firstOffset: number) => Me
       brokerEpoch: firstOffset + before.length,
       endpoints: registeredEndpoints(config),
       rack: config.text("broker.rack"),
-      directoryId,
-      ...(several === null ? {} : { several }),
+      directories,
     }, mustRaiseEpoch),
     ...orphanedConfigRecords(image),
   ];

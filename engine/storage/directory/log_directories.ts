@@ -7,7 +7,7 @@ import type { Impairment } from "../../core/model/impairment.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import type { CleanerSettings, LogCleaner } from "../cleaner/log_cleaner.ts";
+import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
 import { NO_BROKER_EPOCH } from "./clean_shutdown.ts";
 import { partitionDirectoryName } from "../log/directory_names.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
@@ -18,21 +18,7 @@ import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { LOG_SUFFIX } from "../segment/segment_names.ts";
 
-/** What a store asks of its data, be it in one directory or in several. */
-export interface LogStorage extends Pick<
-  LogDirectory,
-  | "dir" | "wasCleanlyClosed" | "lastStop" | "previousBrokerEpoch" | "hasCloseFailed" | "impairment"
-  | "recall" | "noteRun" | "start" | "problems" | "figures" | "close" | "abandon"
-  | "partitions" | "hasPartition" | "topicIdOnDisk" | "checkpointedHighWatermark"
-  | "truncationNeedsRepair" | "truncateLog" | "restartLog" | "reopenLog" | "setAside" | "deleteLogs"
-  | "configureScrub" | "isForgetting" | "persistDeletions" | "persistLogStarts"
-> {
-  readonly cleaner: Pick<LogCleaner, "configure">;
-  /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
-  openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log;
-}
-
-/** One of several, each on a disk of its own: a fault there stops this one alone. */
+/** Each directory has a disk of its own: a fault there stops this one alone. */
 export interface MemberDirectory {
   readonly directory: LogDirectory;
   readonly disk: Disk;
@@ -57,8 +43,8 @@ interface Member extends MemberDirectory {
 }
 
 /**
- * LogDirectories: several data directories of one node. Each is held, recovered and closed as one alone is
- * (LogDirectory); here is decided which of them a partition lies in.
+ * LogDirectories: the data directories of one node, one or more. Each is locked, recovered and closed by its
+ * LogDirectory; this class decides which of them a partition lies in.
  *
  * Invariants:
  *  1  a partition lies in one directory: where its folder is, else where the metadata says, else where the
@@ -67,8 +53,10 @@ interface Member extends MemberDirectory {
  *
  * Owner: the Store. The first directory also has the metadata log. Errors: as LogDirectory.
  */
-export class LogDirectories implements LogStorage {
+export class LogDirectories {
   readonly cleaner = { configure: (settings: CleanerSettings) => this.#configureCleaners(settings) };
+  /** The first holds only the metadata log. */
+  readonly isFirstApart: boolean;
   readonly #members: readonly Member[];
   /** Those that may hold partitions. */
   readonly #holders: readonly Member[];
@@ -78,12 +66,10 @@ export class LogDirectories implements LogStorage {
   /** A crash came between the last steps of a move: they have an equal folder elsewhere. */
   readonly #twins: (PartitionName & { readonly directory: LogDirectory })[] = [];
 
-  /**
-   * `isFirstApart`: the first holds only the metadata log. Throws DataDirectoryError when a partition lies
-   * there, or in two of them.
-   */
+  /** Throws DataDirectoryError when a partition lies in two of them, or in the first although it is apart. */
   constructor(members: readonly MemberDirectory[], leftOut: readonly LeftOut[] = [], isFirstApart = false) {
     assert(members.length > 0, "no directories");
+    this.isFirstApart = isFirstApart;
     this.#leftOut = leftOut;
     this.#members = members.map((member) => ({ ...member, id: null, expected: new Set() }));
     this.#first = members[0]!.directory;
@@ -103,6 +89,7 @@ export class LogDirectories implements LogStorage {
 
   #findDoubles(): void {
     for (const [at, member] of this.#members.entries()) {
+      if (at === 0) continue;
       const { directory } = member;
       for (const { partition, topic } of directory.partitions()) {
         const other = this.#members.slice(0, at).find((one) => one.directory.hasPartition(topic, partition));
@@ -160,6 +147,7 @@ export class LogDirectories implements LogStorage {
     const home = this.#find(topic, partition);
     if (home !== null) return home.id!;
     if (named !== undefined && this.#isMissing(named)) return named;
+    if (this.#holders.length === 1) return this.#holders[0]!.id!; // nothing to remember for each partition
     const name = partitionDirectoryName(topic, partition);
     const member = this.#holders.find(({ id }) => id === named) ??
       this.#members.find(({ expected }) => expected.has(name)) ??
@@ -266,6 +254,7 @@ export class LogDirectories implements LogStorage {
     return this.#homeOf(topic, partition).checkpointedHighWatermark(topic, partition);
   }
 
+  /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
   openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log {
     this.#clearReplaced(topic, partition, topicId, named);
     const id = this.settle(topic, partition, named);

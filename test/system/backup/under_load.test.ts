@@ -37,7 +37,7 @@ async function churn(node: Node, acknowledged: number[], isOver: () => boolean) 
     acknowledged.push(Date.now());
     if (number % 20 !== 0) continue;
     for (const topic of ["table", "short", ...number % 100 === 0 ? ["plain", "ledger"] : []]) node.partition(topic).log.roll();
-    node.store.moves!.request(node.partition("plain"), node.store.directories[number / 20 % 2]!.dir);
+    node.store.moves.request(node.partition("plain"), node.store.directories[number / 20 % 2]!.dir);
     await deleteTopics(node.store, [{ name: "passing", topicId: ZERO_UUID }]);
     await node.create({ passing: 1 });
     await node.append("passing", [node.store.image.topic("passing")!.id]);

@@ -60,7 +60,6 @@ function errorOf(call: Call, topic: string, partition: number, path: string): Er
   if (place.disk.fault !== null) return ErrorCode.KAFKA_STORAGE_ERROR;
   const state = store.image.topic(topic)?.partitions[partition];
   if (state === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
-  if (store.moves === null) return ErrorCode.NONE;
   const found = store.partitions.find(topic, partition);
   if (found !== undefined) {
     store.moves.request(found, path);

@@ -41,7 +41,7 @@ async function handle(
   }
   const isAsked = (partition: Partition) => request.topics?.some(({ partitions, topic }) =>
     topic === partition.topic && partitions.includes(partition.index)) ?? true;
-  for (const { bytesCopied, dir, partition } of store.moves?.wanted() ?? []) {
+  for (const { bytesCopied, dir, partition } of store.moves.wanted()) {
     const topics = topicsOf.get(dir);
     if (topics === undefined || !isAsked(partition)) continue;
     // How far it lags is told in offsets, and what is copied first is the oldest part.

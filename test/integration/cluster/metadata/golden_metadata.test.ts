@@ -88,7 +88,7 @@ describe("a directory of Kafka 4.3.1", () => {
       brokerEpoch: image.position.offset + 1,
       endpoints: broker.endpoints,
       rack: null,
-      directoryId: broker.logDirs[0]!,
+      directories: { ids: [broker.logDirs[0]!], placeOf: () => broker.logDirs[0]! },
     }, () => false));
     expect(after.brokers.get(NODE_ID)).toMatchObject({ fenced: false, inControlledShutdown: false });
     for (const topic of after.topics()) {

@@ -17,7 +17,7 @@ test("a producer may try again when its partition changed directories while the 
   const append = (guard: VerificationGuard) =>
     partition.append([batchOf(["y"], { ...producer, attributes: TRANSACTIONAL_BIT })], "client", guard);
   const before = verify();
-  node.store.moves!.request(partition, node.store.directories.find(({ dir }) => !log.dir.startsWith(dir))!.dir);
+  node.store.moves.request(partition, node.store.directories.find(({ dir }) => !log.dir.startsWith(dir))!.dir);
   await until(() => partition.log !== log, "the move");
   expect(append(before)).toMatchObject({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER });
   expect(append(verify()).ok).toBe(true);

@@ -70,7 +70,7 @@ function randomRecords(image: MetadataImage, below: (bound: number) => number): 
     default:
       return planStart(image, {
         nodeId: NODE_ID, incarnationId: numberedId(below(99)), brokerEpoch: image.position.offset + 1, endpoints: [],
-        rack: "r", directoryId: DIRECTORY_ID as Uuid,
+        rack: "r", directories: { ids: [DIRECTORY_ID as Uuid], placeOf: () => DIRECTORY_ID as Uuid },
       }, () => below(2) === 0);
   }
 }

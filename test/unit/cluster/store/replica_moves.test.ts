@@ -48,8 +48,8 @@ test("a replica moves, is written to meanwhile and afterwards, and stays there",
   const partition = await filled(store);
   let woken = 0;
   partition.wait({ onProgress: () => woken++ });
-  store.moves!.request(partition, "/b");
-  expect([...store.moves!.wanted()].map(({ dir }) => dir)).toEqual(["/b"]);
+  store.moves.request(partition, "/b");
+  expect([...store.moves.wanted()].map(({ dir }) => dir)).toEqual(["/b"]);
   const values = Array.from({ length: 10 }, (_, index) => `${index}`);
   while (directoryOf(partition) === "/a") {
     const value = `more ${values.length}`;
@@ -62,7 +62,7 @@ test("a replica moves, is written to meanwhile and afterwards, and stays there",
   await append(partition, "last");
   expect(woken).toBeGreaterThan(0);
   expect(valuesOf(partition)).toEqual([...values, "last"]);
-  expect([...store.moves!.wanted()]).toEqual([]);
+  expect([...store.moves.wanted()]).toEqual([]);
   await until(() => store.image.topic("t")!.partitions[0]!.directories[0] === store.image.brokers.get(1)!.logDirs[1]);
   await store.close();
   expect([foldersOf(disks[0], "/a"), foldersOf(disks[1], "/b")]).toEqual([[], ["t-0"]]);
@@ -79,9 +79,9 @@ test("a replica without records moves, too, and one goes back", async () => {
   await createTopics(store, topic("t"));
   const partition = store.partitions.find("t", 0)!;
   for (const dir of ["/b", "/a", "/b"]) {
-    store.moves!.request(partition, dir);
+    store.moves.request(partition, dir);
     await until(() => directoryOf(partition) === dir && partition.log.isOpen);
-    await until(() => [...store.moves!.wanted()].length === 0);
+    await until(() => [...store.moves.wanted()].length === 0);
     await append(partition, dir);
   }
   expect(valuesOf(partition)).toEqual(["/b", "/a", "/b"]);
@@ -103,7 +103,7 @@ test("a topic that is deleted on its way, at any step, is gone from both directo
       }
       return "go";
     };
-    store.moves!.request(partition, "/b");
+    store.moves.request(partition, "/b");
     await until(() => deleted !== null || directoryOf(partition) === "/b");
     isOver = deleted === null;
     disks[0].plan = disks[1].plan = null;
@@ -147,8 +147,8 @@ test("a log that is being compacted moves with the last value of each key", asyn
       await microtasks();
       clock.advance(1);
     }
-    store.moves!.request(partition, "/b");
-    await until(() => directoryOf(partition) === "/b" && [...store.moves!.wanted()].length === 0);
+    store.moves.request(partition, "/b");
+    await until(() => directoryOf(partition) === "/b" && [...store.moves.wanted()].length === 0);
     const check = ({ log }: Partition) => {
       const values = valuesOf({ log } as Partition);
       for (const last of ["16", "17", "18", "19"]) expect(values).toContain(last);
@@ -172,13 +172,13 @@ test("a full disk leaves the replica where it was, and that is told", async () =
   const store = await openOn(disks);
   const partition = await filled(store);
   disks[1].plan = ({ kind, path }) => (kind === "write" && path.includes("t-0") ? "ENOSPC" : "go");
-  store.moves!.request(partition, "/b");
+  store.moves.request(partition, "/b");
   await until(() => store.problems.list(10).count > 0);
   expect(store.problems.list(10).problems[0]!.reason).toStartWith("it could not be moved to /b: ");
   await append(partition, "more");
   expect(valuesOf(partition).length).toBe(11);
   disks[1].plan = null;
-  store.moves!.request(partition, "/b");
+  store.moves.request(partition, "/b");
   await until(() => directoryOf(partition) === "/b");
   expect(valuesOf(partition).length).toBe(11);
   await store.close();
@@ -194,8 +194,8 @@ test("a disk that fails at any step, on either side, loses no record", async () 
       const partition = await filled(store);
       let points = 0;
       disks[ill]!.plan = () => (++points === step ? "EIO" : "go");
-      store.moves!.request(partition, "/b");
-      await until(() => [...store.moves!.wanted()].length === 0);
+      store.moves.request(partition, "/b");
+      await until(() => [...store.moves.wanted()].length === 0);
       isOver = points < step;
       disks[ill]!.plan = null;
       const isMore = await append(partition, "10").then(() => true, () => false);
@@ -234,13 +234,13 @@ describe("cut short at every step", () => {
         return "go" as const;
       };
       disks[0].plan = disks[1].plan = keep;
-      store.moves!.request(partition, "/b");
+      store.moves.request(partition, "/b");
       await until(() => directoryOf(partition) === "/b");
       for (let index = 10; index < 13; index++) {
         await append(partition, `${index}`);
         acknowledged++;
       }
-      await until(() => [...store.moves!.wanted()].length === 0);
+      await until(() => [...store.moves.wanted()].length === 0);
       disks[0].plan = disks[1].plan = null;
       await store.close();
       expect(states.length).toBeGreaterThan(40);
