@@ -1,5 +1,5 @@
 /** Who gets in where a listener asks who comes, what strangers may do, and what nobody gets to see. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import type { Socket as Peer } from "node:net";
@@ -21,6 +21,7 @@ import {
   alterUserScramCredentialsRequest,
   alterUserScramCredentialsResponse,
 } from "../../../../engine/core/wire/api/51_alter_user_scram_credentials.ts";
+import { Router } from "../../../../engine/server/kafka/router.ts";
 import { certificatePath } from "../../../support/certificates.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -63,15 +64,10 @@ const BOTH = { "security.protocol": "SASL_SSL", ...TRUST };
 
 /** Asks something, so that the broker has seen the client, and tells for whom it takes him. */
 async function principalOf(client: Client): Promise<string> {
-  const seen = running.broker as unknown as { dispatch(caller: { principal: never }, frame: unknown): unknown };
-  const original = seen.dispatch;
-  let principal = "";
-  seen.dispatch = function dispatch(caller, frame) {
-    principal = formatPrincipal(caller.principal);
-    return original.call(running.broker, caller, frame);
-  };
+  const dispatch = spyOn(Router.prototype, "dispatch");
   await client.call(METADATA, { topics: [] });
-  seen.dispatch = original;
+  const principal = formatPrincipal(dispatch.mock.lastCall![0].principal);
+  dispatch.mockRestore();
   client.close();
   return principal;
 }
@@ -99,7 +95,7 @@ describe("is told why not", () => {
     ["a user that nobody knows", "LOGIN", { ...PLAIN, ...credentials("PLAIN", "eve", "other") }, /Invalid username or password/],
     ["a wrong password of SCRAM", "BOTH", { ...BOTH, ...credentials("SCRAM-SHA-256", "carol", "other") }, /invalid credentials/],
     ["a user whom only the other SCRAM knows", "BOTH", { ...BOTH, ...credentials("SCRAM-SHA-512", "carol", "s3cret") }, /invalid credentials/],
-    ["a listener without logins", "OPEN", { ...PLAIN, ...credentials("PLAIN", "alice", "wonder land") }, /no login at all/],
+    ["a listener without logins", "OPEN", { ...PLAIN, ...credentials("PLAIN", "alice", "wonder land") }, /no SASL mechanism/],
     ["an authority that is not trusted", "BOTH", { "security.protocol": "SASL_SSL", ...credentials("PLAIN", "alice", "other") }, /not trusted/],
   ])("%s", async (_, listener, properties, reason) => {
     await expect(connectAs(running, listener, properties)).rejects.toThrow(reason);
@@ -341,5 +337,5 @@ test("passwords are in no log line and no description", async () => {
   expect(described.find(({ name }) => name === "listener.name.login.plain.sasl.jaas.config"))
     .toMatchObject({ value: null, isSensitive: true });
   expect(`${JSON.stringify(described)}${logged.join("\n")}`).not.toMatch(/wonder|s3cret|b.?"ob/);
-  expect(logged.join("\n")).toContain("a login failed");
+  expect(logged.join("\n")).toContain("authentication failed");
 });

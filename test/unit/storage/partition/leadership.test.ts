@@ -33,7 +33,7 @@ describe("the high watermark", () => {
   });
 
   test("never goes back, and stands while too few are in sync", () => {
-    const leader = leading({ isr: [1, 2], highWatermark: 5 as Offset });
+    const leader = leading({ isr: [1, 2], highWatermark: 5 as Offset, epochStart: 5 as Offset });
     leader.fetched(fetch(2, 3), ends(9));
     expect([leader.advance(ends(9)), leader.highWatermark]).toEqual([false, 5 as Offset]);
     leader.follow({ replicas: [1, 2, 3], isr: [1], partitionEpoch: 6, minIsr: 2 }, 0 as MonotonicMs);
