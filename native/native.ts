@@ -283,7 +283,7 @@ export function loadNative(choice: NativeBuild | undefined = choiceOfEnvironment
 
 /** Why loadNative passed over better builds: one line for each, for the log. */
 export function nativeFailures(): string[] {
-  return [...failures].map(([build, why]) => `native build ${build} passed over: ${why}`);
+  return [...failures].map(([build, why]) => `native build ${build} skipped: ${why}`);
 }
 
 function choiceOfEnvironment(): NativeBuild | undefined {

@@ -150,7 +150,7 @@ function makeTemporaryDirectory(): string {
 
 function assertLinux(): void {
   if (process.platform !== "linux") {
-    throw new ShimUnavailable(`the shim speaks to Linux, this is ${process.platform}`);
+    throw new ShimUnavailable(`the native library needs Linux, this is ${process.platform}`);
   }
 }
 

@@ -122,7 +122,7 @@ function growthPlots(release: Release): [string, string][] {
     const plot = linePlot(series, {
       title,
       xTitle,
-      yTitle: "broker's processor time a request, us",
+      yTitle: "broker CPU time per request, us",
       xScale: "log",
       yScale: "linear",
       xTicks: sizes.map((at) => ({ at, label: shortNumber(at) })),

@@ -310,7 +310,7 @@ export class LogReader {
       next = after;
       if (aborted?.covers(bytes, span) !== true) spans.push(span);
     }
-    if (next === from) throw this.#damaged(next, "no whole batch stands there");
+    if (next === from) throw this.#damaged(next, "there is no complete batch there");
     return { bytes, spans, next };
   }
 
@@ -390,7 +390,7 @@ function refused(source: ReadableLog, code: ErrorCode, next: Offset): KafkaError
     ? `it holds ${logStartOffset} to ${source.highWatermark}`
     : source.isGone
       ? "the topic was deleted, or its log closed"
-      : "the disk failed or holds damage there";
+      : "the disk failed, or the data there is damaged";
   return new KafkaError(code, `cannot read ${nameOf(source)} at offset ${next}: ${reason}`);
 }
 

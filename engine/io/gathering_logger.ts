@@ -98,7 +98,7 @@ export class GatheringLogger implements Logger {
   }
 
   #tellRest({ level, message, untold }: Kind): void {
-    if (untold > 0) this.#inner[level](`${message}: more lines like this were left out`, { count: untold });
+    if (untold > 0) this.#inner[level](`${message}: more lines like this were suppressed`, { count: untold });
   }
 }
 

@@ -66,7 +66,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
       if (isExcluded || isRemoved()) return;
       const late = Promise.withResolvers<void>();
       const cancel = clock.after(waitMsMax, () => {
-        logger.warn("the cluster does not let this broker go in time: it leaves all the same");
+        logger.warn("controlled shutdown timed out: the broker stops anyway");
         late.resolve();
       });
       await Promise.race([member.leave(), late.promise]);

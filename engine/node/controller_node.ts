@@ -121,7 +121,7 @@ export class ControllerNode {
       },
       connectLeader: async () => {
         const address = quorum.leaderAddress;
-        if (address === null) throw new ConnectionLost("nobody leads the controllers");
+        if (address === null) throw new ConnectionLost("there is no active controller");
         return connect(address);
       },
     });

@@ -6,7 +6,7 @@ import type { QuorumLeader } from "../cluster/quorum/quorum_leader.ts";
 import type { ControllerNode } from "./controller_node.ts";
 
 /** For people. */
-const NOBODY_LEADS = "most of the controllers have to be there to choose who leads them";
+const NOBODY_LEADS = "a majority of the controllers must run to elect the active one";
 
 type CommitListener = (image: MetadataImage, delta: ImageDelta) => void;
 

@@ -122,7 +122,7 @@ export class SimulatedCluster implements Cluster {
     const { promise, reject, resolve } = Promise.withResolvers<Answer>();
     const { network, time } = this.world;
     const giveUp = time.after(CALL_MS_MAX, () => {
-      reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "the controller does not answer"));
+      reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "the controller does not respond"));
     });
     const answer = (settle: () => void): void => {
       time.after(network.latencyMs(), () => {

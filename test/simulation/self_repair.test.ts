@@ -92,7 +92,7 @@ test.each([RECORDS_AT + 7, BATCH_LENGTH_AT + 3, MAX_TIMESTAMP_AT + 3])("a trunca
   flip(harness, 2, 1, byte);
   flip(harness, 3, 3); // the only other good copy is at broker 1, which goes away
   harness.node(1).kill();
-  harness.until(() => harness.logged("n2 info records that the leader does not have were cut off"));
+  harness.until(() => harness.logged("n2 info truncated records that the leader does not have"));
   expect(harness.valuesAt(2, "t")).toEqual(VALUES);
 });
 
@@ -102,7 +102,7 @@ test("a truncation does not wait for the repair of records that the leader has d
   flip(harness, 2, 1);
   harness.logAt(3, "t").deleteRecordsBefore(VALUES.length as Offset);
   harness.node(1).kill();
-  harness.until(() => harness.logged("n2 info records that the leader does not have were cut off"), 10_000);
+  harness.until(() => harness.logged("n2 info truncated records that the leader does not have"), 10_000);
   expect(harness.logAt(2, "t").logEndOffset).toBe(VALUES.length as Offset);
 });
 

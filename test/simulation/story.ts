@@ -86,7 +86,7 @@ const SETTLE_MS = 3_000;
 /** After a disk was damaged. */
 const LATER_OPERATIONS = 40;
 /** Why a node may end by itself: its disk, no descriptors, or no controllers for a minute. */
-const EXCUSES = /ENOSPC|EIO|EMFILE|no controller answers/;
+const EXCUSES = /ENOSPC|EIO|EMFILE|no controller responds/;
 /** A mistake in the program that was caught, and logged. */
 const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 

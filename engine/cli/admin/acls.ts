@@ -34,7 +34,7 @@ Examples:
     if (given.length !== 1)
       throw new UsageError(`give exactly one of --${Object.keys(ACTIONS).join(", --")}`);
     if (flags.has("principal") && !flags.switch("list")) {
-      throw new UsageError("--principal is for --list: name who gets a right with --allow-principal");
+      throw new UsageError("--principal is for --list: name the principal of an ACL with --allow-principal");
     }
     const action = ACTIONS[given[0]!]!(flags, terminal);
     return withCluster(flags, action);

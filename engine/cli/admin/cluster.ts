@@ -50,7 +50,7 @@ function tell(flags: Flags, terminal: Terminal): Promise<number> {
     const state = await stateOf(cluster);
     const risks = risksOf(state);
     if (state.isQuorumHidden === true) {
-      terminal.error(warningLine("this user may not describe the cluster: the controllers are not judged"));
+      terminal.error(warningLine("this user may not describe the cluster: the controllers are not checked"));
     }
     terminal.out(flags.switch("json")
       ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
@@ -137,7 +137,7 @@ function risksText(risks: readonly Risk[]): string {
 export function lossText(state: State): string {
   // Both --replace and remove need an active controller.
   if (state.quorum === null && state.isQuorumHidden !== true) {
-    return "\nIf most controllers are gone for good: see `millrace quorum rescue`\n";
+    return "\nIf a majority of the controllers is permanently lost: see `millrace quorum rescue`\n";
   }
   const away = summaryOf(state).nodes
     .filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
@@ -145,5 +145,5 @@ export function lossText(state: State): string {
   const there = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
   if (away === undefined || there === undefined) return "";
   return `\nIf node ${away.id} has lost its disk, add --join ${there.address} --replace ${away.id}\n` +
-    `If it is gone for good: millrace cluster remove ${away.id}\n`;
+    `If it is permanently lost: millrace cluster remove ${away.id}\n`;
 }

@@ -76,7 +76,7 @@ export function entitiesOf(flags: Flags): Entity[] {
   if (names.length > types.length) throw new UsageError("--entity-name without its --entity-type");
   if (entities.length === 0) {
     throw new UsageError(
-      "say whose configs: --entity-type with --entity-name, or --topic, --broker, --group ...",
+      "name the entity: --entity-type with --entity-name, or --topic, --broker, --group ...",
     );
   }
   for (const { type } of entities) {

@@ -142,9 +142,9 @@ const REFUSALS: ReadonlyMap<number, string> = new Map([
   [ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, "tokens are off: set delegation.token.secret.key on every node"],
   [ErrorCode.DELEGATION_TOKEN_NOT_FOUND, "no token has this HMAC: --describe shows those that exist"],
   [ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH, "only the token's owner and its renewers may change it"],
-  [ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, "log in with --command-config, and not with a token"],
-  [ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED, "this user needs the right CreateTokens on that owner"],
-  [ErrorCode.DELEGATION_TOKEN_EXPIRED, "the token has expired: make another with --create"],
+  [ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, "authenticate with --command-config, not with a token"],
+  [ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED, "this user needs CreateTokens permission on that owner"],
+  [ErrorCode.DELEGATION_TOKEN_EXPIRED, "the token has expired: create another with --create"],
   [ErrorCode.INVALID_PRINCIPAL_TYPE, "renewers are users: write User:NAME"],
 ]);
 

@@ -105,7 +105,7 @@ function filterOf(flags: Flags): Wanted {
   if (list !== undefined) {
     if (flags.has("topic") || flags.has("partitions")) {
       throw new UsageError(
-        "--topic-partitions stands in place of --topic and --partitions: give one of them",
+        "--topic-partitions replaces --topic and --partitions: give one of them",
       );
     }
     const all = list.split(",").map(topicPartitionFilter);

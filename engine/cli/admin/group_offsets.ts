@@ -35,7 +35,7 @@ export async function deleteOffsets(work: GroupWork, groupIds: readonly string[]
   const { clock, cluster, terminal } = work;
   const named = await namedPartitions(work);
   if (named.length === 0)
-    throw new UsageError("--topic is missing: name the topics whose offsets are to go");
+    throw new UsageError("--topic is missing: name the topics whose offsets to delete");
   let failures = 0;
   for (const groupId of groupIds) {
     const client = await coordinatorOf(cluster, clock, GROUP_KEY, groupId);

@@ -117,7 +117,7 @@ async function plan(work: GroupWork, groupId: string, target: Target): Promise<N
     throw new UsageError(
       flags.switch("all-topics")
         ? `group ${printable(groupId)} has committed no offsets: name the topics with --topic`
-        : "say of which topics: --topic NAME[:PARTITION,...] or --all-topics",
+        : "name the topics: --topic NAME[:PARTITION,...] or --all-topics",
     );
   }
   const planned: NewOffset[] = [];

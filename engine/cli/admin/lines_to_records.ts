@@ -90,7 +90,7 @@ export class LinesToRecords implements LineReader {
       remarks.push(`lines without the separator ${separator}, written without a key: ${share}`);
     }
     if (this.#withReturn > 0 && this.#withReturn === this.count) {
-      const advice = "`tr -d '\\r'` takes them away";
+      const advice = "`tr -d '\\r'` removes them";
       remarks.push(`every line ends in a carriage return, now part of its record: ${advice}`);
     }
     return remarks;

@@ -168,7 +168,7 @@ function stopOf({ clock, lines, records, sender, say }: Stopping): Promise<unkno
   const leaving = (): void => say(`left, ${unsent()} (${acknowledgedBy(sender)})`);
   const stop = new Signals(clock, leaving).first;
   const tell = (): void => {
-    if (left() > 0) say(`${unsent()}: sending; press Ctrl-C again to leave without`);
+    if (left() > 0) say(`${unsent()}: sending; press Ctrl-C again to exit without them`);
   };
   void stop.then(() => clock.after(TELL_OF_WAIT_MS, tell));
   return stop;

@@ -42,12 +42,12 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
 
 export async function removeController(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<void> {
   const id = flags.number("controller-id", 0);
-  if (id === undefined) throw new UsageError("--controller-id is missing: the controller that is to go");
+  if (id === undefined) throw new UsageError("--controller-id is missing: the controller to remove");
   const { clusterId, voters } = await describeQuorum(cluster);
   const given = flags.text("controller-directory-id");
   const isWanted = (directoryId: string) => given === undefined || directoryId === given;
   const found = voters.filter((voter) => voter.id === id && isWanted(voter.directoryId));
-  if (found.length === 0) throw new UsageError(`--controller-id ${id}: no controller of this id has a vote`);
+  if (found.length === 0) throw new UsageError(`--controller-id ${id}: no voter has this id`);
   if (found.length > 1) {
     const ids = found.map(({ directoryId }) => directoryId).join(", ");
     throw new UsageError(`--controller-directory-id is missing: controller ${id} has votes for ${ids}`);
@@ -55,5 +55,5 @@ export async function removeController(cluster: Cluster, flags: Flags, terminal:
   const call = { request: removeRaftVoterRequest, response: removeRaftVoterResponse };
   const answer = await cluster.any(call, { clusterId, voterId: id, voterDirectoryId: found[0]!.directoryId });
   refuseError(answer.errorCode, `controller ${id}`, answer.errorMessage);
-  terminal.out(`controller ${id} has no vote any more\n`);
+  terminal.out(`controller ${id} is no longer a voter\n`);
 }

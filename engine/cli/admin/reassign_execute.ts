@@ -49,7 +49,7 @@ export async function executeReassignment(
 
   const directories = wantedDirectories(wanted);
   if (rate !== undefined || directoryRate !== undefined) {
-    say("Warning: run --verify until it tells that all is complete: only then the throttle is taken away.\n");
+    say("Warning: run --verify until it reports completion: only that removes the throttle.\n");
   }
   if (rate !== undefined) {
     const inService = brokers.map(({ id }) => id);

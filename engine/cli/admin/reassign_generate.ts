@@ -21,8 +21,8 @@ export async function generateReassignment(
   flags: Flags,
   terminal: Terminal,
 ): Promise<number> {
-  const path = flags.required("topics-to-move-json-file", "say which topics are to be spread anew");
-  const wanted = brokerIds("broker-list", flags.required("broker-list", "say over which brokers, as 1,2,3"));
+  const path = flags.required("topics-to-move-json-file", "name the topics to move");
+  const wanted = brokerIds("broker-list", flags.required("broker-list", "name the brokers, as 1,2,3"));
   const topics = readTopicsToMove(path);
   const brokers = await allBrokers(cluster);
   const current = await replicasOf(cluster, topics);

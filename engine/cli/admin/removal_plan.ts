@@ -21,7 +21,7 @@ export function checkVotes(quorum: DescribedQuorum, ids: readonly number[]): voi
   const staying = quorum.voters.filter(({ id }) => !ids.includes(id));
   if (staying.length === quorum.voters.length) return;
   if (staying.length === 0) {
-    throw new UsageError("no controller would be left: let nodes join until others have votes");
+    throw new UsageError("no controller would be left: add nodes until others are voters");
   }
   if (hasFixedVoters(quorum)) {
     const advice = "run `millrace quorum upgrade` while all of them run (`serve --replace` brings one back)";
@@ -49,7 +49,7 @@ export function planRemoval(
     if (replicas.length === before.replicas.length) return before;
     const refuse = (why: string) => new UsageError(`partition ${before.topic}-${before.partition} ${why}`);
     const away = replicas.find((id) => !brokers.some((broker) => broker.id === id));
-    if (away !== undefined) throw refuse(`is on node ${away}, which is away: start it, or remove it, too`);
+    if (away !== undefined) throw refuse(`is on node ${away}, which is down: start it, or remove it, too`);
     if (before.leader < 0 && !allowsLoss) {
       throw refuse("has records that only a stopped node has: start that, or add --lose-records");
     }

@@ -31,7 +31,7 @@ export async function alterLogins(
   if (others.set.size === set.size && others.remove.length === remove.length) return others;
   const [user, more] = entities;
   if (user?.type !== "users" || typeof user.name !== "string" || more !== undefined) {
-    throw new UsageError("a password belongs to one user: name him with --user, and nothing else");
+    throw new UsageError("a password belongs to one user: name the user with --user, and nothing else");
   }
   const { name } = user;
   const upserted = [...set].filter(([key]) => isScram(key))

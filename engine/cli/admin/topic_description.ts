@@ -78,7 +78,7 @@ export async function describeTopics(
   const onlyOverrides = flags.switch(OVERRIDES);
   if (onlyOverrides && reports.length > 0) {
     const [[report]] = reports as [[string, unknown]];
-    throw new UsageError(`--${OVERRIDES} tells of topics, --${report} of partitions: give one of them`);
+    throw new UsageError(`--${OVERRIDES} lists topics, --${report} of partitions: give one of them`);
   }
   const configs = await configsOf(cluster, topics.map(({ name }) => name));
   const isOld = cluster.versionOf(listPartitionReassignmentsRequest) < 0;

@@ -193,7 +193,7 @@ async function alterFactor(
   const count = await changeFactor(cluster, partitions, topics.map(({ name }) => name), factor);
   if (flags.switch("json")) terminal.out(`${JSON.stringify({ partitions: count })}\n`);
   else if (count === 0) terminal.out(`Every partition has ${factor} already.\n`);
-  else terminal.out(`${count} partitions change: \`millrace cluster\` tells when they are in sync.\n`);
+  else terminal.out(`${count} partitions change: \`millrace cluster\` shows when they are in sync.\n`);
   return 0;
 }
 

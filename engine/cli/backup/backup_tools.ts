@@ -63,7 +63,7 @@ export function nodeDirectories(
   const all = [...dirs, realPath(folder)];
   for (const [at, outer] of all.entries()) {
     const inner = all.find((path, other) => other !== at && `${path}/`.startsWith(`${outer}/`));
-    if (inner !== undefined) throw new UsageError(`${inner} lies in ${outer}: name folders that lie apart`);
+    if (inner !== undefined) throw new UsageError(`${inner} is inside ${outer}: name separate directories`);
   }
   return dirs;
 }
@@ -73,7 +73,7 @@ export function requireWritable(path: string): void {
   const disk = systemDisk({ readOnly: false });
   if (!existsSync(path)) return requireWritable(dirname(path));
   if (disk.isDirectory(path) && disk.isWritable(path)) return;
-  throw new UsageError(`${path} is no folder that this user may write to: name another place`);
+  throw new UsageError(`${path} is not a directory that this user can write to: name another place`);
 }
 
 /** Also of what is not there yet. */

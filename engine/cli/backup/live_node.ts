@@ -33,7 +33,7 @@ export class LiveNode {
     this.disk = disk;
     const unformatted = paths.find((path) => !disk.exists(`${path}/${META_PROPERTIES_FILE}`));
     if (unformatted !== undefined) {
-      throw new UsageError(`${unformatted} is no data directory: it has no ${META_PROPERTIES_FILE}`);
+      throw new UsageError(`${unformatted} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
     }
     const first = paths.find((path) => hasMetadataFiles(disk, `${path}/${METADATA_LOG_DIRECTORY}`));
     if (first === undefined) {

@@ -75,7 +75,7 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
-  const advice = "find a sound backup with `millrace backup --verify`, and name it with --backup";
+  const advice = "find an intact backup with `millrace backup --verify`, and name it with --backup";
   throw new DataDirectoryError("DAMAGED", `${error.message}: ${advice}`, error);
 }
 

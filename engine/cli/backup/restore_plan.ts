@@ -97,7 +97,7 @@ function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) 
   }
   const losses: string[] = [];
   const { timestamp } = image.position;
-  if (timestamp > timeMs) losses.push(`topics, configs and rights are those of ${isoTime(timestamp)}`);
+  if (timestamp > timeMs) losses.push(`topics, configs and ACLs are those of ${isoTime(timestamp)}`);
   const ofImage = (all: readonly SavedLog[]) => all.filter((log) => isKnown(image, log)).map(unsettled);
   const logs = new Map(ofImage(manifest.logs).map((log) => [nameOf(log), log]));
   const earlier = backupBefore(tools, id, manifest);
@@ -147,7 +147,7 @@ function lossesOfCut(tools: Tools, log: SavedLog, offset: number, endOffset: num
 }
 
 function lossesOfMember(image: MetadataImage, nodeId: number): string[] {
-  if (!image.brokers.has(nodeId)) throw new UsageError(`--standalone: node ${nodeId} is no broker`);
+  if (!image.brokers.has(nodeId)) throw new UsageError(`--standalone: node ${nodeId} is not a broker`);
   return [...image.topics()].flatMap(({ name, partitions }) => {
     const count = partitions.filter(({ isr }) => !isr.includes(nodeId)).length;
     return count === 0 ? [] : `topic ${name}: ${count} of its partitions had no replica in sync on this node`;

@@ -91,7 +91,7 @@ export class SegmentCopier {
     this.#onBytes(position);
     for (let run = this.#readRun(file, position); run !== null; run = this.#readRun(file, position)) {
       const { bytes, endOffset, lastBatchAt } = run;
-      if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} is cut again and again`);
+      if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} keeps being truncated`);
       chunks.push({ ...this.#repository.put(bytes), endOffset });
       const header = bytes.toString("base64", lastBatchAt, lastBatchAt + BATCH_HEADER_BYTES);
       lastBatch = { position: position + lastBatchAt, header };

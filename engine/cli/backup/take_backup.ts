@@ -156,7 +156,7 @@ class Backup {
     const { directory, path } = found;
     const topicId = this.#node.topicIdIn(path);
     const segments = this.#copier.copy(`${topicId} ${nameOf(place)}`, path);
-    if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} is made anew again and again`);
+    if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} keeps being recreated`);
     if (segments.length === 0) return null;
     const { cleaned, starts, synced } = checkpoints[directory]!;
     // The checkpoint tells how far a compaction went only when it is over.

@@ -147,7 +147,7 @@ function ratiosOf(
 
 export function ruleText({ stealShareMax, foreignShareMax, slowerShareMax }: RejectRule): string {
   return "A slice does not count when anything failed, when the host took more than " +
-    `${shortNumber(stealShareMax * 100)} % of all processors' time away (steal), when processes other ` +
+    `${shortNumber(stealShareMax * 100)} % of all CPU time (steal), when processes other ` +
     `than the broker and the generator used more than ${shortNumber(foreignShareMax * 100)} % of it, ` +
     "or when a fixed piece of work just before took over " +
     `${shortNumber(slowerShareMax * 100)} % longer than at best. ` +

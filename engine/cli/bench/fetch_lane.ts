@@ -203,7 +203,7 @@ export class FetchLane implements LoadSocketEvents {
     const { meter, batch, places, inFlight, storedBatches, clock } = this.#options;
     const number = this.#queue.nextAnswered;
     if (this.#queue.underWay === 0 || readInt32(this.#head, ANSWER_CORRELATION_AT) !== (number | 0)) {
-      meter.problem("an answer out of order");
+      meter.problem("a response out of order");
       this.close();
       return;
     }
@@ -217,7 +217,7 @@ export class FetchLane implements LoadSocketEvents {
     } else if (batches > 0) {
       this.#check(fetched, asked);
     } else if (storedBatches !== null) {
-      meter.problem(`an answer without a whole batch at offset ${asked}`);
+      meter.problem(`a response without a complete batch at offset ${asked}`);
     }
     const records = batches * batch.records;
     if (storedBatches !== null) {
@@ -234,7 +234,7 @@ export class FetchLane implements LoadSocketEvents {
   #check(fetched: FetchedHead, asked: number): void {
     const { meter, batch } = this.#options;
     if (fetched.baseOffset !== asked) {
-      meter.problem(`an answer begins at offset ${fetched.baseOffset}, not at ${asked}`);
+      meter.problem(`a response begins at offset ${fetched.baseOffset}, not at ${asked}`);
     }
     if (this.#isVerified) return;
     this.#isVerified = true;

@@ -66,7 +66,7 @@ export async function openFloor(
   const program = `${dir}/${name}`;
   try {
     const compile = [compiler, "-O3", "-march=native", "-pthread", "-o", program, `${sources}/${name}.c`];
-    await runToEnd(host, compile, "the floor could not be compiled");
+    await runToEnd(host, compile, "the baseline could not be compiled");
     const opened = { name: `floor (${ABOUT[name]})`, program, dir };
     return plan.kind === "durable" ? syncFloor(plan, batch, opened, options)
       : await socketFloor(plan, batch, opened, options);
@@ -132,7 +132,7 @@ async function portOf(child: ChildProgram, { clock }: FloorOptions): Promise<num
     if (port !== undefined) return Number(port);
     if (child.hasExited || clock.monotonicMs() > deadline) {
       child.signal("SIGKILL");
-      throw new UsageError(`the floor did not start: ${child.output.trim()}`);
+      throw new UsageError(`the baseline did not start: ${child.output.trim()}`);
     }
     await pause(POLL_MS); // one that has ended keeps nobody alive until the next look
   }
@@ -159,7 +159,7 @@ function syncFloor(
     facts: { name, address: "no network", commandLine, startMs: null },
     measure: async ({ durationMs }) => {
       const child = host.start([...command, "--duration-ms", String(Math.ceil(durationMs))]);
-      if ((await child.exited) !== 0) throw new UsageError(`the floor failed: ${child.output.trim()}`);
+      if ((await child.exited) !== 0) throw new UsageError(`the baseline failed: ${child.output.trim()}`);
       const { processors } = machine.facts();
       return syncResult(plan, batch, JSON.parse(child.output) as SyncResult, { commandLine, processors });
     },

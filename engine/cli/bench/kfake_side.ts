@@ -55,7 +55,7 @@ func main() {
 export async function startKfake(options: StartOptions, storage: "files" | "memory"): Promise<Side> {
   const { host, flush } = options;
   if (storage === "memory" && flush === "commit") {
-    throw new UsageError("kfake-memory: what is only in memory cannot be on the device; compare kfake");
+    throw new UsageError("kfake-memory: what is only in memory cannot be fsynced; compare kfake");
   }
   const program = await kfakeProgram(options);
   const dir = host.newDirectory("kfake");

@@ -130,7 +130,7 @@ export class Meter {
   }
 
   errorCode(code: number, what: string): void {
-    const name = code === ANSWER_TOO_SHORT ? "an answer without the partition asked for" :
+    const name = code === ANSWER_TOO_SHORT ? "a response without the requested partition" :
       errorName(code as ErrorCode);
     this.problem(`${what}: ${name}`);
   }

@@ -129,8 +129,8 @@ export function checkPlan(plan: LoadPlan): void {
   if (plan.recordBytes > BATCH_BYTES_MAX) refuse("--record-size: give at most 64MiB");
   if (plan.rate !== null && plan.kind === "fetch") refuse("--rate: a fetch load runs as fast as it goes");
   if (plan.consumers > 0 && plan.acks === 0) {
-    refuse(`--acks 0: ${plan.kind} needs the offsets that answers carry, give 1 or all`);
+    refuse(`--acks 0: ${plan.kind} needs the offsets in produce responses, give 1 or all`);
   }
-  if (plan.rate !== null && plan.acks === 0) refuse("--acks 0: latency needs answers, give 1 or all");
+  if (plan.rate !== null && plan.acks === 0) refuse("--acks 0: latency needs responses, give 1 or all");
   if (plan.durationMs <= 0 && plan.recordsMax === null) refuse("--duration 0: give more");
 }

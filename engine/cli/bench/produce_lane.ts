@@ -192,7 +192,7 @@ export class ProduceLane implements LoadSocketEvents {
     const { meter, answer, batch, places, endToEnd } = this.#options;
     const number = this.#queue.nextAnswered;
     if (this.#queue.underWay === 0 || readInt32(chunk, at + ANSWER_CORRELATION_AT) !== (number | 0)) {
-      meter.problem("an answer out of order");
+      meter.problem("a response out of order");
       this.close();
       return;
     }

@@ -143,7 +143,7 @@ function sideLines(comparison: Comparison): string[] {
 
 function sideText(side: SideFacts, result: LoadResult | undefined): string {
   const started = side.startMs === null
-    ? "" : `, first answer ${shortNumber(side.startMs)} ms after its start`;
+    ? "" : `, first response ${shortNumber(side.startMs)} ms after its start`;
   const resident = result?.usage.brokerResidentBytes ?? null;
   const memory = resident === null ? "" : `, ${bytesText(resident)} resident in the end`;
   const topicConfigs = Object.entries(result?.target.topicConfigs ?? {});

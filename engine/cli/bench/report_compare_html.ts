@@ -32,8 +32,8 @@ export function compareHtml(comparison: Comparison, facts: RunFacts): string {
     plotsHtml([
       roundsPlot(comparison, names),
       latencyOf(middle),
-      barPlot("Broker's processor time for a GiB of batches", "s", bars("brokerCpuSecondsPerGib")),
-      barPlot("Broker's processor time for a request", "us", bars("brokerCpuMicrosPerRequest")),
+      barPlot("Broker CPU time per GiB of batches", "s", bars("brokerCpuSecondsPerGib")),
+      barPlot("Broker CPU time per request", "us", bars("brokerCpuMicrosPerRequest")),
       throughputPlot(middle),
       startPlot(comparison),
     ]),
@@ -101,7 +101,7 @@ function roundsPlot(comparison: Comparison, names: readonly string[]): string {
 
 function startPlot({ sides }: Comparison): string {
   const started = sides.map(({ name, startMs }) => ({ name, value: startMs ?? Number.NaN }));
-  return barPlot("From start to first answer", "ms", started);
+  return barPlot("From start to first response", "ms", started);
 }
 
 function middleOf(results: readonly LoadResult[]): LoadResult | null {

@@ -24,7 +24,7 @@ export function loadHtml(result: LoadResult, facts: RunFacts): string {
       throughputPlot([{ name: result.plan.kind, result }]),
       longestPlot(result),
       latencyPlot(latencySeries(result)),
-      barPlot("Processor time for a GiB of batches", "s", [
+      barPlot("CPU time per GiB of batches", "s", [
         { name: "broker", value: figures.brokerCpuSecondsPerGib },
         { name: "generator", value: result.usage.generatorCpuSeconds / (result.counted.bytes / 2 ** 30) },
       ]),
@@ -44,7 +44,7 @@ function tilesOf(result: LoadResult): Tile[] {
     [figures.p99Ms, millisText(figures.p99Ms), "99th percentile"],
     [figures.endToEndP99Ms, millisText(figures.endToEndP99Ms), "99th percentile, end to end"],
     [figures.brokerCpuMicrosPerRequest, `${shortNumber(figures.brokerCpuMicrosPerRequest)} us`,
-      "broker's processor time a request"],
+      "broker CPU time per request"],
   ];
   return all.filter(([value]) => Number.isFinite(value)).map(([, figure, about]) => ({ figure, about }));
 }

@@ -65,7 +65,7 @@ export function loadText(result: LoadResult, facts: RunFacts): string {
     const perRequest = `${shortNumber(figures.brokerCpuMicrosPerRequest)} us a request${served}`;
     rows.push(["broker CPU", `${perGib}, ${perRequest}${resident}`]);
   }
-  rows.push(["generator", `${shortNumber(figures.generatorCores)} of one processor`]);
+  rows.push(["generator", `${shortNumber(figures.generatorCores)} of one core`]);
   rows.push(["check", result.check.problem ?? checkText(result)]);
   rows.push(["machine", machineText(facts)]);
   const when = `millrace ${facts.version}, ${facts.startedAt}, seed ${result.plan.seed}`;
@@ -95,7 +95,7 @@ function checkText({ check, plan }: LoadResult): string {
   const requests = counted(check.sentRequests, "request");
   if (plan.kind === "fetch") return `${requests}, all answered with the batch that was asked for`;
   if (plan.acks === 0) {
-    return `${requests} sent without answers; ${shortNumber(check.storedRecords)} records are there`;
+    return `${requests} sent with acks=0; ${shortNumber(check.storedRecords)} records are there`;
   }
   const records = shortNumber(check.storedRecords);
   return `${requests}, all acknowledged; their ${records} records are there`;
@@ -120,15 +120,15 @@ export function notesOf(result: LoadResult): string[] {
   }
   const isSpinning = plan.rate !== null;
   if (!isSpinning && usage.generatorCpuSeconds / seconds > GENERATOR_BUSY) {
-    notes.push("the generator used all of its processor: it may be what was measured");
+    notes.push("the generator saturated its core: it may be the bottleneck");
   }
   const steal = (usage.stealSeconds ?? 0) / (seconds * usage.processors);
   if (steal > STEAL_NOTABLE) {
-    notes.push(`the host took ${shortNumber(steal * 100)} % of the processors' time away: repeat the run`);
+    notes.push(`the host took ${shortNumber(steal * 100)} % of the CPU time: repeat the run`);
   }
   const foreign = foreignShare(result);
   if (foreign > FOREIGN_NOTABLE) {
-    const used = `${shortNumber(foreign * 100)} % of the processors' time`;
+    const used = `${shortNumber(foreign * 100)} % of the CPU time`;
     notes.push(`other programs used ${used}: repeat the run when they are idle`);
   }
   return notes;

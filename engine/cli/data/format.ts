@@ -124,7 +124,7 @@ function inspect(dir: string, expected: ExpectedIdentity) {
   try {
     mkdirSync(dir, { recursive: true });
   } catch (error) {
-    throw new UsageError(`${dir} could not be made: ${systemReason(error)}`, { cause: error });
+    throw new UsageError(`${dir} could not be created: ${systemReason(error)}`, { cause: error });
   }
   const disk = systemDisk({ readOnly: false });
   return { dir, disk, meta: inspectDirectory(disk, dir, expected).meta };

@@ -54,7 +54,7 @@ export function metaOf(dir: string): MetaProperties | null {
   if (bytes === null) return null;
   const parsed = parseMetaProperties(bytes);
   if (parsed.ok) return parsed.value;
-  throw new DataDirectoryError("DAMAGED", `${path} is damaged: put it back from a backup`);
+  throw new DataDirectoryError("DAMAGED", `${path} is damaged: restore it from a backup`);
 }
 
 export interface KnownCluster {

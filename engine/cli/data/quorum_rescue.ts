@@ -45,7 +45,7 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
     codecs: new NativeCodecs(),
     logger: new LineLogger({ clock, level: "warn", json: false, write }),
   });
-  const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} have no vote any more`;
+  const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} are no longer voters`;
   terminal.out(`node ${nodeId} is the only controller: ${gone}. Start it as before.\n`);
   return 0;
 }
@@ -65,5 +65,5 @@ function nodeIdIn(dir: string): number {
   const bytes = systemDisk({ readOnly: true }).readAll(`${dir}/${META_PROPERTIES_FILE}`);
   const meta = bytes === null ? null : parseMetaProperties(bytes);
   if (meta?.ok === true && meta.value.nodeId !== null) return meta.value.nodeId;
-  throw new UsageError(`${dir} is no data directory: name the controller's with --dir, or its --config`);
+  throw new UsageError(`${dir} is not a data directory: name the controller's with --dir, or its --config`);
 }

@@ -42,7 +42,7 @@ function checkFormatted(disk: Disk, given: string): void {
   const dir = resolve(given);
   if (!disk.isDirectory(dir)) throw new UsageError(`${given}: there is no such directory`);
   if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) {
-    throw new UsageError(`${given} is no data directory: it has no ${META_PROPERTIES_FILE}`);
+    throw new UsageError(`${given} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
   }
 }
 

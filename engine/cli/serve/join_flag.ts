@@ -85,7 +85,7 @@ export async function joinByProperties(start: NodeStart, at: HostAndPort): Promi
     if (replaced === undefined) checkUnused(found, nodeId);
     else await checkReplaceable(target, found, nodeId);
     if (replaced === undefined && isFixed && config.listeners.controllers.length > 0) {
-      throw new UsageError(`--join: node ${nodeId} has no vote there: leave out controller.quorum.voters`);
+      throw new UsageError(`--join: node ${nodeId} is not a voter there: leave out controller.quorum.voters`);
     }
     takePlace(dirs, { clusterId: found.clusterId, nodeId });
   }
@@ -160,7 +160,7 @@ function checkUnused(found: FoundCluster, nodeId: number): void {
  */
 async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId: Uuid): Promise<void> {
   const leader = parseListener(found.voters.find(({ id }) => id === found.leaderId)?.endpoints[0] ?? "");
-  if (leader === null) throw new ConnectionLost("nobody leads the controllers");
+  if (leader === null) throw new ConnectionLost("there is no active controller");
   const { errorCode } = await new JoinTarget(leader, securityTowardsControllers(member)).ask((client) =>
     client.call({ request: brokerRegistrationRequest, response: brokerRegistrationResponse }, {
       brokerId: member.nodeId,
@@ -172,7 +172,7 @@ async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId:
       logDirs: [directoryId],
     }));
   if (errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION || errorCode === ErrorCode.NOT_CONTROLLER) {
-    throw new ConnectionLost(`the id ${member.nodeId} cannot be had now`);
+    throw new ConnectionLost(`the id ${member.nodeId} is not available now`);
   }
   refuseError(errorCode, `node ${member.nodeId}`);
 }
@@ -190,7 +190,7 @@ async function comeBack(start: NodeStart, target: JoinTarget, draft: Seat, befor
   if (before?.servers.length === 0) return { ...draft, servers: [] };
   const known = knownCluster(dir, nodeId).controllers;
   const servers = [found?.controllers ?? [], known, before?.servers ?? []].find((some) => some.length > 0);
-  if (servers === undefined) throw new UsageError(`--join ${target.name}: nobody names a controller there`);
+  if (servers === undefined) throw new UsageError(`--join ${target.name}: no node there knows a controller`);
   return { ...draft, servers: servers.map(({ host, port }) => ({ host, port })) };
 }
 

@@ -87,10 +87,10 @@ export class JoinTarget {
         { request: addRaftVoterRequest, response: addRaftVoterResponse },
         { ...voter, clusterId, timeoutMs: ANSWER_MS_MAX },
       ));
-      if (errorCode === ErrorCode.NONE) throw new ConnectionLost("it gets ready for other nodes");
+      if (errorCode === ErrorCode.NONE) throw new ConnectionLost("it is restarting as a cluster member");
       if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) throw this.#denied("Alter");
       if (errorCode === ErrorCode.INVALID_CONFIG) {
-        throw new UsageError(`--join ${this.name}: that node cannot take others in: ${errorMessage}`);
+        throw new UsageError(`--join ${this.name}: that node cannot accept other nodes: ${errorMessage}`);
       }
     }
     if (controllers.length > 0) return;
@@ -111,7 +111,7 @@ export class JoinTarget {
         const text = `--join ${this.name}: ${error.message}`;
         closings = error.message.endsWith("is closed") ? closings + 1 : 0;
         if (closings === CLOSINGS_MAX) {
-          throw new UsageError(`${text}: it may want TLS or a login: give a --config like that node's`);
+          throw new UsageError(`${text}: it may require TLS or SASL: give a --config like that node's`);
         }
         const isFinal = error instanceof HostUnknown || isRefusedByTls(error) || performance.now() > untilMs;
         if (isFinal) throw new UsageError(text, { cause: error });

@@ -64,7 +64,9 @@ export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnu
     partitions: image.partitionCount,
   });
   const reason = nativeFailures().join("; ");
-  if (native.build === "off" && reason !== "") logger.warn("no native library: it runs slower", { reason });
+  if (native.build === "off" && reason !== "") {
+    logger.warn("no native library: using the slower portable build", { reason });
+  }
   store.onImage((next, delta) => tellChanges(logger, next, delta));
 }
 
@@ -78,7 +80,7 @@ export function tellOfController(
 ): void {
   const { nodeId } = config;
   logger.info("a controller of millrace starts", { version: releaseVersion(), clusterId, nodeId, dir });
-  for (const reason of config.ineffective) logger.warn("a setting is not in force as it stands", { reason });
+  for (const reason of config.ineffective) logger.warn("a setting is not applied as written", { reason });
   const startedMs = clock.wallMs();
   quorum.onImage((image, delta) => {
     // A start replays old changes first. They end with this controller's own registration.

@@ -120,7 +120,7 @@ export class Opening {
     checkControllerLogin(member);
     if (!isEasierToEnter(member)) return member;
     const advice = "set controller.listener.enable=true if that is meant";
-    throw new UsageError(`its controller's listener would let in whom those for clients keep out: ${advice}`);
+    throw new UsageError(`its controller listener would be less protected than the others: ${advice}`);
   }
 
   /** A node asks for the versions first, and tries again by itself. A port scanner does something else. */

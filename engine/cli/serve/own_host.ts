@@ -55,7 +55,7 @@ export async function besideOthers(
 export async function hostTowards({ net }: NodeStart, { host, port }: HostAndPort): Promise<string> {
   const addresses = await net.resolve(host);
   const address = addresses.find((each) => !each.includes(":")) ?? addresses[0];
-  if (address === undefined) throw new UsageError(`--join: nobody knows the host ${host}`);
+  if (address === undefined) throw new UsageError(`--join: cannot resolve the host ${host}`);
   const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
   try {
     await new Promise<void>((resolve, reject) => {

@@ -56,7 +56,7 @@ export async function inheritVote(target: JoinTarget, heir: Heir, logger: Logger
     } catch (error) {
       if (![ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind)) throw error;
       const reason = (error as Error).message;
-      if (turn === WARN_AT_TURN) logger.warn("this node has no vote yet: trying on", { reason });
+      if (turn === WARN_AT_TURN) logger.warn("this node is not a voter yet: retrying", { reason });
     }
   }
 }

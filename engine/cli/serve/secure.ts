@@ -119,7 +119,7 @@ then:   npx millrace topics --list${naming("command-config", "client.properties"
   if (translated !== undefined) {
     const setting = `advertised.listeners=SASL_SSL://${formatHostAndPort(translated, port)}`;
     const file = join(given, "server.properties");
-    terminal.out(`${translated} is no address of this machine: behind NAT, add ${setting} to ${file}\n`);
+    terminal.out(`${translated} is not an address of this machine: behind NAT, add ${setting} to ${file}\n`);
   }
   return 0;
 }
@@ -169,7 +169,7 @@ class Files {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
       if (readdirSync(this.#dir).every((name) => name === LOST_AND_FOUND)) return;
     } catch (error) {
-      throw new UsageError(`${given} cannot be made: ${systemReason(error)}`, { cause: error });
+      throw new UsageError(`${given} cannot be created: ${systemReason(error)}`, { cause: error });
     }
     throw new UsageError(`${given} is not empty: name a new folder, or renew its certificate with --renew`);
   }

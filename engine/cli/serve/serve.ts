@@ -193,7 +193,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const end = await Promise.race([signals.first, node.ended, ...growth === null ? [] : [growth.config]]);
   const excluded = typeof end !== "string" && "error" in end ? end.error : null;
   const isGrowing = end instanceof BrokerConfig;
-  if (isGrowing) logger.info("another node comes: this one opens its data anew, as one of a cluster");
+  if (isGrowing) logger.info("another node is joining: this one reopens its data as a cluster member");
   else logger.info("stopping", { signal: typeof end === "string" ? end : excluded?.message ?? REMOVED });
   growth?.stop();
   page?.stop();
@@ -212,11 +212,11 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
   const { logger, platform: { clock }, settings, signals, start: { flags } } = run;
   const isAdopting = flags.switch("adopt");
   if (isAdopting && isMember(config)) {
-    throw new UsageError("--adopt: topics of a cluster are its controllers' to make; leave it out");
+    throw new UsageError("--adopt: in a cluster only the controllers create topics; leave it out");
   }
   const [wasUnused, beganMs] = [isUnused(dirs[0]) && !isAdopting, clock.monotonicMs()];
   const cancelled = signals.first.then((name): never => {
-    throw new UsageError(`ended by ${name} before the cluster took this broker in`);
+    throw new UsageError(`ended by ${name} before this broker had joined the cluster`);
   });
   cancelled.catch(() => {}); // also when it comes later
   const events: NodeEvents = {
@@ -231,8 +231,8 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
     storeClosing() {
       // It ends when the disk has taken everything: leaving sooner would only cost the next start a recovery.
       run.cancelSlowStop = clock.after(LONG_STOP_MS, () => {
-        const choice = "another signal leaves without them, and the next start recovers";
-        logger.warn(`the disk takes its time with the last writes: ${choice}`);
+        const choice = "a second signal exits without them, and the next start recovers";
+        logger.warn(`waiting for the disk to finish the last writes: ${choice}`);
       });
     },
   };
@@ -307,7 +307,7 @@ function readConfig(
   for (const { hint, name } of parsed.unknown.map(unknownProperty)) {
     logger.warn(`unknown property${hint}`, { name });
   }
-  for (const name of parsed.withoutEffect) logger.debug("property without effect here", { name });
+  for (const name of parsed.withoutEffect) logger.debug("property has no effect in Millrace", { name });
   return parsed.config;
 }
 

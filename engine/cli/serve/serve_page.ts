@@ -98,13 +98,13 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
       if (port === plan.ports.at(-1))
-        broker.logger.warn(`there is no page: ${error.message} (${error.code})`);
+        broker.logger.warn(`the web UI did not start: ${error.message} (${error.code})`);
     }
   }
   if (listener === null) return null;
   printed = { port: listener.port, token };
   if (!isLoopback(host) && tls === null) {
-    broker.logger.warn("the page is served beyond this machine in the clear: put a proxy with TLS before it");
+    broker.logger.warn("the web UI is reachable from other machines in the clear: put it behind a TLS proxy");
   }
   const address = formatHostAndPort(isAnyHost(host) ? DEFAULT_HOST : host, listener.port);
   const secret = entrance.entry === "token" && plan.token === null ? `#token=${token}` : "";

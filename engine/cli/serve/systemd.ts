@@ -6,7 +6,7 @@ import type { Logger } from "../../io/logger.ts";
  */
 export function tellSystemd(status: string, logger: Logger): void {
   if (!process.env["NOTIFY_SOCKET"]) return;
-  const warn = (reason: string) => logger.warn("systemd was not told that this node is ready", { reason });
+  const warn = (reason: string) => logger.warn("systemd was not notified of readiness", { reason });
   if (Bun.which("systemd-notify") === null) return warn("systemd-notify is not in PATH");
   const command = ["systemd-notify", "--ready", `--status=${status}`];
   void Bun.spawn(command, { stdio: ["ignore", "ignore", "inherit"] }).exited.then((code) => {

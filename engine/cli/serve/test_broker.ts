@@ -62,6 +62,6 @@ function listen(port: number, fetch: (request: Request) => Promise<Response>) {
   try {
     return Bun.serve({ hostname: HOST, port, fetch, maxRequestBodySize: BODY_BYTES_MAX, idleTimeout: 0 });
   } catch (error) {
-    throw new UsageError(`--control-port ${port} cannot be had: choose another`, { cause: error });
+    throw new UsageError(`--control-port ${port} is not available: choose another`, { cause: error });
   }
 }

@@ -8,7 +8,7 @@ import { KafkaError, describeError } from "../../core/model/errors.ts";
  */
 export function tellUnheard(logger: Logger): () => void {
   const tell = (error: unknown): void => {
-    logger.error(`nobody heard of an error: ${describeError(error)}`);
+    logger.error(`unhandled error: ${describeError(error)}`);
     if (!(error instanceof KafkaError)) process.exit(1);
   };
   process.on("unhandledRejection", tell);

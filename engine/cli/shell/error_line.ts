@@ -7,8 +7,8 @@ export function errorLine(error: Error): string {
     if (systemCode === "EACCES" || systemCode === "EPERM") {
       return `not allowed to use ${path}: check the owner and mode of it and of the directories above`;
     }
-    if (systemCode === "ENOSPC") return `no room for ${path}: the disk is full. Make room and start again`;
-    if (systemCode === "EDQUOT") return `no room for ${path}: a quota is used up. Raise it and start again`;
+    if (systemCode === "ENOSPC") return `no space for ${path}: the disk is full. Free space and restart`;
+    if (systemCode === "EDQUOT") return `no space for ${path}: a quota is used up. Raise it and start again`;
   }
   return withoutControl(error.message);
 }

@@ -110,7 +110,7 @@ export class Client {
     const late = Promise.withResolvers<never>();
     late.promise.catch(() => {});
     const cancel = options.clock?.after(CONNECT_MS_MAX, () => {
-      const what = `${options.host}:${options.port} does not answer as a Kafka broker would`;
+      const what = `${options.host}:${options.port} does not respond like a Kafka broker`;
       client.#abort(null);
       late.reject(new NoKafkaAnswer(what));
     });
@@ -137,7 +137,7 @@ export class Client {
       if (isUnknown) throw new HostUnknown(`the name ${this.host} cannot be resolved`, { cause: error });
       const isRefused = (error as Error).name === "TlsRefused";
       if (isRefused) throw new HandshakeFailed(`${address}: ${(error as Error).message}`, { cause: error });
-      throw new ConnectionLost(`no broker answers at ${address}`, { cause: error });
+      throw new ConnectionLost(`no broker responds at ${address}`, { cause: error });
     }
     if (this.#lost !== null) this.#stream.reset(); // given up meanwhile
     const versions = await this.call(
@@ -156,7 +156,7 @@ export class Client {
     const handshake = { request: saslHandshakeRequest, response: saslHandshakeResponse };
     const { errorCode, mechanisms } = await this.call(handshake, { mechanism: login.mechanism });
     if (errorCode !== ErrorCode.NONE) {
-      const offered = mechanisms.length === 0 ? "no login at all" : mechanisms.join(", ");
+      const offered = mechanisms.length === 0 ? "no SASL mechanism" : mechanisms.join(", ");
       const text = `the broker has no ${login.mechanism} there, but ${offered}`;
       throw new KafkaError(errorCode as ErrorCode, text);
     }
@@ -165,7 +165,7 @@ export class Client {
       const step = { request: saslAuthenticateRequest, response: saslAuthenticateResponse };
       const answer = await this.call(step, { authBytes: token });
       if (answer.errorCode !== ErrorCode.NONE) {
-        const text = answer.errorMessage ?? "the broker refuses the login";
+        const text = answer.errorMessage ?? "the broker refused the authentication";
         throw new KafkaError(answer.errorCode as ErrorCode, text);
       }
       lifetimeMs = answer.sessionLifetimeMs;
@@ -226,7 +226,7 @@ export class Client {
 
   async #inTime<Answer>(answered: Promise<Answer>): Promise<Answer> {
     const cancel = this.#clock!.after(this.#answerMsMax, () => {
-      this.#abort(new Error(`no answer within ${this.#answerMsMax} ms`));
+      this.#abort(new Error(`no response within ${this.#answerMsMax} ms`));
     });
     try {
       return await answered;
@@ -320,7 +320,7 @@ export class Client {
     const reader = new Reader(frame.bytes, frame.start, frame.end, RESPONSE_HEAP_BYTES_MAX);
     const { correlationId } = decodeFrom(responseHeader, 0, reader);
     const waiting = this.#waiting.get(correlationId);
-    if (waiting === undefined) throw new Error(`an answer to no request: ${correlationId}`);
+    if (waiting === undefined) throw new Error(`a response without a request: ${correlationId}`);
     this.#waiting.delete(correlationId);
     try {
       const body = new Reader(frame.bytes, frame.start, frame.end, RESPONSE_HEAP_BYTES_MAX);

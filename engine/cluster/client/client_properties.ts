@@ -99,7 +99,7 @@ function unusedWarnings(given: Properties, protocol: SecurityProtocol): string[]
   const mechanisms = given.has(PROTOCOL) ? [] : ["sasl.mechanism", "sasl.mechanisms"];
   return [
     ...isEncrypted(protocol) ? [] : unused(TLS_MATERIAL, "the connection is not encrypted"),
-    ...hasLogin(protocol) ? [] : unused([...LOGIN_MATERIAL, ...mechanisms], "there is no login"),
+    ...hasLogin(protocol) ? [] : unused([...LOGIN_MATERIAL, ...mechanisms], "SASL is not used"),
   ];
 }
 

@@ -48,7 +48,7 @@ export interface Risk {
 }
 
 const NAMES_TOLD_MAX = 3;
-const WITHOUT_CONTROLLER = "nothing can be changed, and no broker takes over from another";
+const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** What is wrong with a cluster, and what to do about it; what is down first. */
 export function risksOf(state: ClusterState): Risk[] {
@@ -59,8 +59,8 @@ export function risksOf(state: ClusterState): Risk[] {
 function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Generator<Risk> {
   if (isQuorumHidden === true) return;
   if (quorum === null) {
-    const what = `nobody leads the controllers: ${WITHOUT_CONTROLLER}`;
-    yield { kind: "down", what, advice: "start controllers until most of them run" };
+    const what = `there is no active controller: ${WITHOUT_CONTROLLER}`;
+    yield { kind: "down", what, advice: "start a majority of the controllers" };
     return;
   }
   const { voters } = quorum;
@@ -106,7 +106,7 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
   const inService = new Set(brokers.filter(({ isInService }) => isInService).map(({ id }) => id));
   const leaderless = partitions.filter(({ leader }) => leader < 0);
   if (leaderless.length > 0) {
-    const what = `${counted(leaderless)} no leader: nobody can read or write there`;
+    const what = `${counted(leaderless)} no leader: reads and writes fail`;
     yield { kind: "down", what, advice: replicaAdvice(leaderless, state) };
   }
   const led = partitions.filter(({ leader }) => leader >= 0);
@@ -114,7 +114,7 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
     isr.length < Math.min(minInSync, replicas.length);
   const short = led.filter(isShort);
   if (short.length > 0) {
-    const what = `${counted(short)} fewer replicas in sync than min.insync.replicas: no acks=all there`;
+    const what = `${counted(short)} fewer replicas in sync than min.insync.replicas: acks=all fails`;
     yield { kind: "down", what, advice: replicaAdvice(short, state) };
   }
   const lagging = led.filter((each) => !isShort(each) && each.isr.length < each.replicas.length);
@@ -125,7 +125,7 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
   if (inService.size < 2) return;
   const single = led.filter(({ replicas }) => replicas.length === 1);
   if (single.length > 0) {
-    const what = `${counted(single)} one replica: when its broker stops, nobody can read or write there`;
+    const what = `${counted(single)} one replica: when its broker stops, reads and writes fail`;
     const topic = `--topic ${single[0]!.topic} --replication-factor ${Math.min(inService.size, 3)}`;
     yield { kind: "at risk", what, advice: `for each topic \`millrace topics --alter ${topic}\`` };
   }
@@ -152,7 +152,7 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
   ];
   if (toStart.length > 0) return toStart.join("; ");
   if (quorum === null && isQuorumHidden !== true) {
-    return "bring back the controllers first: without them no leader is elected, and no replica gets in sync";
+    return "bring back the controllers first: without them no leader is elected, and no ISR grows";
   }
   if (partitions.some(({ leader }) => leader < 0)) {
     const look = `no replica can lead: see the log or /health of ${nodesText(ids)} for a failed disk`;

@@ -7,7 +7,7 @@ const ANOTHER = "name another with --bootstrap-server";
 const CLIENT_FILE = "the file of --command-config";
 
 export const LOGIN_ADVICE =
-  `its listener may want a login: set security.protocol and the sasl properties in ${CLIENT_FILE}`;
+  `its listener may require SASL: set security.protocol and the sasl properties in ${CLIENT_FILE}`;
 
 /** One line for the failures at all bootstrap servers. A server that answered says more than a dead one. */
 export function connectFailureText(failures: readonly ConnectionLost[], security: ClientSecurity): string {
@@ -25,12 +25,12 @@ function adviceFor(failure: ConnectionLost, { dialer, login }: ClientSecurity): 
   }
   if (failure instanceof ConnectionClosed) {
     if (dialer !== undefined) {
-      return "its listener may want a client certificate that it trusts: " +
+      return "its listener may require a client certificate that it trusts: " +
         `see ssl.keystore.location in ${CLIENT_FILE}`;
     }
     return login === undefined
-      ? "its listener may want TLS or a login: name a client.properties for them with --command-config"
-      : `its listener may want TLS: set security.protocol=SASL_SSL in ${CLIENT_FILE}`;
+      ? "its listener may require TLS or SASL: name a client.properties for them with --command-config"
+      : `its listener may require TLS: set security.protocol=SASL_SSL in ${CLIENT_FILE}`;
   }
   const code = (failure.cause as { readonly code?: unknown } | undefined)?.code;
   const isPortClosed = typeof code !== "string" || code === "ECONNREFUSED";

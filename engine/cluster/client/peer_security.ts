@@ -60,7 +60,7 @@ function securityTowards(config: ConfigTexts, listener: string, mechanismSetting
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const text = error.message.replace(/^sasl\.mechanism=/, `${mechanismSetting}=`);
-    throw new UsageError(`towards other nodes by ${listener}: ${text}`, { cause: error });
+    throw new UsageError(`connections to other nodes on ${listener}: ${text}`, { cause: error });
   }
 }
 
@@ -73,8 +73,8 @@ export async function connectPeer(options: ClientOptions, security: ClientSecuri
     if (error instanceof HostUnknown || !(isRefused || error instanceof ConnectionLost)) throw error;
     const address = formatHostAndPort(options.host, options.port);
     const text = isRefused
-      ? `no way in at ${address}: ${(error as Error).message}`
-      : `nobody answers at ${address}`;
+      ? `cannot authenticate at ${address}: ${(error as Error).message}`
+      : `no node responds at ${address}`;
     throw new ConnectionLost(text, { cause: error });
   }
 }

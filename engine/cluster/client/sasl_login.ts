@@ -49,7 +49,7 @@ export async function logIn(credentials: Credentials, send: SendToken): Promise<
   const first = readServerFirst(serverFirst);
   const isGood = first !== null && first.nonce.startsWith(nonce) && first.nonce.length > nonce.length &&
     first.iterations >= SCRAM_ITERATIONS_MIN && first.iterations <= ITERATIONS_MAX;
-  if (!isGood) throw loginFailed("the broker's answer to the login is not one of SCRAM");
+  if (!isGood) throw loginFailed("the broker's SASL response is not a valid SCRAM message");
   const salted = saltedPassword(hash, password, first.salt, first.iterations);
   const clientKey = clientKeyOf(hash, salted);
   const withoutProof = `c=biws,r=${first.nonce}`;
@@ -59,7 +59,7 @@ export async function logIn(credentials: Credentials, send: SendToken): Promise<
   const final = readServerFinal(await send(Buffer.from(clientFinal)));
   const expected = hmac(hash, serverKeyOf(hash, salted), exchange);
   if (final === null || !isSameSecret(final, expected)) {
-    throw loginFailed("the broker does not know this user's password: it is not the one that it says it is");
+    throw loginFailed("the broker's SCRAM signature is wrong: it does not know this user's password");
   }
 }
 

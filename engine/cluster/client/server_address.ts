@@ -43,7 +43,7 @@ export function checkSchemes(text: string, { dialer, login }: ClientSecurity): v
     if (protocol === undefined) {
       if (dialer !== undefined) continue; // a listener's name, which may stand for any protocol
       const advice = `write ${SECURITY_PROTOCOLS.map((one) => `${one}://`).join(", ")} or only HOST:PORT`;
-      throw new UsageError(`${scheme}:// is no security protocol: ${advice}`);
+      throw new UsageError(`${scheme}:// is not a security protocol: ${advice}`);
     }
     const lacksTls = isEncrypted(protocol) && dialer === undefined;
     if (lacksTls || (hasLogin(protocol) && login === undefined)) {

@@ -15,7 +15,7 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   const key = "sasl.oauthbearer.token.endpoint.url";
   const text = textOf(key) ?? "";
   if (!URL.canParse(text) || !/^(https?|file):/.test(text)) {
-    throw new UsageError(`${key}: set it to where tokens are made, https://..., or file:///... of one`);
+    throw new UsageError(`${key}: set it to the token endpoint, https://..., or a token file, file:///...`);
   }
   const url = new URL(text);
   if (url.protocol === "file:") {
@@ -37,7 +37,7 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
     const { askProvider } = require("../../io/bun/identity_provider.ts") as typeof IdentityProviders;
     const body = await askProvider(url, { tls, form: { authorization, fields } });
     const { access_token: token } = JSON.parse(body) as { access_token?: unknown };
-    if (typeof token !== "string") throw new Error("there is no access_token in the answer");
+    if (typeof token !== "string") throw new Error("the response has no access_token");
     return token;
   });
 }
@@ -46,6 +46,6 @@ async function told(place: string, get: TokenSource): Promise<string> {
   try {
     return await get();
   } catch (error) {
-    throw new UsageError(`${place} gives no token: ${(error as Error).message}`, { cause: error });
+    throw new UsageError(`${place} returned no token: ${(error as Error).message}`, { cause: error });
   }
 }

@@ -354,7 +354,7 @@ export class Controller {
       this.#sessions.fenced(brokerId);
       const broker = metadata.latest.brokers.get(brokerId);
       if (broker === undefined || broker.fenced) continue;
-      logger.warn("a broker is fenced: nothing was heard of it", { brokerId });
+      logger.warn("a broker is fenced: its heartbeats have stopped", { brokerId });
       this.#tellFailure(this.#append(fenceBroker(this.#view(), brokerId)));
     }
   }

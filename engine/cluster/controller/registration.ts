@@ -104,7 +104,7 @@ function isAsKnown(known: BrokerImage, registration: BrokerRegistration): boolea
 function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegistration): void {
   const refuse = (text: string) => new Refusal(ErrorCode.INVALID_REGISTRATION, text);
   if (logDirs.length === 0) throw refuse("a broker needs a log directory");
-  if (new Set(logDirs).size < logDirs.length) throw refuse("two log directories have one id");
+  if (new Set(logDirs).size < logDirs.length) throw refuse("two log directories have the same id");
   for (const directory of logDirs) {
     if (isUnsettledDirectory(directory) || directory === LOST_DIRECTORY) {
       throw refuse(`the directory id ${directory} is reserved`);

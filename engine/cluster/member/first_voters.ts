@@ -44,7 +44,7 @@ export function firstVoters(
     const text = "the properties name fixed voters; leave out controller.quorum.voters, or the flag";
     throw new UsageError(`${flag}: ${text}`);
   }
-  if (clusterRole(config) === "broker") throw new UsageError(`${flag}: this node is no controller`);
+  if (clusterRole(config) === "broker") throw new UsageError(`${flag}: this node is not a controller`);
   const own = ownListener(flag, config, choice.hostName);
   if (list === null) {
     const directoryId = newId();

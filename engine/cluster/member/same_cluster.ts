@@ -74,7 +74,7 @@ export class SameCluster {
   #meetStranger({ host, port }: HostAndPort, theirs: string): void {
     const { clusterId, logger, others } = this.#options;
     const address = formatHostAndPort(host, port);
-    const who = `the controller at ${address} is of another cluster, ${theirs}, than this`;
+    const who = `the controller at ${address} belongs to another cluster, ${theirs}, than this`;
     const advice = "format a new directory with that id, or correct controller.quorum.*";
     const text = `${who} data directory, ${clusterId}: ${advice}`;
     this.#strangers++;

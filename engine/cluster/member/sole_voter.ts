@@ -45,7 +45,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     const before = votersOf(log.controls, fixedVoters(quorumPlace(config).voters, listenerName));
     const self = voterOf(before, nodeId);
     if (self === undefined) {
-      throw new UsageError(`node ${nodeId} has no vote: do this on one of ${idsIn(before).join(", ")}`);
+      throw new UsageError(`node ${nodeId} is not a voter: do this on one of ${idsIn(before).join(", ")}`);
     }
     const ballots = new BallotBox(disk, `${first.dir}/${METADATA_LOG_DIRECTORY}`);
     // Above all that the others may have begun and told nobody here of.

@@ -63,7 +63,7 @@ export class VoteGiver {
       await this.#give();
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
-      logger.debug("no votes were given", { reason: error.message });
+      logger.debug("no voters were added", { reason: error.message });
     } finally {
       this.#isBusy = false;
     }
@@ -102,6 +102,6 @@ export class VoteGiver {
       : await requests.removeRaftVoter(voter, REMOVE_VERSION);
     const code = errorCode as ErrorCode;
     if (code !== ErrorCode.NONE) throw new KafkaError(code, errorMessage ?? errorName(code));
-    if (kind === "add") logger.info("a controller has a vote now", { nodeId: id });
+    if (kind === "add") logger.info("a controller is now a voter", { nodeId: id });
   }
 }

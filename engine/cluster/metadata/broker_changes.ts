@@ -75,7 +75,7 @@ export function brokerChangesRefusal(
 function valueRefusal(config: BrokerConfig, name: string, text: string): Outcome | null {
   const current = config.effectiveText(name);
   if (FIXED.has(name) && text.trim() !== (current ?? "")) {
-    const rule = "it cannot become another one while running";
+    const rule = "it cannot be changed at run time";
     return invalid(`Invalid value ${text} for configuration ${name}: ${rule}`);
   }
   if (THREAD_POOLS.has(name) && current !== null) {

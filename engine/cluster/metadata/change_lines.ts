@@ -43,7 +43,7 @@ function* ofBrokers(image: MetadataImage, { base }: ImageDelta): Generator<Line>
     } else if (now.fenced && !before.fenced) {
       yield ["info", "broker is out of service", { brokerId }];
     } else if (now.inControlledShutdown && !before.inControlledShutdown) {
-      yield ["info", "broker hands over its partitions to stop", { brokerId }];
+      yield ["info", "broker is in controlled shutdown", { brokerId }];
     }
     if (!now.fenced && before?.fenced !== false) yield ["info", "broker is in service", { brokerId }];
   }
@@ -106,7 +106,7 @@ function* ofLeader(image: MetadataImage, changed: ChangedPartition): Generator<L
   const [from, to] = [changed.before.leader, changed.now.leader];
   if (from === to) return;
   if (isUncleanElection(changed)) {
-    yield ["error", "a replica that was not in sync leads: records may be lost", { brokerId: to }];
+    yield ["error", "unclean leader election: records may be lost", { brokerId: to }];
   } else if (from < 0) {
     yield ["info", "partitions have a leader again", { brokerId: to }];
   } else if (to < 0) {

@@ -13,7 +13,7 @@ import { refused } from "./plan.ts";
 
 /** Why a metrics subscription cannot be this, or null (KIP-714); with Kafka's code for each reason. */
 export function clientMetricsRefusal(name: string, values: ReadonlyMap<string, string>): Outcome | null {
-  if (name === "") return refused(ErrorCode.INVALID_REQUEST, "A client metrics subscription has a name.");
+  if (name === "") return refused(ErrorCode.INVALID_REQUEST, "A client metrics subscription needs a name.");
   for (const key of values.keys()) {
     if (!CLIENT_METRICS_CONFIGS.has(key)) {
       return refused(ErrorCode.INVALID_REQUEST, `Unknown client metrics configuration: ${key}`);

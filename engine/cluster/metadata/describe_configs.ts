@@ -98,10 +98,10 @@ function describeValues(
       return describeBroker(config);
     }
     case ConfigResourceType.CLIENT_METRICS:
-      if (resourceName === "") throw invalid("A client metrics subscription has a name.");
+      if (resourceName === "") throw invalid("A client metrics subscription needs a name.");
       return describeClientMetrics(image.configs(resourceType, resourceName));
     case ConfigResourceType.GROUP:
-      if (resourceName === "") throw invalid("A group has a name.");
+      if (resourceName === "") throw invalid("The group name must not be empty.");
       return describeGroup(config, image.configs(resourceType, resourceName));
     default:
       throw invalid(`Unsupported resource type: ${resourceType}`);
@@ -280,9 +280,9 @@ function describe(definition: ConfigDefinition, { value, synonyms, readOnly }: D
 }
 
 function documentationOf({ documentation, name }: ConfigDefinition): string {
-  if (isOnlyOfClusters(name)) return `${documentation} Without effect on a single node.`;
+  if (isOnlyOfClusters(name)) return `${documentation} Has no effect on a single node.`;
   const hasEffect = !isWithoutEffect(name) && (!isInertBrokerConfig(name) || isSecurityConfig(name));
-  return hasEffect ? documentation : `${documentation} Without effect here.`;
+  return hasEffect ? documentation : `${documentation} Has no effect in Millrace.`;
 }
 
 /** As the value reads after parsing: " 010" is shown as "10". */

@@ -113,5 +113,5 @@ export class LedMetadata {
 }
 
 function deposed(): KafkaError {
-  return new KafkaError(ErrorCode.NOT_CONTROLLER, "this node is not the active controller any more");
+  return new KafkaError(ErrorCode.NOT_CONTROLLER, "this node is no longer the active controller");
 }

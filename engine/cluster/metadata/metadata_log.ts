@@ -281,7 +281,7 @@ function loadedUpTo(endOffset: Offset, disk: Disk, dir: string, first: LoadedMet
   }
   const what = damage === null ? "" : ` (${damage.message})`;
   const where = `${dir} ends at ${endOffset}, but is damaged at ${first.endOffset}${what}`;
-  const advice = "put it back from a backup, or go on with what is whole by `millrace serve --adopt`";
+  const advice = "restore it from a backup, or keep what is intact with `millrace serve --adopt`";
   throw new DataDirectoryError("DAMAGED", `${where}: ${advice}`, damage);
 }
 

@@ -53,7 +53,7 @@ export class MetadataReplay {
     if (batch.baseOffset > this.#endOffset) {
       throw new DataDirectoryError(
         "DAMAGED",
-        `the metadata log has a hole: offset ${batch.baseOffset} follows ${this.#endOffset - 1}`,
+        `the metadata log has a gap: offset ${batch.baseOffset} follows ${this.#endOffset - 1}`,
       );
     }
     for (const control of batch.controls) {

@@ -144,7 +144,7 @@ export function* readRaftBatches(
 
 /** The size of the batch at `at`. */
 function checkBatch(bytes: Uint8Array, at: number, end: number, crc32c: Crc32c): number {
-  if (end - at < BATCH_HEADER_BYTES) throw new RaftBatchError(at, "its header is cut short");
+  if (end - at < BATCH_HEADER_BYTES) throw new RaftBatchError(at, "its header is truncated");
   const size = batchBytesOf(bytes, at);
   if (size < BATCH_HEADER_BYTES || size > end - at) throw new RaftBatchError(at, `${size} bytes long`);
   if (magicOf(bytes, at) !== MAGIC_V2) throw new RaftBatchError(at, `magic ${magicOf(bytes, at)}`);

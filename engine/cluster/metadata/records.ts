@@ -89,7 +89,7 @@ export function decodeMetadataRecord(bytes: Uint8Array): MetadataRecord {
   const frame = cursor.readUvarint();
   const type = cursor.readUvarint();
   const version = cursor.readUvarint();
-  if (cursor.bad) throw damaged("its frame is cut short");
+  if (cursor.bad) throw damaged("its frame is truncated");
   if (frame !== FRAME_VERSION) throw newer(`frame version ${frame}`);
   const kind = KINDS_BY_TYPE.get(type);
   if (kind === undefined) throw newer(`record type ${type}`);

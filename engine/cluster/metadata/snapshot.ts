@@ -137,7 +137,7 @@ export function decodeSnapshot(bytes: Uint8Array, id: SnapshotId, crc32c: Crc32c
   let [hasHeader, hasFooter] = [false, false];
   let timestamp = -1;
   for (const batch of readRaftBatches(bytes, crc32c)) {
-    if (hasFooter) throw incomplete(id, "it goes on after its footer");
+    if (hasFooter) throw incomplete(id, "it has data after its footer");
     for (const control of batch.controls) {
       if (control.type === ControlType.SNAPSHOT_HEADER) {
         timestamp = decode(snapshotHeaderRecord, 0, control.value).lastContainedLogTimestamp;
@@ -163,5 +163,6 @@ export function bootstrapRecords(bytes: Uint8Array, crc32c: Crc32c): MetadataRec
 }
 
 function incomplete(id: SnapshotId, what: string): DataDirectoryError {
-  return new DataDirectoryError("DAMAGED", `metadata snapshot ${snapshotFileName(id)} is not whole: ${what}`);
+  const text = `metadata snapshot ${snapshotFileName(id)} is incomplete: ${what}`;
+  return new DataDirectoryError("DAMAGED", text);
 }

@@ -77,7 +77,7 @@ export class ControllerChannel {
     const cancel = clock.after(answerMsMax, () => {
       isLate = true;
       const why = last ?? leader.whyUnknown;
-      late.reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller answers: ${why}`));
+      late.reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller responds: ${why}`));
       this.#dropSilent(sentOn);
     });
     const ask = async (): Promise<ValueOfFields<S>> => {
@@ -89,7 +89,7 @@ export class ControllerChannel {
           this.#lastVersions = client.serverVersions;
           const answer = await client.call(call, value);
           if (codeOf(answer) !== ErrorCode.NOT_CONTROLLER) return answer;
-          last = `${client.host}:${client.port} is not the active one`;
+          last = `${client.host}:${client.port} is not the active controller`;
         } catch (error) {
           if (!(error instanceof ConnectionLost)) throw error;
           last = error.message;
@@ -97,7 +97,7 @@ export class ControllerChannel {
         sentOn = null;
         await new Promise<void>((resolve) => clock.after(ASK_AGAIN_MS, resolve));
       }
-      if (this.#isStopped) last = "this broker stops";
+      if (this.#isStopped) last = "this broker is stopping";
       return late.promise;
     };
     try {
@@ -129,7 +129,7 @@ export class ControllerChannel {
     const connecting = this.#options.connect(address);
     const { promise: client, reject, resolve } = Promise.withResolvers<Client>();
     const end = (): void => {
-      reject(new ConnectionLost(`${address.host}:${address.port} is not asked any more`));
+      reject(new ConnectionLost(`${address.host}:${address.port} is no longer used`));
       connecting.then((connected) => connected.close(), ignore);
     };
     const line: Line = { address, client, dialedMs: this.#options.clock.monotonicMs(), connected: null, end };
@@ -142,7 +142,7 @@ export class ControllerChannel {
     const open = this.#line?.connected;
     if (triesLastLeader && leader.address === null && open?.isLost === false) return open;
     const address = await leader.found();
-    if (this.#isStopped) throw new ConnectionLost("this broker stops");
+    if (this.#isStopped) throw new ConnectionLost("this broker is stopping");
     const known = this.#line;
     if (known !== null && isSame(known.address, address)) {
       const client = await known.client.catch(ignore);

@@ -277,8 +277,8 @@ export class FollowedLog {
     const offset = cutOffset(this.#log.epochs, this.#endOffset, theirs);
     const { endOffset: committed } = this.#replay;
     if (offset < committed) {
-      const text = `the controllers do not know committed metadata any more, from ${offset} to ${committed}`;
-      const advice = "were they put back from an older backup? A broker can only begin anew then";
+      const text = `the controllers have lost committed metadata, from ${offset} to ${committed}`;
+      const advice = "were they restored from an older backup? Then a broker must start empty";
       throw new DataDirectoryError("FOREIGN", `${text}: ${advice}`);
     }
     this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) < offset);

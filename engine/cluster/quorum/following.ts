@@ -107,7 +107,7 @@ export class Following {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const { leaderId, logger } = this.#options;
-    logger.warn("the leader's metadata cannot be taken over: trying again", { leaderId, reason: message });
+    logger.warn("the leader's metadata cannot be appended: retrying", { leaderId, reason: message });
   }
 
   end(): void {
@@ -213,7 +213,7 @@ export class Following {
 
   async #takeSnapshot(endOffset: Offset, epoch: LeaderEpoch): Promise<void> {
     const { clusterId, exclusively, leaderId, log, logger, peers, self, served } = this.#options;
-    logger.info("metadata is too far behind: taking a snapshot", { endOffset });
+    logger.info("metadata is too far behind: fetching a snapshot", { endOffset });
     const snapshotId = { endOffset, epoch };
     const bytes = await takeSnapshot({
       connected: () => peers.connected(leaderId, "log"),

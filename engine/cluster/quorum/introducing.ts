@@ -62,7 +62,7 @@ export class Introducing {
     try {
       const errorCode = await this.#ask(step);
       if (errorCode === ErrorCode.NONE && step === "update") this.#isKnown = true;
-      if (errorCode === ErrorCode.NONE && step === "add") logger.info("this node has a vote now");
+      if (errorCode === ErrorCode.NONE && step === "add") logger.info("this node is now a voter");
     } catch (error) {
       if (!isOfPeer(error)) throw error;
     } finally {

@@ -59,9 +59,9 @@ export class Peers {
     const known = this.#clients.get(name);
     const client = await known?.catch(() => null);
     if (client != null && !client.isLost) return client;
-    if (this.#isClosed) throw new ConnectionLost("this node stops");
+    if (this.#isClosed) throw new ConnectionLost("this node is stopping");
     const address = this.addressOf(id);
-    if (address === null) throw new ConnectionLost(`nobody says where node ${id} listens`);
+    if (address === null) throw new ConnectionLost(`it is not known where node ${id} listens`);
     // Another may have connected meanwhile.
     if (this.#clients.get(name) === known) this.#clients.set(name, this.#connect(address));
     return this.#clients.get(name)!;

@@ -163,14 +163,14 @@ export class QuorumObserver implements MetadataSource {
 
   #giveUp(error: Error): void {
     const fields = { reason: error.message };
-    this.#options.logger.error("the metadata of the cluster is not followed any more", fields);
+    this.#options.logger.error("this node has stopped fetching the cluster's metadata", fields);
     this.#failure.reject(error);
   }
 
   async #lost(error: Error): Promise<void> {
     const { clock, leader, logger } = this.#options;
     if (!this.#isLost && !this.#isStopped) {
-      logger.warn("no controller to follow: the others are asked", { reason: error.message });
+      logger.warn("no controller to fetch metadata from: trying the others", { reason: error.message });
     }
     this.#isLost = true;
     this.#client?.connection.close();
@@ -208,12 +208,12 @@ export class QuorumObserver implements MetadataSource {
     });
     const name = formatHostAndPort(address.host, address.port);
     if (answer.errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) {
-      const text = `the controller at ${name} is of another cluster than this data directory, ${clusterId}`;
+      const text = `the controller at ${name} belongs to another cluster than this directory, ${clusterId}`;
       throw new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text);
     }
-    refuse(answer.errorCode, `the controller at ${name} does not let this node follow`);
+    refuse(answer.errorCode, `the controller at ${name} refuses this node's metadata fetch`);
     const partition = answer.responses[0]?.partitions[0];
-    if (partition === undefined) throw unexpected("an answer without metadata");
+    if (partition === undefined) throw unexpected("a response without metadata");
     const { currentLeader: { leaderEpoch, leaderId }, errorCode } = partition;
     const endpoints = answer.nodeEndpoints;
     if (leaderEpoch >= 0) leader.heard({ leaderId, leaderEpoch, endpoints });
@@ -222,7 +222,7 @@ export class QuorumObserver implements MetadataSource {
       const text = `${name} is a broker: give the address of the controllers' own listener`;
       throw new KafkaError(errorCode, text);
     }
-    refuse(errorCode, `the controller at ${name} does not tell its metadata`);
+    refuse(errorCode, `the controller at ${name} does not return its metadata`);
     leader.confirm(address);
     this.#attempts.discard();
     this.#isLost = false;
@@ -260,7 +260,7 @@ export class QuorumObserver implements MetadataSource {
 
   async #fetchSnapshot(snapshotId: SnapshotId): Promise<void> {
     const { clusterId, directoryId, leader, logger, nodeId, observer } = this.#options;
-    logger.info("metadata is too far behind: taking a snapshot", { endOffset: snapshotId.endOffset });
+    logger.info("metadata is too far behind: fetching a snapshot", { endOffset: snapshotId.endOffset });
     const bytes = await takeSnapshot({
       connected: async () => (await this.#connected()).connection,
       clusterId,
@@ -285,7 +285,7 @@ export class QuorumObserver implements MetadataSource {
       }
       leader.skip();
     }
-    throw new ConnectionLost("this broker stops");
+    throw new ConnectionLost("this broker is stopping");
   }
 }
 

@@ -542,7 +542,7 @@ export class QuorumVoter implements MetadataQuorum {
   /** V3 */
   #fail(error: Error): void {
     if (this.#state === "stopped") return;
-    this.#options.logger.error("this node is no part of the quorum any more", { reason: error.message });
+    this.#options.logger.error("this node has left the quorum", { reason: error.message });
     this.#stop();
     this.#failure.reject(error);
   }

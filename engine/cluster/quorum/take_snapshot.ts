@@ -43,7 +43,7 @@ export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> 
     const part = answer.topics[0]?.partitions[0];
     const errorCode = answer.errorCode || (part?.errorCode ?? ErrorCode.SNAPSHOT_NOT_FOUND);
     if (part === undefined || errorCode !== ErrorCode.NONE) {
-      const text = `the controller does not give its snapshot (${errorName(errorCode as ErrorCode)})`;
+      const text = `the controller refuses the snapshot fetch (${errorName(errorCode as ErrorCode)})`;
       throw new KafkaError(errorCode as ErrorCode, text);
     }
     const bytes = part.unalignedRecords as Uint8Array;

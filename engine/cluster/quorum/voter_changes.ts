@@ -63,7 +63,7 @@ export class VoterChanges {
     const leading = this.#requireLead(true);
     const voters = this.#options.voters();
     if (!isVoter(voters, key) || voters.voters.length === 1) {
-      throw new KafkaError(ErrorCode.VOTER_NOT_FOUND, `node ${key.id} is no voter, or the only one`);
+      throw new KafkaError(ErrorCode.VOTER_NOT_FOUND, `node ${key.id} is not a voter, or the only one`);
     }
     await leading.changeVoters(withoutVoter(voters, key.id));
   }
@@ -75,7 +75,7 @@ export class VoterChanges {
     if (voters.version === 0) return; // properties say it
     const known = voterOf(voters, voter.key.id);
     if (known === undefined || !isVoter(voters, voter.key)) {
-      throw new KafkaError(ErrorCode.VOTER_NOT_FOUND, `node ${voter.key.id} is no voter`);
+      throw new KafkaError(ErrorCode.VOTER_NOT_FOUND, `node ${voter.key.id} is not a voter`);
     }
     if (Bun.deepEquals(known, voter)) return;
     this.#requireQuiet(leading);
@@ -138,7 +138,7 @@ export class VoterChanges {
       if (versions.max >= 1) return versions;
     } catch (error) {
       if (!isOfPeer(error)) throw error;
-      throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the new voter does not answer: ${error.message}`);
+      throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the new voter does not respond: ${error.message}`);
     }
     throw new KafkaError(ErrorCode.INVALID_REQUEST, "the new voter does not know kraft.version 1");
   }

@@ -108,7 +108,7 @@ export class IsrKeeper {
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;
         const fields = { reason: error.message, partitions: asked.length };
-        logger.warn("the controller does not take in-sync sets", fields);
+        logger.warn("the ISR change did not reach the controller", fields);
         await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
       }
     }
@@ -124,7 +124,7 @@ export class IsrKeeper {
     }
     const { index, topic } = partition;
     const fields = { topic, partition: index, code: errorName(errorCode) };
-    this.#options.logger.debug("an in-sync set was refused", fields);
+    this.#options.logger.debug("an ISR change was refused", fields);
     // Until the metadata comes the proposal counts: the controller may have granted it, and the answer be
     // of a second try.
     if (!OVERTAKEN.has(errorCode)) leadership.refused();

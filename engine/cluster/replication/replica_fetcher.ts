@@ -76,7 +76,7 @@ const BACKOFF_MS_FIRST = 5;
 const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
 const FETCH = { request: fetchRequest, response: fetchResponse };
-export const CUT_MESSAGE = "records that the leader does not have were cut off";
+export const CUT_MESSAGE = "truncated records that the leader does not have";
 
 /**
  * ReplicaFetcher: follows one leader in some of its partitions, with one request at a time.
@@ -207,7 +207,7 @@ export class ReplicaFetcher {
   #lost(error: Error): void {
     const { leaderId, logger } = this.#options;
     if (this.#backoffMs === 0 && !this.#isStopped) {
-      logger.warn("a leader cannot be followed", { leaderId, reason: error.message });
+      logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
     }
     this.#backoffMs = this.#longer(this.#backoffMs);
     this.#client?.close();
@@ -389,7 +389,7 @@ export class ReplicaFetcher {
     });
     const { errorCode, offset } = answer.topics[0]!.partitions[0]!;
     if (errorCode !== ErrorCode.NONE) {
-      throw new KafkaError(errorCode as ErrorCode, `the leader does not tell where ${topic}-${index} is`);
+      throw new KafkaError(errorCode as ErrorCode, `the leader returns no offsets for ${topic}-${index}`);
     }
     return offset as Offset;
   }
@@ -415,7 +415,7 @@ export class ReplicaFetcher {
     const { index: partition, topic } = followed.partition;
     const { leaderId, logger } = this.#options;
     const fields = { topic, partition, leaderId, reason: error.message };
-    if (!this.#isStopped) logger.warn("a partition could not be followed", fields);
+    if (!this.#isStopped) logger.warn("a partition could not be replicated", fields);
     followed.backoffMs = this.#options.settings.backoffMs; // this does not pass in a moment
     this.#postpone(followed);
   }

@@ -116,22 +116,23 @@ function tellAdoption({ adopted, left }: Adoption, logger: Logger): void {
   for (const { missing, name, partitionCount } of adopted.slice(0, TOPICS_TOLD_MAX)) {
     const fields = { topic: name, partitions: partitionCount };
     // Most partitions of the broker's own topics never hold anything.
-    if (missing.length === 0 || isInternalTopic(name)) logger.info("topic made from its folders", fields);
+    if (missing.length === 0 || isInternalTopic(name)) logger.info("topic adopted from directories", fields);
     else {
-      const message = "topic made from its folders: partitions without one begin empty";
+      const message = "topic adopted from directories: partitions without one start empty";
       logger.warn(message, { ...fields, without: ranges(missing) });
     }
   }
   for (const { folder, reason } of left.slice(0, TOPICS_TOLD_MAX)) {
     const name = partitionDirectoryName(folder.topic, folder.partition);
-    logger.warn("no topic is made from a folder, which is set aside", { folder: name, reason });
+    logger.warn("a directory is not adopted, and is set aside", { folder: name, reason });
   }
   if (adopted.length === 0) return;
   const count = adopted.reduce((sum, { partitionCount }) => sum + partitionCount, 0);
   logger.warn(NOT_BROUGHT_BACK, { topics: adopted.length, partitions: count });
 }
 
-const NOT_BROUGHT_BACK = "topics were made from folders, which do not tell of topics and last partitions " +
+const NOT_BROUGHT_BACK =
+  "topics were adopted from directories, which have no trace of topics and last partitions " +
   "that never held a record, of configs (of topics, brokers, groups, client metrics), quotas, ACLs and " +
   "SCRAM credentials: set them again. Until then these topics keep all records (retention.ms=-1). Leave " +
   "out --adopt from now on";

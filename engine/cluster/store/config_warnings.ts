@@ -32,11 +32,11 @@ export class ConfigWarnings {
   }
 
   tellBroker(config: BrokerConfig): void {
-    const leftOut = "a broker config that was set while running is left out: delete it, or set another value";
-    const contradiction = "broker configs do not go together: Apache Kafka would not start with them";
+    const leftOut = "a dynamic broker config is ignored: delete it, or set another value";
+    const contradiction = "broker configs conflict: Apache Kafka would not start with them";
     this.#ofBroker = [
       ...config.leftOut.map((reason) => ({ what: leftOut, reason })),
-      ...config.ineffective.map((reason) => ({ what: "a setting is not in force as it stands", reason })),
+      ...config.ineffective.map((reason) => ({ what: "a setting is not applied as written", reason })),
       ...config.contradictions().map(({ text }) => ({ what: contradiction, reason: text })),
     ];
     for (const wrong of this.#ofBroker) this.#tell(wrong);
@@ -48,7 +48,7 @@ export class ConfigWarnings {
       if (type !== ConfigResourceType.GROUP || found.length === GROUPS_TOLD_MAX) continue;
       const [reason] = groupConfigProblems(config, values);
       if (reason === undefined) continue;
-      found.push({ what: `configs of the group ${name} are not in force as they stand`, reason });
+      found.push({ what: `configs of the group ${name} are not applied as written`, reason });
     }
     this.#ofGroups = found;
     for (const wrong of found) this.#tell(wrong);
@@ -62,7 +62,7 @@ export class ConfigWarnings {
   tellTopic(config: BrokerConfig, name: string, own: ReadonlyMap<string, string>): void {
     const reason = topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition));
     if (reason === null) return;
-    const wrong = { what: `a config of the topic ${name} is not in force as it stands`, reason };
+    const wrong = { what: `a config of the topic ${name} is not applied as written`, reason };
     this.#ofTopics.set(name, wrong);
     this.#tell(wrong);
   }

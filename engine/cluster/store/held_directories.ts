@@ -52,7 +52,7 @@ export function holdAll(holding: Holding): Held {
       } catch (error) {
         const reason = whyUnusable(disk, path, error);
         if (reason === null) throw error;
-        holding.logger.error("a data directory is left out: it cannot be opened", { dir: path, reason });
+        holding.logger.error("a data directory is offline: it cannot be opened", { dir: path, reason });
         leftOut.push({ dir: path, reason });
         places.push({ dir: path, disk });
       }
@@ -123,8 +123,8 @@ export function makeDirectories(disk: Disk, dir: string): void {
     disk.makeDirectory(dir);
   } catch (error) {
     if (!(error instanceof DiskFault)) throw error;
-    const why = `${dir} could not be made (${error.systemCode})`;
-    const advice = "choose another place with --dir, or make it yourself for the user that runs this";
+    const why = `${dir} could not be created (${error.systemCode})`;
+    const advice = "choose another place with --dir, or create it for the user that runs Millrace";
     throw new DataDirectoryError("READ_ONLY", `${why}: ${advice}`, error);
   }
   disk.syncDirectory(parent === "" ? "/" : parent);

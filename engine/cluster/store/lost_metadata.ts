@@ -10,8 +10,9 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 /** Of the metadata's snapshots. */
 const SNAPSHOT_SUFFIX = ".checkpoint";
 
-export const LOST_METADATA_ADVICE = `put ${METADATA_LOG_DIRECTORY} back from a backup, or make topics from ` +
-  "the folders with `millrace serve --adopt`";
+export const LOST_METADATA_ADVICE =
+  `restore ${METADATA_LOG_DIRECTORY} from a backup, or recreate the topics from ` +
+  "their directories with `millrace serve --adopt`";
 
 /**
  * The topics with folders in a data directory whose metadata log is lost, sorted; none where there is one,
@@ -52,14 +53,14 @@ export function refuseDamage(
   const unknown = [...directory.partitions()].filter(({ partition, topic }) =>
     image.topic(topic)?.partitions[partition] === undefined);
   if (unknown.length === 0) return;
-  if (image.metadataVersion === 0) throw lost(dir, sortedNames(unknown), "its metadata log says nothing");
+  if (image.metadataVersion === 0) throw lost(dir, sortedNames(unknown), "its metadata log is empty");
   const known = topicsBeforeDamage(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
   if (known === null) return;
   const gone = unknown.filter(({ partition, topic }) => {
     const id = directory.topicIdOnDisk(topic, partition);
     return id !== null && !known.has(id);
   });
-  if (gone.length > 0) throw lost(dir, sortedNames(gone), "its metadata log is damaged before it was made");
+  if (gone.length > 0) throw lost(dir, sortedNames(gone), "its metadata log is damaged before its creation");
 }
 
 function lost(dir: string, [first, ...others]: readonly string[], why: string): DataDirectoryError {

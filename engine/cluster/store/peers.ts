@@ -34,7 +34,7 @@ export class Peers {
       return await client.call(call, value, version);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
-      const text = `broker ${brokerId} does not answer: ${error.message}`;
+      const text = `broker ${brokerId} does not respond: ${error.message}`;
       throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text, error);
     }
   }
@@ -54,7 +54,7 @@ export class Peers {
   }
 
   async #clientOf(brokerId: number, lane: string): Promise<Client> {
-    if (this.#isStopped) throw new ConnectionLost("this broker stops");
+    if (this.#isStopped) throw new ConnectionLost("this broker is stopping");
     const lanes = this.#clients.get(brokerId) ?? new Map<string, Promise<Client>>();
     const connecting = lanes.get(lane) ?? this.#connect(brokerId);
     this.#clients.set(brokerId, lanes.set(lane, connecting));

@@ -84,7 +84,7 @@ export class ReadOnlyPartition {
   }
 
   get lastStableOffset(): Offset {
-    throw new UsageError("isolation \"committed\": open transactions cannot be told with readOnly");
+    throw new UsageError("isolation \"committed\": open transactions are not known with readOnly");
   }
 
   /** The topic was deleted. Looks at the files. */

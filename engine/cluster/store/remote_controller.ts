@@ -139,7 +139,7 @@ export class RemoteController {
 
   async registerBroker(registration: BrokerRegistration): Promise<number> {
     const { clock, logger, settings } = this.#options;
-    if (this.#isStopped) throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "this broker stops");
+    if (this.#isStopped) throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "this broker is stopping");
     const nowMs = clock.monotonicMs();
     const isFirst = this.#registeringSince === null;
     this.#registeringSince ??= nowMs;
@@ -167,7 +167,7 @@ export class RemoteController {
     const text = explainRegistration(errorCode, registration, reason);
     if (isFirst && errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION) {
       logger.info("waiting for the session of the last broker with this node.id to end");
-    } else if (isFirst) logger.warn(`${text}; trying on for ${settings.registrationMsMax / 1_000} s`);
+    } else if (isFirst) logger.warn(`${text}; retrying for ${settings.registrationMsMax / 1_000} s`);
     // A code that the member does not take for a passing one.
     throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : errorCode as ErrorCode, text);
   }
@@ -176,14 +176,14 @@ export class RemoteController {
   async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
     try {
       const answer = await this.#beat(heartbeat);
-      if (this.#isUnheard) this.#options.logger.info("the controller hears this broker again");
+      if (this.#isUnheard) this.#options.logger.info("heartbeats reach the controller again");
       this.#isUnheard = false;
       return answer;
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       const fields = { reason: error.message };
       if (!this.#isUnheard && !this.#isStopped) {
-        const text = "the controller does not hear this broker, and others may take over";
+        const text = "heartbeats do not reach the controller: other brokers may take over";
         this.#options.logger.warn(text, fields);
       }
       this.#isUnheard = true;
@@ -201,7 +201,7 @@ export class RemoteController {
       impairedReplicas: heartbeat.impairedReplicas ?? [],
       offlineLogDirs: this.#options.offlineDirectories(),
     });
-    refuse(answer.errorCode, "the controller does not take the heartbeat");
+    refuse(answer.errorCode, "the controller refused the heartbeat");
     return answer;
   }
 
@@ -218,7 +218,7 @@ export class RemoteController {
       { request: alterPartitionRequest, response: alterPartitionResponse },
       { brokerId, brokerEpoch, topics },
     );
-    refuse(answer.errorCode, "the controller does not take in-sync sets");
+    refuse(answer.errorCode, "the ISR change did not reach the controller");
     const answers = new Map(answer.topics.flatMap(({ partitions, topicId }) =>
       partitions.map((partition) => [`${topicId} ${partition.partitionIndex}`, partition] as const)));
     this.#options.onStale(proposals.filter(({ partitionIndex, topicId }) =>
@@ -242,7 +242,7 @@ export class RemoteController {
       brokerEpoch: this.#brokerEpoch,
       directories: [{ id, topics }],
     });
-    refuse(answer.errorCode, "the controller does not take log directories");
+    refuse(answer.errorCode, "the controller refused the log directory assignment");
   }
 
   async allocateProducerIds(): Promise<ProducerIdBlock> {
@@ -250,7 +250,7 @@ export class RemoteController {
       { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse },
       { brokerId: this.#options.nodeId, brokerEpoch: this.#brokerEpoch },
     );
-    refuse(answer.errorCode, "the controller gives no producer ids");
+    refuse(answer.errorCode, "the controller allocated no producer ids");
     return { first: answer.producerIdStart, end: answer.producerIdStart + answer.producerIdLen };
   }
 
@@ -327,7 +327,7 @@ export class RemoteController {
       requestPrincipal: principal,
       clientHostAddress: clientAddress,
     });
-    refuse(answer.errorCode, "the controller does not take the request");
+    refuse(answer.errorCode, "the controller refused the request");
     return answer.responseData ?? new Uint8Array();
   }
 }
@@ -371,7 +371,7 @@ function explainRegistration(
     case ErrorCode.INCONSISTENT_CLUSTER_ID:
       return `the controllers belong to another cluster than the data directory, which is of ${clusterId}`;
     case ErrorCode.UNSUPPORTED_VERSION:
-      return `the cluster has ${reason}: take a release that knows it, or change it with kafka-features`;
+      return `the cluster has ${reason}: use a release that supports it, or change it with kafka-features`;
     case ErrorCode.INVALID_REGISTRATION:
       return `the controller refuses this broker: a data directory that was copied from another one, perhaps`;
     case ErrorCode.REQUEST_TIMED_OUT:

@@ -60,7 +60,7 @@ export class ReplicaMoves {
     for (const { dir, partition: index, topic } of await directories.clearArrivals()) {
       const partition = this.#isStopped ? undefined : partitions.find(topic, index);
       if (partition === undefined) continue;
-      logger.info("the move of a replica begins anew", { topic, partition: index, dir });
+      logger.info("the move of a replica restarts", { topic, partition: index, dir });
       this.request(partition, dir);
     }
   }

@@ -152,7 +152,7 @@ export class ServedTopics {
         await directory.persistDeletions();
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
-        logger.warn("new partitions wait until old ones are forgotten", { reason: error.message });
+        logger.warn("new partitions wait until the deleted ones are removed", { reason: error.message });
         await new Promise<void>((resolve) => clock.after(FORGET_AGAIN_MS, resolve));
       }
       for (const id of this.#heldBack) {
@@ -259,7 +259,7 @@ export class ServedTopics {
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error;
       // Gone from the metadata all the same; the next start sets the directories aside.
-      this.#options.logger.error("directories of a deleted topic stay", { topic, reason: error.message });
+      this.#options.logger.error("a deleted topic's directories remain", { topic, reason: error.message });
     }
   }
 
@@ -343,11 +343,12 @@ export class ServedTopics {
     const log = directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
     const { deletedSegments, mendedEpochs, truncatedBytes } = log.recovery;
     if (mendedEpochs > 0) {
-      logger.warn("damaged leader epochs were mended", { topic: topic.name, partition: index, mendedEpochs });
+      const fields = { topic: topic.name, partition: index, mendedEpochs };
+      logger.warn("damaged leader epochs were repaired", fields);
     }
     if (truncatedBytes > 0 || deletedSegments > 0) {
       const fields = { topic: topic.name, partition: index, truncatedBytes, deletedSegments };
-      logger.warn("the torn end of a log was cut off", fields);
+      logger.warn("the torn tail of a log was truncated", fields);
     }
     if (this.#suspended.has(log)) log.configure(this.logConfigOf(topic));
     const partition = this.#suspended.get(log) ??

@@ -35,7 +35,7 @@ export const AUTHORIZER_CONFIGS = [
     "allow.everyone.if.no.acl.found",
     "boolean",
     "false",
-    "With an authorizer: what no ACL is about is open to everybody.",
+    "With an authorizer: allow everyone to access a resource that has no ACL.",
     OF_AUTHORIZER,
   ),
   define("authorizer", "string", "", `A shorter name of authorizer.class.name; ${SHORT} decides by ACLs.`, {
@@ -46,14 +46,14 @@ export const AUTHORIZER_CONFIGS = [
     "authorizer.class.name",
     "string",
     "",
-    "Who decides what clients may do; empty: everybody may do everything.",
+    "The authorizer that enforces ACLs; empty: every request is allowed.",
     { check: isKnown },
   ),
   define(
     "super.users",
     "string",
     "",
-    "With an authorizer: who may do everything, as User:name;User:name.",
+    "With an authorizer: principals that bypass ACLs, as User:name;User:name.",
     { ...OF_AUTHORIZER, check: arePrincipals },
   ),
 ] as const;

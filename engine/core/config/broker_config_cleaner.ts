@@ -8,7 +8,7 @@ export const DEDUPE_BYTES_PER_THREAD_MIN = 1024 * 1024;
 export const CLEANER_CONFIGS = [
   define("log.cleaner.backoff.ms", "long", "15000", "How long compaction waits before it looks again when there was nothing to do, in milliseconds.", { check: atLeast(0), update: "cluster-wide" }),
   define("log.cleaner.dedupe.buffer.size", "long", "134217728", "The most memory for the keys of the logs that are being compacted; as much as they need is taken.", { update: "cluster-wide" }),
-  define("log.cleaner.enable", "boolean", "true", "Compact topics that ask for it."),
+  define("log.cleaner.enable", "boolean", "true", "Run the log cleaner for compacted topics."),
   define("log.cleaner.io.buffer.load.factor", "double", "0.9", "How full the memory for keys may get.", { check: fraction, update: "cluster-wide" }),
   define("log.cleaner.io.buffer.size", "int", "524288", "Memory for reading and writing during compaction.", { check: atLeast(0), update: "cluster-wide" }),
   define("log.cleaner.io.max.bytes.per.second", "double", "1.7976931348623157E308", "The most bytes that compaction reads and writes in a second, all logs together.", { check: positive, update: "cluster-wide" }),

@@ -19,7 +19,7 @@ export const COORDINATOR_CONFIGS = [
   define("group.consumer.max.heartbeat.interval.ms", "int", "15000", "The longest heartbeat interval that a consumer group may be configured with.", { check: atLeast(1) }),
   define("group.consumer.max.session.timeout.ms", "int", "60000", "The longest session timeout that a consumer group may be configured with.", { check: atLeast(1) }),
   define("group.consumer.max.size", "int", "2147483647", "Members that one consumer group may have.", { check: atLeast(1) }),
-  define("group.consumer.migration.policy", "string", "bidirectional", "Which changes between the classic and the consumer protocol a living group may make.", { check: MIGRATION_POLICY }),
+  define("group.consumer.migration.policy", "string", "bidirectional", "Which migrations between the classic and the consumer protocol an active group may make.", { check: MIGRATION_POLICY }),
   define("group.consumer.min.assignment.interval.ms", "int", "0", "The shortest assignment interval that a consumer group may be configured with.", { check: atLeast(0) }),
   define("group.consumer.min.heartbeat.interval.ms", "int", "5000", "The shortest heartbeat interval that a consumer group may be configured with.", { check: atLeast(1) }),
   define("group.consumer.min.session.timeout.ms", "int", "45000", "The shortest session timeout that a consumer group may be configured with.", { check: atLeast(1) }),

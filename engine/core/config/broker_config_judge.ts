@@ -153,7 +153,7 @@ const ADDRESS_AND_COUNT = /^\s*(?:\[([\w%.:]+)\]|([\w%.:-]+))\s*:\s*(\d{1,10})\s
 function* connectionsOf(config: JudgedConfig): Iterable<Contradiction> {
   for (const name of config.setNames) {
     if (!NEVER_ZERO.test(name) || Number(config.effectiveText(name)) >= 1) continue;
-    const text = "nobody could connect any more, to change it back either: set at least 1";
+    const text = "no client could connect, not even to change it back: set at least 1";
     yield harmful([name], `${name}=${config.effectiveText(name)}: ${text}`);
   }
   yield* addressesOf(config);
@@ -171,7 +171,7 @@ function* addressesOf(config: JudgedConfig): Iterable<Contradiction> {
   }
   const general = config.number(perAddress);
   if (general === 0 && ![...counts.values()].some((count) => count > 0)) {
-    const text = `nobody could connect: set at least 1, or name those who may in ${overrides}, as in 10.0.0.1:5`;
+    const text = `no client could connect: set at least 1, or list the allowed addresses in ${overrides}, as in 10.0.0.1:5`;
     yield harmful(names, `${perAddress}=0: ${text}`);
     return;
   }
@@ -195,7 +195,7 @@ function* groupTimesOf(config: JudgedConfig): Iterable<Contradiction> {
   const names = ["group.min.session.timeout.ms", "group.max.session.timeout.ms"] as const;
   const [least, most] = [config.number(names[0]), config.number(names[1])];
   if (least > most) {
-    const text = "nobody could join a classic group: lower the one or raise the other";
+    const text = "no member could join a classic group: lower the one or raise the other";
     yield harmful(names, `${names[0]}=${least} must be at most ${names[1]}=${most}: ${text}`);
   }
 }

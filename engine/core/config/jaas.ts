@@ -17,7 +17,7 @@ export function parseJaas(text: string): JaasEntry | string {
   const [module, flag, ...rest] = tokens;
   if (module?.isWord !== true) return "it names no login module";
   if (flag?.isWord !== true || !FLAGS.has(flag.text.toLowerCase())) {
-    return "behind the login module belongs the word required";
+    return "the word required must follow the login module";
   }
   const options = new Map<string, string>();
   for (let at = 0; at < rest.length; at += 3) {

@@ -166,7 +166,7 @@ function readMechanism(
     if (jaas !== null && jaas.module !== module) {
       problems.push(`${key}: the login module of ${name} is ${module}`);
     } else if (isPlain && ![...(jaas?.options.keys() ?? [])].some(isUser)) {
-      problems.push(`${key}: it names nobody who may log in: ${module} required user_NAME="PASSWORD";`);
+      problems.push(`${key}: it defines no user: ${module} required user_NAME="PASSWORD";`);
     }
   }
   return { name, jaas: typeof jaas === "string" ? null : jaas, tokens: null, sessionMsMax };

@@ -64,21 +64,21 @@ export function judgeClaims(
 ): TokenHolder | string {
   const { audiences, clockSkewMs, issuer, scopeClaim, subjectClaim } = rules;
   const { aud, exp, iat, iss, nbf } = claims;
-  if (!isTime(exp) || !isTime(iat)) return "it does not say when it was made and when it ends (exp, iat)";
-  if (exp * 1000 + clockSkewMs <= nowMs) return "it has ended";
+  if (!isTime(exp) || !isTime(iat)) return "it lacks its issue or expiry time (exp, iat)";
+  if (exp * 1000 + clockSkewMs <= nowMs) return "it has expired";
   const holdsNow = nbf == null || (isTime(nbf) && nbf * 1000 - clockSkewMs <= nowMs);
-  if (!holdsNow) return "it does not hold yet (nbf)";
+  if (!holdsNow) return "it is not valid yet (nbf)";
   if (issuer !== null && iss !== issuer) {
-    return "another issuer made it than sasl.oauthbearer.expected.issuer";
+    return "its issuer is not sasl.oauthbearer.expected.issuer";
   }
   const isFor = aud == null ? [] : Array.isArray(aud) ? aud : [aud];
   const isMeant = isFor.some((one) => audiences.includes(one as string));
   if (audiences.length + isFor.length > 0 && !isMeant) {
-    return "it is for somebody else than sasl.oauthbearer.expected.audience";
+    return "its audience is not in sasl.oauthbearer.expected.audience";
   }
   const scope = claims[scopeClaim];
   if (Array.isArray(scope) && !scope.every((one) => typeof one === "string")) {
-    return `its ${scopeClaim} is no list of texts`;
+    return `its ${scopeClaim} is not a list of strings`;
   }
   const subject = claims[subjectClaim];
   if (typeof subject !== "string" || subject.trim() === "") return `its ${subjectClaim} names nobody`;

@@ -72,7 +72,7 @@ export function jsonObject(what: string, text: string): object {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`${what} is no JSON: ${(error as Error).message}`, { cause: error });
+    throw new UsageError(`${what} is not valid JSON: ${(error as Error).message}`, { cause: error });
   }
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
   throw new UsageError(`${what}: give a JSON object`);

@@ -77,7 +77,7 @@ export class RequestFaults {
     if (fault === undefined) return served.serve(call, frame, bodyAt);
     if (--fault.left === 0) this.#faults.delete(fault);
     if (fault.errorCode !== null) return refuse(served, call, request!, fault);
-    served.serve(new Relay(call, () => call.caller.abort("the test loses an answer")), frame, bodyAt);
+    served.serve(new Relay(call, () => call.caller.abort("the test drops a response")), frame, bodyAt);
   }
 }
 

@@ -140,7 +140,7 @@ export class TestNodes {
       return held;
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
-      throw new UsageError(`port ${port} cannot be had (${error.code}): leave it out`, { cause: error });
+      throw new UsageError(`port ${port} is not available (${error.code}): leave it out`, { cause: error });
     }
   }
 }

@@ -100,7 +100,7 @@ export class Jwks {
     let problem: string | null = null;
     try {
       this.#keys = keysOf(isFile ? await Bun.file(url).text() : await askProvider(url, { tls }), isFile);
-      if (this.#keys.length === 0) problem = "are empty: without a key for signatures nobody can log in";
+      if (this.#keys.length === 0) problem = "are empty: without a signing key no client can authenticate";
     } catch (error) {
       problem = `cannot be read: ${(error as Error).message}`;
     }
@@ -146,7 +146,7 @@ function keysOf(document: string, mayHoldSecrets: boolean): KnownKey[] {
   } catch {
     // The parser's message would quote the text, which may be a key.
   }
-  if (!Array.isArray(keys)) throw new Error("it is no JWKS document");
+  if (!Array.isArray(keys)) throw new Error("it is not a JWKS document");
   const { createPublicKey, createSecretKey } = crypto();
   return (keys as Record<string, unknown>[]).flatMap((jwk): KnownKey[] => {
     try {

@@ -127,7 +127,7 @@ class TlsSocket implements Socket {
     if (!isDone || !isWelcome) {
       this.cut();
       if (isDone) return "its certificate is not trusted";
-      return "it does not speak TLS, or nothing that both sides know, or does not trust this one";
+      return "it does not use TLS, shares no protocol or cipher, or does not trust this certificate";
     }
     const subject = certificate === null ? null : subjectOf(certificate);
     this.identity = { subject, serverName: this.#bun.getServername() || null };

@@ -41,7 +41,7 @@ async function connectTls(
   const stream = new BunTcpStream({
     onData: (bytes) => events.onData(bytes),
     onEnd: (error) => {
-      secured.reject(new TlsRefused("the connection ended before it was encrypted", { cause: error }));
+      secured.reject(new TlsRefused("the connection closed during the TLS handshake", { cause: error }));
       events.onEnd(error);
     },
   });
@@ -81,6 +81,6 @@ async function connectTls(
 function refusalText(code: string, host: string): string {
   if (code === OTHER_HOST) return `its certificate is not for ${host}`;
   // The system's codes have no underscore: somebody hung up, or spoke something else.
-  if (/^E[A-Z]+$/.test(code)) return "the two have no TLS in common, or it wants a certificate";
-  return `its certificate is not trusted (${code}): name its authority in ssl.truststore.location`;
+  if (/^E[A-Z]+$/.test(code)) return "no common TLS version or cipher, or it requires a certificate";
+  return `its certificate is not trusted (${code}): add its CA to ssl.truststore.location`;
 }

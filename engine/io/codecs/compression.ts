@@ -305,13 +305,13 @@ function capped(bytes: Uint8Array, bytesMax: number): Uint8Array {
 }
 
 function tooLarge(bytesMax: number): CompressionError {
-  return new CompressionError("TOO_LARGE", `records unpack to more than ${bytesMax} bytes`);
+  return new CompressionError("TOO_LARGE", `records decompress to more than ${bytesMax} bytes`);
 }
 
 function asCompressionError(error: unknown): CompressionError {
   if (error instanceof CompressionError) return error;
   if ((error as { code?: string }).code === "ERR_BUFFER_TOO_LARGE") {
-    return new CompressionError("TOO_LARGE", "records unpack to more than allowed", error);
+    return new CompressionError("TOO_LARGE", "records decompress to more than allowed", error);
   }
   return new CompressionError("CORRUPT", `compressed records are damaged: ${String(error)}`, error);
 }

@@ -68,5 +68,5 @@ function byteAt(bytes: Uint8Array, at: number): number {
 }
 
 function cutOff(): CompressionError {
-  return new CompressionError("CORRUPT", "the zstd frame is cut off");
+  return new CompressionError("CORRUPT", "the zstd frame is truncated");
 }

@@ -37,7 +37,7 @@ function read<Result>(use: (jks: JksPackage) => Result): Result {
     return use(jks);
   } catch (error) {
     const isPassword = /Password verification|Cannot recover key/.test(String(error));
-    const reason = isPassword ? "the password does not fit, or none is given" : "it cannot be read as JKS";
+    const reason = isPassword ? "the password is wrong or missing" : "it cannot be read as JKS";
     throw new RangeError(reason, { cause: error });
   }
 }

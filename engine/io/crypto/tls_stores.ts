@@ -20,7 +20,7 @@ export interface OwnKey {
 export type StoreContent = Buffer | null;
 
 const NO_CERTIFICATE = "there is no certificate in it (BEGIN CERTIFICATE)";
-const WRONG_PASSWORD = "the password does not fit, or none is given";
+const WRONG_PASSWORD = "the password is wrong or missing";
 /** What PKCS12 begins with. */
 const DER_SEQUENCE = 0x30;
 const JCEKS_MAGIC = "cececece";

@@ -78,6 +78,6 @@ function decrypted(encrypted: Element | undefined, password: string): Uint8Array
   try {
     return Buffer.concat([decipher.update(contentOf(content)), decipher.final()]);
   } catch (error) {
-    throw new RangeError("the password does not fit, or none is given", { cause: error });
+    throw new RangeError("the password is wrong or missing", { cause: error });
   }
 }

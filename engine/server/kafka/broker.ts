@@ -256,8 +256,8 @@ export class Broker implements Services {
     this.#addresses.push({ listener: wanted.name, host: wanted.host, port: bound.port });
     if (isLoopback(wanted.host) || bound.requiresAuthentication) return;
     this.logger.warn(
-      "listening beyond this machine without authentication: anybody who reaches the port can do anything; " +
-        "`millrace secure` makes settings that keep strangers out",
+      "listening beyond this machine without authentication: anyone who reaches the port can do anything; " +
+        "`millrace secure` sets up TLS and authentication",
       { address: bound.address },
     );
   }
@@ -297,13 +297,13 @@ function explain(error: NetError, wanted: Pick<ListenerConfig, "host" | "port">)
     case "EADDRINUSE":
       return `${address} is in use: stop what listens there, or choose another port with --port`;
     case "EADDRNOTAVAIL":
-      return `${wanted.host} is no address of this machine: choose another with --host`;
+      return `${wanted.host} is not an address of this machine: choose another with --host`;
     case "EACCES":
       return `not allowed to listen on ${address}: ports below 1024 need privileges`;
     default:
       return isNumeric(wanted.host)
         ? `cannot listen on ${address} (${error.code})`
-        : `cannot listen on ${address}: ${wanted.host} is no name of this machine that can be resolved`;
+        : `cannot listen on ${address}: ${wanted.host} does not resolve to this machine`;
   }
 }
 

@@ -62,8 +62,8 @@ async function forward(
   } catch (error) {
     if (!(error instanceof KafkaError)) return failCall(call, error);
     const fields = { api: call.api.name, client: call.clientId };
-    call.services.logger.warn(`a request was not passed on: ${error.message}`, fields);
-    call.caller.abort("the controller does not answer"); // the client asks again
+    call.services.logger.warn(`a request was not forwarded: ${error.message}`, fields);
+    call.caller.abort("the controller does not respond"); // the client asks again
   }
 }
 

@@ -92,7 +92,7 @@ export class Guard implements Dispatcher, Login {
     this.#router = router;
     this.#gate = gate;
     this.#socket = socket;
-    const late = () => this.#connection?.abort("nobody logged in in time");
+    const late = () => this.#connection?.abort("the client did not authenticate in time");
     this.#cancelDeadline = gate.sasl === null ? () => {} : this.services.clock.after(LOGIN_MS_MAX, late);
   }
 
@@ -107,7 +107,7 @@ export class Guard implements Dispatcher, Login {
     if (this.#state === "open") {
       const isOver = this.#sessionEndsAt < Infinity && this.#now > this.#sessionEndsAt;
       if (!isOver || apiKeyOf(frame) === SASL_HANDSHAKE) return this.#router.dispatch(connection, frame);
-      return this.#refuse("its session has ended, and the client did not log in again");
+      return this.#refuse("its session expired, and the client did not re-authenticate");
     }
     if (this.#gate.sasl === null) return this.#seeCertificate(connection, frame);
     if (this.#state === "bareTokens") return this.#takeBareToken(connection, frame);
@@ -116,7 +116,7 @@ export class Guard implements Dispatcher, Login {
     const isGreeting = key === API_VERSIONS && !this.#hasLoggedIn && ++this.#greetings <= GREETINGS_MAX;
     if (key === expected || isGreeting) return this.#router.dispatch(connection, frame);
     const name = findApi(key)?.name ?? `a request with API key ${key}`;
-    return this.#refuse(`${name} before the client has logged in: is its security.protocol SASL_*?`);
+    return this.#refuse(`${name} before the client has authenticated: is its security.protocol SASL_*?`);
   }
 
   // --- Login ---------------------------------------------------------------------------------------
@@ -189,7 +189,7 @@ export class Guard implements Dispatcher, Login {
       return "Cannot change principals during re-authentication";
     }
     if ((issuedAtMs ?? 0) > this.services.clock.wallMs() + CLOCK_OFF_MS_MAX) {
-      return "Authentication failed: the credential was made in the future: a clock is far off";
+      return "Authentication failed: the credential was issued in the future: a clock is far off";
     }
     const holds = this.#beginSession(expiresAtMs ?? Infinity);
     if (!holds) return "Authentication failed: the credential has expired";
@@ -226,8 +226,8 @@ export class Guard implements Dispatcher, Login {
     if (subject !== null) {
       const name = this.#gate.userOf(subject);
       if (name === null) {
-        this.#tellFailure(`no rule of ssl.principal.mapping.rules fits the certificate of ${subject}`);
-        return this.#refuse("its certificate names nobody");
+        this.#tellFailure(`no rule of ssl.principal.mapping.rules matches the certificate of ${subject}`);
+        return this.#refuse("its certificate has no subject");
       }
       this.#connection!.principal = { type: USER, name };
     }
@@ -254,7 +254,7 @@ export class Guard implements Dispatcher, Login {
 
   #tellFailure(reason: string): void {
     const fields = { listener: this.#gate.listener, peer: this.#socket.remoteAddress };
-    this.services.logger.warn(`a login failed: ${reason}`, fields);
+    this.services.logger.warn(`authentication failed: ${reason}`, fields);
   }
 
   get #now(): number {

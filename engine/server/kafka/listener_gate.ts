@@ -126,12 +126,12 @@ interface State {
 function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
   const { audiences, issuer, keysRefreshMs: refreshMs, keysTls: tls, keysUrl } = rules;
   if (keysUrl === null) {
-    logger.warn("tokens without a signature are taken: anybody can log in as anybody; this is for tests");
+    logger.warn("unsigned tokens are accepted: anyone can authenticate as any user; use this only in tests");
     return UNSIGNED;
   }
   if (issuer === null || audiences.length === 0) {
     const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
-    logger.warn(`every token of these keys is taken, for whatever it was made: set ${settings}`);
+    logger.warn(`every token signed by these keys is accepted, whatever its audience: set ${settings}`);
   }
   return new Jwks({ url: new URL(keysUrl), refreshMs, tls, clock, onProblem: (text) => logger.warn(text) });
 }

@@ -90,7 +90,7 @@ function changesRefusal(logger: Logger, configs: IncrementalAlteration["configs"
     if (configOperation === AlterOperation.DELETE) return invalid("The root logger always has a level.");
     if (!LEVELS.has(value!)) {
       const levels = [...LEVELS.keys()].join(", ");
-      return refused(ErrorCode.INVALID_CONFIG, `${value} is no log level; there are ${levels}.`);
+      return refused(ErrorCode.INVALID_CONFIG, `${value} is not a log level; use one of ${levels}.`);
     }
   }
   return null;

@@ -50,7 +50,7 @@ export class BrokerMetrics {
     if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
       await new GroupMetrics(page, store, allowed, ends).addAll(broker.groups, turn);
     }
-    const left = page.gauge("millrace_metrics_left_out", "What is not on this page: there is too much");
+    const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });
   }
 
@@ -62,19 +62,19 @@ export class BrokerMetrics {
       if (first !== undefined) info.add(1, { id, address: formatHostAndPort(first.host, first.port) });
     }
     const isr = "kafka_server_replicamanager_isr";
-    page.counter(`${isr}shrinks_total`, "Times that an in-sync set lost replicas").add(this.#isrShrinks);
-    page.counter(`${isr}expands_total`, "Times that an in-sync set gained replicas").add(this.#isrExpands);
+    page.counter(`${isr}shrinks_total`, "Number of ISR shrinks").add(this.#isrShrinks);
+    page.counter(`${isr}expands_total`, "Number of ISR expansions").add(this.#isrExpands);
   }
 
   #addState(page: Exposition): void {
     const { connectionCount, heldBytes, requestMeter, store, waitingCount } = this.#broker;
-    page.gauge("millrace_connections", "Connections of clients").add(connectionCount);
-    page.gauge("millrace_connections_waiting", "Clients that wait for a place").add(waitingCount);
-    page.gauge("millrace_request_bytes", "Bytes of requests under way").add(heldBytes);
-    page.counter("millrace_cold_reads_total", "Times that a fetch needed what was not in the page cache")
+    page.gauge("millrace_connections", "Client connections").add(connectionCount);
+    page.gauge("millrace_connections_waiting", "Connections that wait at a limit").add(waitingCount);
+    page.gauge("millrace_request_bytes", "Bytes of requests in flight").add(heldBytes);
+    page.counter("millrace_cold_reads_total", "Fetch reads that missed the page cache")
       .add(requestMeter?.coldReads ?? 0);
     const byKind = Map.groupBy(store.problems.list(Infinity).problems, ({ kind }): string => kind);
-    const problems = page.gauge("millrace_problems", "What GET /health tells, by kind");
+    const problems = page.gauge("millrace_problems", "Problems that GET /health reports, by kind");
     for (const [kind, level] of Object.entries(PROBLEM_LEVELS)) {
       problems.add(byKind.get(kind)?.length ?? 0, { kind, level });
     }

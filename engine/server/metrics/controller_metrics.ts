@@ -43,17 +43,17 @@ export class ControllerMetrics {
     const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length;
     const add = (name: string, help: string, value: number) =>
       page.gauge(`kafka_controller_kafkacontroller_${name}`, help).add(value);
-    add("activecontrollercount", "1 if this node decides for the cluster", Number(leaderId === this.#nodeId));
+    add("activecontrollercount", "1 on the active controller", Number(leaderId === this.#nodeId));
     add("activebrokercount", "Brokers in service", image.brokers.size - fenced);
-    add("fencedbrokercount", "Brokers that are registered, and not in service", fenced);
+    add("fencedbrokercount", "Registered brokers that are fenced", fenced);
     add("offlinepartitionscount", "Partitions of the cluster without a leader", offline);
-    add("preferredreplicaimbalancecount", "Partitions that their first replica does not lead", imbalanced);
+    add("preferredreplicaimbalancecount", "Partitions not led by their preferred replica", imbalanced);
     add("globaltopiccount", "Topics of the cluster", image.topicCount);
     add("globalpartitioncount", "Partitions of the cluster", image.partitionCount);
-    add("lastappliedrecordoffset", "How far the metadata log is applied here", image.position.offset);
+    add("lastappliedrecordoffset", "Last metadata offset applied on this node", image.position.offset);
     const unclean = "kafka_controller_controllerstats_uncleanleaderelections_total";
-    page.counter(unclean, "Leaders that this controller chose, not in sync").add(this.#uncleanElections);
+    page.counter(unclean, "Unclean leader elections by this controller").add(this.#uncleanElections);
     page.gauge("kafka_server_raftmetrics_current_leader", "The active controller; -1: none").add(leaderId);
-    page.gauge("kafka_server_raftmetrics_current_epoch", "Rises with each election of it").add(epoch);
+    page.gauge("kafka_server_raftmetrics_current_epoch", "Epoch of the quorum's leader").add(epoch);
   }
 }

@@ -37,9 +37,9 @@ function familiesOf(page: Exposition) {
   return {
     members: gauge("members", "Number of members"),
     offset: gauge("current_offset", "Committed offset"),
-    offsetSum: gauge("current_offset_sum", "Committed offsets of a topic together"),
-    lag: gauge("lag", "Records behind the committed offset"),
-    lagSum: gauge("lag_sum", "Records behind the committed offsets of a topic"),
+    offsetSum: gauge("current_offset_sum", "Sum of the committed offsets of a topic"),
+    lag: gauge("lag", "Consumer lag, in records"),
+    lagSum: gauge("lag_sum", "Consumer lag of a topic, in records"),
   };
 }
 

@@ -8,9 +8,9 @@ const QUANTILES = ["0.50", "0.75", "0.95", "0.98", "0.99", "0.999"];
 export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number): void {
   const start = "kafka_network_requestmetrics";
   const total = page.counter(`${start}_requests_total`, "Requests answered");
-  const quantiles = page.family(`${start}_totaltimems`, "untyped", "Time until the answer, in ms");
+  const quantiles = page.family(`${start}_totaltimems`, "untyped", "Request latency, in ms");
   const count = page.family(`${start}_totaltimems_count`, "untyped", "Requests answered");
-  const sum = page.family(`${start}_totaltimems_sum`, "untyped", "Their times together, in ms");
+  const sum = page.family(`${start}_totaltimems_sum`, "untyped", "Sum of request latencies, in ms");
   for (const { answered, name: request, times } of meter.kinds()) {
     total.add(answered, { request });
     count.add(answered, { request });
@@ -36,7 +36,7 @@ export function addQueues(page: Exposition, connections: Iterable<KafkaConnectio
   }
   const channel = "kafka_network_requestchannel";
   page.gauge(`${channel}_requestqueuesize`, "Connections whose next request waits").add(requests);
-  page.gauge(`${channel}_responsequeuesize`, "Answers that have not left yet").add(responses);
+  page.gauge(`${channel}_responsequeuesize`, "Responses that are not sent yet").add(responses);
   const purgatory = page.gauge(
     "kafka_server_delayedoperationpurgatory_purgatorysize",
     "Requests that wait for records, replicas or the disk",

@@ -8,10 +8,10 @@ const DAMAGED_RANGES_MAX = 100;
 
 export function addDisks(page: Exposition, places: readonly DirectoryPlace[], nowMs: number): void {
   const failed = places.filter(({ disk }) => disk.fault !== null).length;
-  page.gauge("millrace_disk_failed", "1 if a write or sync has failed").add(Math.min(failed, 1));
+  page.gauge("millrace_disk_failed", "1 if a write or fsync has failed").add(Math.min(failed, 1));
   page.gauge("kafka_log_logmanager_offlinelogdirectorycount", "Data directories that failed").add(failed);
-  const syncs = page.family("millrace_sync_seconds", "summary", "Time that the sync of a file takes");
-  const free = page.gauge("millrace_disk_free_bytes", "Room on the file system of a data directory");
+  const syncs = page.family("millrace_sync_seconds", "summary", "Duration of an fsync");
+  const free = page.gauge("millrace_disk_free_bytes", "Space on the file system of a data directory");
   for (const { dir, disk } of places) {
     if (disk.syncTimes !== undefined) syncs.addSeconds(disk.syncTimes, nowMs, { dir });
     try {
@@ -23,11 +23,11 @@ export function addDisks(page: Exposition, places: readonly DirectoryPlace[], no
 }
 
 export function addUpkeep(page: Exposition, directories: readonly DirectoryFigures[]): void {
-  const blocks = page.counter("millrace_journal_syncs_total", "Syncs of the journal");
-  const entries = page.counter("millrace_journal_entries_total", "Syncs of logs that they stood for");
+  const blocks = page.counter("millrace_journal_syncs_total", "Journal fsyncs");
+  const entries = page.counter("millrace_journal_entries_total", "Log fsyncs that the journal replaced");
   const bytes = page.counter("millrace_journal_written_bytes_total", "Bytes written to the journal");
   const backlog = page.gauge("millrace_compaction_backlog_bytes", "Bytes that are due for compaction");
-  const cleanings = page.counter("millrace_compactions_total", "Compactions of a log that ended well");
+  const cleanings = page.counter("millrace_compactions_total", "Completed log compactions");
   for (const { cleaner, dir, journal } of directories) {
     blocks.add(journal?.blocks ?? 0, { dir });
     entries.add(journal?.entries ?? 0, { dir });

@@ -24,22 +24,22 @@ function familiesOf(page: Exposition) {
   const traffic = (name: string, help: string) => page.counter(`${TRAFFIC}_${name}_total`, help);
   return {
     partitions: page.gauge("kafka_topic_partitions", "Number of partitions"),
-    currentOffset: partition("current_offset", "End of the partition for consumers"),
+    currentOffset: partition("current_offset", "High watermark of the partition"),
     oldestOffset: partition("oldest_offset", "Oldest offset of the partition"),
     inSyncReplicas: partition("in_sync_replica", "Number of replicas in sync"),
     leader: partition("leader", "Node that leads the partition"),
-    isPreferred: partition("leader_is_preferred", "1 if the preferred one leads"),
+    isPreferred: partition("leader_is_preferred", "1 if the preferred replica leads"),
     replicas: partition("replicas", "Number of replicas"),
-    underReplicated: partition("under_replicated_partition", "1 if one is not in sync"),
+    underReplicated: partition("under_replicated_partition", "1 if the partition is under-replicated"),
     sizeBytes: page.gauge("kafka_log_log_size", "Bytes of the partition on this broker"),
     messagesIn: traffic("messagesin", "Records appended as the leader"),
     bytesIn: traffic("bytesin", "Bytes appended as the leader"),
     bytesOut: traffic("bytesout", "Bytes sent to consumers"),
     produces: traffic("totalproducerequests", "Batches appended or refused"),
-    fetches: traffic("totalfetchrequests", "Partitions in answers to consumers"),
+    fetches: traffic("totalfetchrequests", "Partitions in fetch responses to consumers"),
     failedProduces: traffic("failedproducerequests", "Batches refused"),
-    failedFetches: traffic("failedfetchrequests", "Partitions with an error in answers to consumers"),
-    replicationIn: traffic("replicationbytesin", "Bytes copied from leaders"),
+    failedFetches: traffic("failedfetchrequests", "Partitions with an error in fetch responses to consumers"),
+    replicationIn: traffic("replicationbytesin", "Bytes replicated from leaders"),
     replicationOut: traffic("replicationbytesout", "Bytes sent to followers"),
   };
 }
@@ -166,9 +166,9 @@ export class TopicMetrics {
       this.#page.gauge(`kafka_server_replicamanager_${name}`, help).add(value);
     add("partitioncount", "Partitions on this broker", held);
     add("leadercount", "Partitions that this broker leads", led);
-    add("underreplicatedpartitions", "Led here, with replicas not in sync", underReplicated);
-    add("underminisrpartitioncount", "Led here, and refuse acks=all", underMinIsr);
-    add("atminisrpartitioncount", "Led here, with no replica in sync to spare", atMinIsr);
-    add("reassigningpartitions", "Led here, with replicas that move", reassigning);
+    add("underreplicatedpartitions", "Under-replicated partitions that this broker leads", underReplicated);
+    add("underminisrpartitioncount", "Led partitions below min.insync.replicas", underMinIsr);
+    add("atminisrpartitioncount", "Led partitions at min.insync.replicas", atMinIsr);
+    add("reassigningpartitions", "Partitions in reassignment that this broker leads", reassigning);
   }
 }

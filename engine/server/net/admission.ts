@@ -134,7 +134,7 @@ export class Admission implements WaitingRoom {
     if (excess > 0) closeIdlest(excess, this.#sparedListener);
     this.#letIn();
     for (const [reason, count] of this.#turnedAway) {
-      logger.warn(`connections were turned away: ${reason}`, { count });
+      logger.warn(`connections were refused: ${reason}`, { count });
     }
     this.#turnedAway.clear();
     this.#tellWaiting();

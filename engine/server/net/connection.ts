@@ -321,7 +321,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
       this.abort("a request arrives too slowly");
     } else if (idleMsMax >= 0 && now - this.#activeAt > idleMsMax) {
       const isHalf = this.partialBytes > 0;
-      this.abort(isBlocked ? "the peer does not read" : isHalf ? "half a request came" : "idle");
+      this.abort(isBlocked ? "the peer does not read" : isHalf ? "a request is incomplete" : "idle");
     }
   }
 
@@ -519,7 +519,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     const peer = this.remoteAddress;
     if (error instanceof DiskFault && error.systemCode === FILE_CLOSED) {
       logger.debug("connection closed: records on their way to it were deleted", { peer, file: error.path });
-    } else logger.error(`an answer could not be sent: ${describeError(error)}`, { peer });
+    } else logger.error(`a response could not be sent: ${describeError(error)}`, { peer });
     this.close();
   }
 }

@@ -200,10 +200,10 @@ export class Server<Served extends Connection> implements ConnectionHost {
    */
   #relieve(): void {
     if (this.isOverBudget) {
-      const what = "requests that do not end fill the memory for requests";
+      const what = "incomplete requests fill the request memory";
       this.#dropLargest(what, this.#requestBytesMax / 2, (connection) => connection.stuckBytes(this.sweptAt));
     }
-    const what = "answers that nobody reads fill the memory for answers";
+    const what = "unread responses fill the response memory";
     this.#dropLargest(what, TOTAL_ANSWER_BYTES_MAX, (connection) => connection.unreadBytes(this.sweptAt));
   }
 
@@ -219,7 +219,8 @@ export class Server<Served extends Connection> implements ConnectionHost {
       holder = connection;
     }
     if (holder === null || allBytes < allBytesMax) return;
-    this.logger.warn(`${what}: who holds the most is dropped`, { peer: holder.remoteAddress, bytes: most });
+    const fields = { peer: holder.remoteAddress, bytes: most };
+    this.logger.warn(`${what}: closing the connection that holds the most`, fields);
     holder.close();
   }
 }

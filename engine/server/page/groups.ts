@@ -138,7 +138,7 @@ export async function planReset(visit: Visit, ask: Ask<"planReset">): Promise<Mo
   return places.map(({ offset: from, partition, topic }, at) => {
     const [start, end, found] = [starts[at], ends[at], timed[at]];
     if (start === null || end === null || found === null) {
-      throw new Refusal("away", `no leader of ${topic} ${partition} answers: try again when it has one`);
+      throw new Refusal("away", `no leader of ${topic} ${partition} responds: try again when it has one`);
     }
     const time = found < 0 ? end : found;
     const wanted = { earliest: start, latest: end, time, offset: value, shift: from + value }[way];

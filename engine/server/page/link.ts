@@ -107,7 +107,7 @@ export class Link {
         streams.add(stream);
         if (streams === this.#streams) return stream;
         stream.close();
-        throw new ConnectionLost("the page has closed its connections");
+        throw new ConnectionLost("the web UI has closed its connections");
       },
     };
   }

@@ -119,7 +119,7 @@ export class Page {
       return await this.#counted("login", () => this.#visitors.logIn(ask));
     } catch (error) {
       // The listener sees this node's own address; whoever bans guessers needs the browser's.
-      if (isWrongPassword(error)) this.#options.broker.logger.warn("a login failed on the page", { peer });
+      if (isWrongPassword(error)) this.#options.broker.logger.warn("a login to the web UI failed", { peer });
       throw error;
     }
   }
@@ -140,7 +140,7 @@ export class Page {
     if (route.kind === "change") {
       const about = Object.fromEntries(Object.entries(ask).filter(([key]) => LOGGED_FIELDS.includes(key)));
       // Floods are gathered by their words: many changes of one kind must not hide one of another.
-      logger.info(`a change was made on the page (${name})`, {
+      logger.info(`a change was made in the web UI (${name})`, {
         ...about,
         user,
         peer: request.remoteAddress,
@@ -150,7 +150,7 @@ export class Page {
   }
 
   async #counted<Result>(kind: Kind | "login", work: () => Promise<Result>): Promise<Result> {
-    if (this.#calls[kind] >= CALLS_MAX[kind]) throw new Refusal("busy", "the page is busy: try again");
+    if (this.#calls[kind] >= CALLS_MAX[kind]) throw new Refusal("busy", "the web UI is busy: try again");
     this.#calls[kind]++;
     try {
       return await work();
@@ -185,8 +185,8 @@ export class Page {
     if (error instanceof RecordsError || error instanceof CompressionError) {
       return new Refusal("bad", `the batch cannot be read: ${error.message}`);
     }
-    this.#options.broker.logger.error(`the page failed: ${describeError(error)}`);
-    return { status: "500 Internal Server Error", message: "the page failed: the broker's log says why" };
+    this.#options.broker.logger.error(`the web UI failed: ${describeError(error)}`);
+    return { status: "500 Internal Server Error", message: "the web UI failed: the broker's log says why" };
   }
 }
 

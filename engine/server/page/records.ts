@@ -58,7 +58,7 @@ export async function fetchBatches(visit: Visit, reading: Reading): Promise<Fetc
   const result = answer.responses.at(0)?.partitions.at(0);
   refuseError(result?.errorCode ?? answer.errorCode, `${topic.name} ${partition} at ${offset}`);
   if (result?.records == null || result.records.length === 0) {
-    if (answer.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: go on in a moment");
+    if (answer.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
     return [];
   }
   const tools = {
@@ -99,7 +99,7 @@ export async function wholeMessage(visit: Visit, ask: Ask<"message">): Promise<W
     if (sizeOf(record) > SHOWN_BYTES_MAX) {
       throw new Refusal(
         "bad",
-        "the page opens messages of up to 8 MiB: read this one with `millrace consume`",
+        "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`",
       );
     }
     const coded = (bytes: Uint8Array | null) => bytes?.toBase64() ?? null;

@@ -12,7 +12,7 @@ export function parsed(body: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(body));
   } catch {
-    throw new Refusal("bad", "the request is no JSON");
+    throw new Refusal("bad", "the request is not valid JSON");
   }
 }
 

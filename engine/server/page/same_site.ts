@@ -19,7 +19,7 @@ export function checkHost(request: HttpRequest, names: readonly string[]): void 
   if (isForOwnHost(request, names)) return;
   throw new Refusal(
     "forbidden",
-    "the page has another name: use its address, or add this one by --page-name",
+    "unknown host name: use the web UI's address, or allow the name with --page-name",
   );
 }
 
@@ -30,7 +30,7 @@ export function checkCall({ headers, method }: HttpRequest): void {
     site === undefined
       ? origin === undefined || URL.parse(origin)?.host === headers.get("host")
       : site === "same-origin";
-  if (!isOwn) throw new Refusal("forbidden", "the page takes no calls from other sites");
+  if (!isOwn) throw new Refusal("forbidden", "the web UI refuses cross-site requests");
   if (method !== "POST" || headers.get("content-type")?.split(";")[0] !== "application/json") {
     throw new Refusal("bad", "send a POST with Content-Type: application/json");
   }

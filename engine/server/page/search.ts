@@ -55,7 +55,7 @@ export async function findMessages(visit: Visit, query: MessageQuery): Promise<F
   const stretches = places.flatMap(({ partition }, at): Stretch[] => {
     const [start, end, found] = [starts[at], latest[at], timed[at]];
     if (start === null || end === null || found === null) {
-      search.note(`partition ${partition} is left out: no leader answers`);
+      search.note(`partition ${partition} is skipped: no leader responds`);
       return [];
     }
     const from = ends[partition] ?? (query.start === "offset" ? query.at : found < 0 ? end : found);

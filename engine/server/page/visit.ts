@@ -31,7 +31,7 @@ export function may({ rights }: Pick<Visit, "rights">, need: Need, name?: string
 /** Throws Refusal. */
 export function demand({ rights }: Visit, need: Need, name?: string): void {
   if (rights === null || rights.allow(need, name)) return;
-  const what = `${rights.principal.name} has no right to do this with ${name ?? "the cluster"}`;
+  const what = `${rights.principal.name} is not authorized to do this with ${name ?? "the cluster"}`;
   throw new Refusal("forbidden", `${what}: see \`millrace acls\``);
 }
 

@@ -96,7 +96,7 @@ export class Authorizer {
     const shown = name.length > LOGGED_LENGTH_MAX ? `${name.slice(0, LOGGED_LENGTH_MAX)}...` : name;
     const about = `${NAMES_OF_TYPES.get(type)} ${shown}`;
     this.#logger.info(
-      `denied: ${principal} has no right to ${NAMES_OF_OPERATIONS.get(operation)} ${about}`,
+      `denied: ${principal} is not authorized to ${NAMES_OF_OPERATIONS.get(operation)} ${about}`,
       { host },
     );
   }

@@ -39,8 +39,8 @@ export class ListenerTls implements TlsListening {
     const checksPeers = clientAuth !== "none";
     this.#identity = new TlsIdentity(settings, { checksPeers, fallback: started.settings });
     this.#identity.onChanged = (problem) => {
-      if (problem === null) logger.info("new connections get the certificate that has changed", { listener });
-      else logger.warn(`the certificate that has changed is not used: ${problem}`, { listener });
+      if (problem === null) logger.info("new connections use the changed certificate", { listener });
+      else logger.warn(`the changed certificate is not used: ${problem}`, { listener });
     };
     const { problem } = this.#identity;
     if (problem !== null) logger.warn(`a store set at run time is not used: ${problem}`, { listener });

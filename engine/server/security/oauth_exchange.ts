@@ -47,12 +47,12 @@ export class OauthExchange implements SaslExchange {
     const [, token] = /(?:^|\x01)auth=bearer +([^\x01]+)\x01/i.exec(match?.[2] ?? "") ?? [];
     const jwt = token === undefined ? null : parseJwt(token.trim());
     const isUnsigned = jwt?.signature.length === 0 && this.#keys !== UNSIGNED;
-    if (jwt === null || isUnsigned) return "there is no signed token in the login";
+    if (jwt === null || isUnsigned) return "the SASL message has no signed token";
     // First of all: nothing that a token says is worth anything before.
-    if (!(await this.#keys.hasSigned(jwt))) return "the token is signed by none of the keys that are trusted";
+    if (!(await this.#keys.hasSigned(jwt))) return "the token is not signed by a trusted key";
     const holder = judgeClaims(jwt.claims, this.#rules, this.#clock.wallMs());
-    if (typeof holder === "string") return `the token is not taken: ${holder}`;
+    if (typeof holder === "string") return `the token is refused: ${holder}`;
     const actsFor = match?.[1] ?? "";
-    return actsFor === "" || actsFor === holder.subject ? holder : "the client would act for somebody else";
+    return actsFor === "" || actsFor === holder.subject ? holder : "the authorization id is another user";
   }
 }

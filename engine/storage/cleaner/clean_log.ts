@@ -163,7 +163,7 @@ class LogCleaning {
     const at = log.sealedSegments.indexOf(segments[0]!);
     const isWhole = log.isOpen && at >= 0 &&
       segments.every((segment, index) => log.sealedSegments[at + index] === segment);
-    if (!isWhole) throw new CleaningAborted("the log changed under its cleaning");
+    if (!isWhole) throw new CleaningAborted("the log changed during compaction");
   }
 
   // Step 1
@@ -266,7 +266,7 @@ class LogCleaning {
     const last = group.at(-1)!;
     const bytes = group.reduce((sum, segment) => sum + segment.readableBytes, 0);
     if (environment.disk.freeBytes(log.dir) < bytes) {
-      throw new CleaningAborted(`no room for ${bytes} bytes beside the segments that they replace`);
+      throw new CleaningAborted(`no space for ${bytes} bytes beside the segments that they replace`);
     }
     const output = new CleanedOutput({
       environment,
@@ -297,7 +297,7 @@ class LogCleaning {
       this.#hasSwapped = true;
       this.#guard(group);
       if (!await log.swapSegments(group, sealed, output.endOffset)) {
-        throw new CleaningAborted("the log changed under its cleaning");
+        throw new CleaningAborted("the log changed during compaction");
       }
       pace.check();
     } finally {

@@ -74,7 +74,7 @@ export function inspectDirectory(
 /** Throws DataDirectoryError where a restore has not come to its end. */
 function refuseRestoring(dir: string, entries: readonly DirectoryEntry[]): void {
   if (!entries.some(({ name }) => name === RESTORING_DIRECTORY)) return;
-  throw new DataDirectoryError("DAMAGED", `${dir} is restored in part only: run \`millrace restore\` again`);
+  throw new DataDirectoryError("DAMAGED", `${dir} is only partly restored: run \`millrace restore\` again`);
 }
 
 function listEntries(disk: Disk, dir: string): DirectoryEntry[] {
@@ -145,14 +145,14 @@ function refuseForeignFiles(
   const hasMetadata = foreign.some(({ name }) => name === METADATA_LOG_DIRECTORY);
   if (foreign.every(isOfTopic) && foreign.length > Number(hasMetadata)) {
     if (mayAdopt && !hasMetadata) return;
-    const advice = hasMetadata ? "" : ", or make topics from the folders with `millrace serve --adopt`";
-    const lost = `${dir} has folders of topics, but no ${META_PROPERTIES_FILE}`;
-    throw new DataDirectoryError("FOREIGN", `${lost}: put that back from a backup${advice}`);
+    const advice = hasMetadata ? "" : ", or recreate the topics with `millrace serve --adopt`";
+    const lost = `${dir} has partition directories, but no ${META_PROPERTIES_FILE}`;
+    throw new DataDirectoryError("FOREIGN", `${lost}: restore it from a backup${advice}`);
   }
   const first = foreign.map(({ name }) => name).sort()[0];
   throw new DataDirectoryError(
     "FOREIGN",
-    `${dir} is no data directory and not empty (it holds "${first}"): name another one`,
+    `${dir} is not a data directory and not empty (it holds "${first}"): name another one`,
   );
 }
 

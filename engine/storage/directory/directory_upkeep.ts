@@ -355,7 +355,7 @@ export class DirectoryUpkeep {
     if (!(error instanceof DiskFault || error instanceof DataDirectoryError)) throw error;
     const { partition, topic } = where;
     const reason = error.message;
-    this.#options.logger.warn("upkeep of a log failed", { what, topic, partition, reason });
+    this.#options.logger.warn("log maintenance failed", { what, topic, partition, reason });
     if (what === "open") return; // whoever opens logs knows
     const failures = this.#failures.get(what) ?? [];
     failures.push({ kind: "upkeep_failed", reason: `${what}: ${reason}`, topic, partition });

@@ -99,8 +99,8 @@ export class LogDirectories {
           this.#twins.push({ directory, topic, partition });
           continue;
         }
-        const where = `${name} lies in ${other.directory.dir} and in ${directory.dir}`;
-        throw new DataDirectoryError("DAMAGED", `${where}: move the older of the two folders elsewhere`);
+        const where = `${name} is in ${other.directory.dir} and in ${directory.dir}`;
+        throw new DataDirectoryError("DAMAGED", `${where}: move the older of the two directories elsewhere`);
       }
     }
   }
@@ -262,9 +262,9 @@ export class LogDirectories {
     if (member === undefined) {
       const name = partitionDirectoryName(topic, partition);
       const advice = this.#leftOut.length > 0
-        ? "restart when its disk is mended"
+        ? "restart when its disk is repaired"
         : "name it in log.dirs, or delete the topic";
-      const why = `${name} lies in the directory ${id}, which is missing`;
+      const why = `${name} is in the directory ${id}, which is missing`;
       throw new DataDirectoryError("DAMAGED", `${why}: ${advice}`);
     }
     const log = member.directory.openLog(topic, partition, topicId, config);

@@ -180,7 +180,7 @@ export class LogDirectory {
       persistLogStarts: () => this.persistLogStarts(),
     }, options.settings.scrub);
     this.#disk.onFault((fault) => {
-      this.#logger.error("disk failed: nothing is written to this directory any more", {
+      this.#logger.error("disk failed: this directory accepts no more writes", {
         dir: this.dir,
         stage: fault.stage,
         path: fault.path,
@@ -593,7 +593,7 @@ export class LogDirectory {
     if (path === null) return;
     this.#unused.set(path, UNUSED_KINDS.stray);
     this.#disk.syncDirectory(this.dir);
-    this.#logger.warn("partition directory set aside: not of this metadata", { path });
+    this.#logger.warn("partition directory set aside: the metadata does not know it", { path });
   }
 
   /** Writes the recovery points now: after a truncation, before anything is appended again. */

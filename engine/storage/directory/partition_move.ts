@@ -91,7 +91,7 @@ export class PartitionMove {
 
   #check(): void {
     if (this.#isCancelled) throw new MoveEnded("called off");
-    if (!this.#isThere()) throw new MoveEnded("the partition was deleted or cut");
+    if (!this.#isThere()) throw new MoveEnded("the partition was deleted or truncated");
   }
 
   /** Nobody has deleted it or put another log in its place. */
@@ -110,7 +110,7 @@ export class PartitionMove {
         }
       }
       this.#check();
-      if (!log.isOpen) throw new MoveEnded("the partition is being cut");
+      if (!log.isOpen) throw new MoveEnded("the partition is being truncated");
       const isCopied = ({ baseOffset }: { baseOffset: Offset }) =>
         this.#copy.has(segmentFileName(baseOffset, LOG_SUFFIX));
       if (!log.sealedSegments.every(isCopied)) continue;

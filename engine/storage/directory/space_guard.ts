@@ -53,14 +53,14 @@ export class SpaceGuard {
     this.#gate.isExhausted = free < this.#floorBytes * (1 - COPYING_SHARE);
     if (!this.isLow && free < this.#floorBytes) {
       this.#gate.reason = `the disk is nearly full: ${free} bytes are left in ${this.#dir}`;
-      this.#logger.error("disk is nearly full: records are refused until there is room", {
+      this.#logger.error("disk is nearly full: records are refused until space is freed", {
         dir: this.#dir,
         freeBytes: free,
         floorBytes: this.#floorBytes,
       });
     } else if (this.isLow && free >= this.#floorBytes * RESUME_SHARE) {
       this.#gate.reason = null;
-      this.#logger.info("disk has room again: records are taken", {
+      this.#logger.info("disk has free space again: records are accepted", {
         dir: this.#dir,
         freeBytes: free,
       });

@@ -124,7 +124,7 @@ class DirectoryChecker {
   #checkMeta(): void {
     const path = `${this.#dir}/${META_PROPERTIES_FILE}`;
     const bytes = this.#disk.readAll(path);
-    if (bytes === null) return this.#report.error(path, "missing: this is no formatted data directory");
+    if (bytes === null) return this.#report.error(path, "missing: this is not a formatted data directory");
     const meta = parseMetaProperties(bytes);
     if (!meta.ok) return this.#report.error(path, meta.reason, meta.start, meta.end);
     const { identity } = this.#options;
@@ -252,9 +252,9 @@ class DirectoryChecker {
   #checkTopicId(dir: string, topic: string): void {
     const path = `${dir}/${PARTITION_METADATA_FILE}`;
     const bytes = this.#disk.readAll(path);
-    if (bytes === null) return this.#report.warning(path, "missing: nothing tells which topic this is");
+    if (bytes === null) return this.#report.warning(path, "missing: the topic id is unknown");
     if (isUnwritten(bytes) && !this.#isClean) {
-      return this.#report.warning(path, "empty, perhaps never synced: the next start writes it anew");
+      return this.#report.warning(path, "empty, perhaps never fsynced: the next start rewrites it");
     }
     const metadata = parsePartitionMetadata(bytes);
     if (!metadata.ok) return this.#report.error(path, metadata.reason, metadata.start, metadata.end);
@@ -265,7 +265,7 @@ class DirectoryChecker {
     if (topic === METADATA_LOG_DIRECTORY) other = METADATA_TOPIC_ID;
     if (other === undefined && !this.#isClean) {
       // The stop, or this look, came between the deletion of the topic and that of its directory.
-      this.#report.warning(path, "of no topic that there is: the next start sets its directory aside");
+      this.#report.warning(path, "belongs to no existing topic: the next start sets its directory aside");
     } else if (other !== topicId) {
       const message = `topic id is ${topicId}, elsewhere it is ${other ?? "unknown"}`;
       this.#report.error(path, message, 0, bytes.length);

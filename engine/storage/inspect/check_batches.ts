@@ -144,7 +144,7 @@ function packedReason(
     unpacked = tools.codecs.decompressNow(codec, packed, UNPACKED_BYTES_MAX);
   } catch (error) {
     if (!(error instanceof CompressionError)) throw error;
-    return `records do not unpack (${codecName(codec)}): ${error.message}`;
+    return `records do not decompress (${codecName(codec)}): ${error.message}`;
   }
   const header = bytes.slice(0, batch.BATCH_HEADER_BYTES);
   const size = batch.BATCH_HEADER_BYTES + unpacked.length;
@@ -154,7 +154,7 @@ function packedReason(
   writeInt32(header, batch.CRC_AT, tools.native.crc32cPieces([fixed, unpacked]));
   const inner = new BatchScan();
   const reason = tools.native.scanBatch([header, unpacked], inner, SCAN_RECORDS);
-  if (reason !== SCAN_OK) return `in the unpacked records: ${scanReasonText(reason)}`;
+  if (reason !== SCAN_OK) return `in the decompressed records: ${scanReasonText(reason)}`;
   return timestampReason(scan, inner.walkedMaxTimestamp);
 }
 

@@ -68,12 +68,12 @@ export function legacyContentReason(
   } catch (error) {
     if (error instanceof RecordsError) return error.message;
     if (!(error instanceof CompressionError)) throw error;
-    return `messages do not unpack (${codecName(scan.codec)}): ${error.message}`;
+    return `messages do not decompress (${codecName(scan.codec)}): ${error.message}`;
   }
   scan.lastOffsetDelta = scan.baseOffset - records[0]!.offset;
   scan.baseOffset = records[0]!.offset;
   scan.recordsCount = records.length;
   const damaged = records.find(({ stored }) => !isLegacyMessage(stored, 0, stored.length));
   if (damaged === undefined) return null;
-  return `CRC-32 of the packed message at offset ${damaged.offset} does not match`;
+  return `CRC-32 of the compressed message at offset ${damaged.offset} does not match`;
 }

@@ -141,7 +141,7 @@ class PartitionChecker {
   /** `.deleted` is ordinary: its removal is delayed. The others are halves of a compaction. */
   #checkLeftover(path: string, file: SegmentFileName): void {
     if (file.state === ".deleted" && !this.#check.isClean) return;
-    this.#report.warning(path, `left over: ${file.state.slice(1)} files are settled by the next start`);
+    this.#report.warning(path, `left over: ${file.state.slice(1)} files are cleaned up by the next start`);
   }
 
   #checkOrphans(): void {
@@ -207,7 +207,7 @@ class PartitionChecker {
   /** The same, when only the front of a file reached the device that others follow. */
   #cutAt(path: string, damage: Damage): void {
     this.#isCut = true;
-    const message = "unfinished, cut away by the next start with all segments that follow";
+    const message = "unfinished, truncated by the next start with all segments that follow";
     this.#report.warning(path, `${message} (${damage.message})`, damage.start, damage.end);
   }
 
@@ -289,7 +289,7 @@ class PartitionChecker {
       this.#report.error(path, damage.message, damage.start, damage.end);
       return;
     }
-    const message = `unfinished tail, cut away by the next start (${damage.message})`;
+    const message = `unfinished tail, truncated by the next start (${damage.message})`;
     this.#report.warning(path, message, damage.start, damage.end);
   }
 

@@ -159,7 +159,7 @@ export function refuseClientRecords(scan: BatchScan, rules: AppendRules): Append
   return null;
 }
 
-export const NULL_KEY_MESSAGE = "a compacted topic takes no record without a key";
+export const NULL_KEY_MESSAGE = "a compacted topic accepts no record without a key";
 /** Whoever claims it has stamped every record of the batch with the header's timestamp. */
 export const STAMP_MESSAGE = "a producer may not claim the broker's timestamp type";
 

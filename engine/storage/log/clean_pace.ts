@@ -63,7 +63,7 @@ export class CleaningPace {
 
   /** Throws CleaningAborted when it was called off. */
   check(): void {
-    if (this.#isAborted) throw new CleaningAborted("the cleaning was called off");
+    if (this.#isAborted) throw new CleaningAborted("compaction was cancelled");
   }
 
   spend(bytes: number): void {

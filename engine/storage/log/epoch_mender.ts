@@ -66,7 +66,7 @@ export class EpochMender {
       writeInt32(field, 0, epoch);
       file.write([field], position + LEADER_EPOCH_AT);
       file.syncNow();
-      this.notes.push(`${file.path}: leader epoch ${own} at byte ${position} mended to ${epoch}`);
+      this.notes.push(`${file.path}: leader epoch ${own} at byte ${position} repaired to ${epoch}`);
     }
     before.own = epoch;
     before.stored = stored;

@@ -120,7 +120,7 @@ function judge(inspection: Inspection, walk: RecordWalk): AppendRefusal | null {
 
 function refuseWalk(reason: number, batchIndex: number): AppendRefusal {
   const message = scanReasonText(reason);
-  const said = `not valid once unpacked: ${message}`;
+  const said = `not valid once decompressed: ${message}`;
   return refusal(ErrorCode.INVALID_RECORD, said, batchIndex < 0 ? undefined : [{ batchIndex, message }]);
 }
 

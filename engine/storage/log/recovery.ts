@@ -469,12 +469,13 @@ class LogRecovery {
     const { path } = segment.file;
     const { validBytes, fileBytes } = outcome;
     if (isLast && isZero(segment.file, validBytes, fileBytes)) {
-      this.#notes.push(`${path}: ${fileBytes - validBytes} reserved bytes cut, never written`);
+      this.#notes.push(`${path}: ${fileBytes - validBytes} preallocated bytes truncated, never written`);
       return;
     }
     this.#truncatedBytes += fileBytes - validBytes;
     this.#notes.push(
-      `${path}: cut at byte ${validBytes} of ${fileBytes}, next offset ${segment.nextOffset}: ${reason}`,
+      `${path}: truncated at byte ${validBytes} of ${fileBytes}, ` +
+        `next offset ${segment.nextOffset}: ${reason}`,
     );
   }
 

@@ -69,7 +69,7 @@ class Splitting {
   finish(): Uint8Array {
     this.#cut(true);
     if (this.#pieceBytes > 0 || this.#recordCount !== batch.recordsCountOf(this.#stored, 0)) {
-      throw new RecordsError("the records of a batch end elsewhere than its head says");
+      throw new RecordsError("the records of a batch do not end where its header says");
     }
     return joined(this.#parts, this.#partsBytes);
   }

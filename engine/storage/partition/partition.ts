@@ -515,7 +515,7 @@ export class Partition {
   /** The end: wakes every waiter for the last time. Closing or discarding the log is the caller's. */
   retire(): void {
     this.#isGone = true;
-    const reason = `${this.topic}-${this.index} is not here any more`;
+    const reason = `${this.topic}-${this.index} is no longer on this broker`;
     this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
     this.#wake();
     this.#waiters.clear();
@@ -554,7 +554,7 @@ export class Partition {
     return {
       ok: false,
       errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-      message: `${this.topic}-${this.index} is not here any more`,
+      message: `${this.topic}-${this.index} is no longer on this broker`,
       logStartOffset: this.log.logStartOffset,
     };
   }

@@ -122,7 +122,7 @@ test("kill -9 in the middle of either command", async () => {
   expect(JSON.parse(await command("backup", "--verify", "--json", backups))).toMatchObject({ backup: 1, state: "sound" });
   await command("backup", node.dir, backups);
   await killWhen(["restore", backups, dir], () => existsSync(`${dir}/t-0`));
-  expect(await refusal(startNode(dir))).toContain("restored in part only");
+  expect(await refusal(startNode(dir))).toContain("only partly restored");
   await using copy = await restored(backups, dir);
   expect<number>(copy.partition("t").highWatermark).toBe(LARGE_COUNT + 1);
 });

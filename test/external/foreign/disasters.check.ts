@@ -75,7 +75,7 @@ test("a directory of another cluster is refused, and both stay as they are", asy
   // Another cluster has come to the address that the directory remembers.
   await killAll(here, there);
   await here.start("--controller-port", String(there.port + 1));
-  expect(await stranger.refusal()).toMatch(/^1: .*is of another cluster/);
+  expect(await stranger.refusal()).toMatch(/^1: .*belongs to another cluster/);
   expect(await here.says("cluster")).not.toMatch(/^2 /m);
   await killAll(here);
   await Promise.all([there.start(), stranger.start()]);
@@ -112,7 +112,7 @@ test("with fast.failover.enable=false a dead process is missed by its silence al
   await killAll(a);
   await b.until("cluster", /^1 .*not there/m);
   const told = b.program!.output + c.program!.output;
-  expect(told).toContain("nothing was heard of it");
+  expect(told).toContain("its heartbeats have stopped");
   expect(told).not.toContain("its process is dead");
 }, TIMEOUT_MS);
 
@@ -128,7 +128,7 @@ test.skipIf(NO_DEVICES !== null).each(["full", "failed"])("a %s disk under the m
       await b.run(`configs --alter --entity-type brokers --entity-default --add-config filler=${String(turn).padEnd(30_000, "x")}`);
     }
     expect(await a.program!.exited).toBe(1);
-    expect(a.program!.output).toContain("this node is no part of the quorum any more");
+    expect(a.program!.output).toContain("this node has left the quorum");
     await writer.goesOn();
     await b.says("topics --create --topic meanwhile --replication-factor 3");
     if (kind === "full") rmSync(`${mountPoint}/filler`);

@@ -221,7 +221,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see(/^300$/, ".chart");
     await press("Delete");
     await field("Type its name").fill(ODD_GROUP);
-    await press("Delete for good");
+    await press("Delete permanently");
     await see("is deleted");
     await press("Lock changes");
     await see("Read-only");
@@ -250,7 +250,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see("· 2 h");
     await press("Delete");
     await field("Type its name").fill("notes");
-    await press("Delete for good");
+    await press("Delete permanently");
     await see("notes is deleted");
   });
 
@@ -288,7 +288,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see("3", ".behind");
     await look("partitions");
     await go("topics/clicks");
-    await see("is left out: no leader answers");
+    await see("is skipped: no leader responds");
     await see("click click");
   });
 

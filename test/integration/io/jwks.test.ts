@@ -51,7 +51,7 @@ test("a withdrawn key stops working, also when it was the last, and without a lo
   keys.refresh();
   await until(() => problems.length > 0, "the empty document");
   expect(await keys.hasSigned(signedBy("one"))).toBe(false);
-  expect(problems).toEqual([expect.stringContaining("nobody can log in")]);
+  expect(problems).toEqual([expect.stringContaining("no client can authenticate")]);
 });
 
 test("a provider that hangs or fails holds up no login with a known key", async () => {

@@ -340,22 +340,22 @@ describe.each([true, false])("stores, where peers are checked: %p", (checksPeers
     ["a truncated JKS", { "ssl.keystore.location": jks }, /cannot be read as JKS/],
     ["a wrong password of JKS", {
       "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "other",
-    }, /password does not fit/],
+    }, /password is wrong or missing/],
     ["a wrong password of the key in a JKS", {
       "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "secret", "ssl.key.password": "other",
-    }, /password does not fit/],
+    }, /password is wrong or missing/],
     ["a key in the place of its path", { "ssl.keystore.location": key }, /location holds PEM text/],
     ["no key", { "ssl.keystore.location": certificatePath("authority") }, /no private key/],
     ["another key", { "ssl.keystore.location": mixed }, /does not belong/],
     ["a wrong password", {
       "ssl.keystore.location": certificatePath("locked"), "ssl.key.password": "other",
-    }, /password does not fit/],
+    }, /password is wrong or missing/],
     ["a wrong password of PKCS12", {
       "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "other",
-    }, /password does not fit/],
+    }, /password is wrong or missing/],
     ["a wrong password of a trust store", {
       ...SERVER, "ssl.truststore.location": certificatePath("trusted.p12"), "ssl.truststore.password": "other",
-    }, /password does not fit/],
+    }, /password is wrong or missing/],
     ["certificates to trust that are none", {
       ...SERVER, "ssl.truststore.type": "PEM", "ssl.truststore.certificates": "nonsense",
     }, /no certificate/],

@@ -79,7 +79,7 @@ test("a voter whose disk refuses says so and votes no more; the others go on", (
   const first = three.leader();
   first.disk.plan = ({ kind }) => (kind === "sync" ? "EIO" : "go");
   const written = first.led!.append([setting("1")]);
-  expect(() => three.world.wait(written, 5000)).toThrow("not the active controller any more");
+  expect(() => three.world.wait(written, 5000)).toThrow("no longer the active controller");
   expect(() => three.world.wait(first.voter!.failed, 1000)).toThrow("EIO");
   three.until(() => three.nodes.some((node) => node !== first && node.led !== null), "another one leads");
   const second = three.nodes.find((node) => node.led !== null)!;

@@ -123,13 +123,13 @@ describe("bench refuses in one line:", () => {
     expect(missing).toMatch(/no kafka_2\.13 jar in .*--kafka-libs|there is no java/);
     const volatile = await refused("compare", "kfake-memory", "millrace", "--load", "durable");
     expect(volatile).toContain("only in memory");
-    expect(await refused("compare", "127.0.0.1:1", "millrace")).toContain("no broker answers at 127.0.0.1:1");
+    expect(await refused("compare", "127.0.0.1:1", "millrace")).toContain("no broker responds at 127.0.0.1:1");
   });
 
   test("a broker that is not there", async () => {
     const page = join(world.root, "unused.html");
     const error = await refused("fetch", "-b", "127.0.0.1:1", "--html", page);
-    expect(error).toContain("no broker answers at 127.0.0.1:1");
+    expect(error).toContain("no broker responds at 127.0.0.1:1");
     expect(existsSync(page)).toBe(false);
   });
 

@@ -114,7 +114,7 @@ describe("a scheme before the address", () => {
     ["ssl://", null, "security.protocol"],
     ["SSL://", "security.protocol=PLAINTEXT\n", "SSL:// asks for TLS"],
     ["SASL_PLAINTEXT://", null, "--command-config"],
-    ["kafka+ssl://", null, "is no security protocol"],
+    ["kafka+ssl://", null, "is not a security protocol"],
   ])("%s does not reach a PLAINTEXT listener", async (scheme, text, reason) => {
     expectRefusal(await list("OPEN", text, scheme), reason);
   });
@@ -124,7 +124,7 @@ test("cluster does not take controllers that the user may not see for dead", asy
   const guarded = await startSecured({ "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer" });
   const { code, error, out } = await millrace(["cluster", "-b", `127.0.0.1:${portOf(guarded, "OPEN")}`]);
   await guarded.stop();
-  expect(out).not.toContain("nobody leads");
+  expect(out).not.toContain("no active controller");
   expect(error).toContain("this user may not describe the cluster");
   expect(code).toBe(0);
 });
@@ -135,8 +135,8 @@ describe("the advice after a failed connection", () => {
     ["TLS to a PLAINTEXT listener", "OPEN", `security.protocol=SSL\n${TRUST}`, "security.protocol"],
     ["no client certificate", "TLS", `security.protocol=SSL\n${TRUST}`, "ssl.keystore.location"],
     ["no TLS", "BOTH", `security.protocol=SASL_PLAINTEXT\n${LOGIN}`, "security.protocol=SASL_SSL"],
-    ["no login", "LOGIN", null, "may want a login"],
-    ["TLS without a login", "BOTH", `security.protocol=SSL\n${TRUST}`, "may want a login"],
+    ["no login", "LOGIN", null, "may require SASL"],
+    ["TLS without a login", "BOTH", `security.protocol=SSL\n${TRUST}`, "may require SASL"],
   ])("fits %s", async (_what, listener, text, advice) => {
     const outcome = await list(listener, text);
     expectRefusal(outcome, advice);

@@ -101,7 +101,7 @@ describe("refused in one line:", () => {
   test("a broker that is not there", async () => {
     for (const command of ["topics --list", "produce -t t", "consume -t t"]) {
       const line = await lineOf([...command.split(" "), "--bootstrap-server", "127.0.0.1:1"]);
-      expect(line).toContain("no broker answers at 127.0.0.1:1: start one with `millrace serve`");
+      expect(line).toContain("no broker responds at 127.0.0.1:1: start one with `millrace serve`");
     }
     expect(await lineOf(["consume", "-t", "t", "-b", "nowhere:port"])).toContain("write it as HOST:PORT");
     expect(await lineOf(["topics", "--list", "-b", "no-such-host.invalid:9092"]))
@@ -208,7 +208,7 @@ describe("refused in one line:", () => {
     expect(await lineOf(["serve", "--port", "0", "--dir", "/proc/none/data"]))
       .toContain("/proc/none could not be made (ENOENT): choose another place with --dir");
     expect(await lineOf(["serve", "--port", "0", "--host", "192.0.2.1", "--dir", join(world.root, "unused")]))
-      .toContain("192.0.2.1 is no address of this machine: choose another with --host");
+      .toContain("192.0.2.1 is not an address of this machine: choose another with --host");
   });
 
   test("a directory without a name, as of a variable that is not set", async () => {
@@ -235,7 +235,7 @@ describe("refused in one line:", () => {
   });
 
   test("a directory to recover that holds no data", async () => {
-    expect(await lineOf(["recover", world.root])).toContain("is no data directory: it has no meta.properties");
+    expect(await lineOf(["recover", world.root])).toContain("is not a data directory: it has no meta.properties");
   });
 
   test("a directory that is none", async () => {
@@ -252,11 +252,11 @@ describe("refused in one line:", () => {
     const foreign = await millrace(["check", join(world.root, "folder")]);
     expect(foreign.code).toBe(1);
     expect(foreign.out.trimEnd().split("\n")).toEqual([
-      expect.stringContaining("no formatted data directory") as never,
+      expect.stringContaining("not a formatted data directory") as never,
       `${join(world.root, "folder")}: 1 problem`,
     ]);
     mkdirSync(join(world.root, "empty"));
     const { code, out } = await millrace(["check", join(world.root, "empty")]);
-    expect([code, out]).toEqual([1, expect.stringContaining("no formatted data directory") as never]);
+    expect([code, out]).toEqual([1, expect.stringContaining("not a formatted data directory") as never]);
   });
 });

@@ -83,5 +83,5 @@ test("of a flood the number is told, at the stop at the latest", async () => {
   expect(await node.stop()).toBe(0);
   const told = node.output.match(/topic created topic=many/g)!.length;
   expect(told).toBeLessThanOrEqual(30);
-  expect(node.output).toContain(`topic created: more lines like this were left out count=${500 - told}\n`);
+  expect(node.output).toContain(`topic created: more lines like this were suppressed count=${500 - told}\n`);
 });

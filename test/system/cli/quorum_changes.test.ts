@@ -29,7 +29,7 @@ test("a controller is added on its own machine, and another removed", async () =
   await eventually(() => millrace(add), ({ code }) => code === 0);
   expect(await voters()).toEqual([1, 2, 3, 4]);
   const remove = ["quorum", "remove-controller", ...at, "--controller-id"];
-  expect((await millrace([...remove, "9"])).error).toContain("no controller of this id has a vote");
+  expect((await millrace([...remove, "9"])).error).toContain("no voter has this id");
   await nodes.node(3).stop();
   await eventually(() => millrace([...remove, "3"]), ({ code }) => code === 0);
   expect(await voters()).toEqual([1, 2, 4]);

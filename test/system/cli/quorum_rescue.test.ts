@@ -19,7 +19,7 @@ test("what was acknowledged is there, and new topics can be made", async () => {
   const rescue = ["quorum", "rescue", "--config", left.config];
   const told = await millrace(rescue);
   expect([told.code, told.out]).toEqual([1, expect.stringContaining("Never start the other controllers again")]);
-  expect(await printed([...rescue, "--force"])).toBe("node 2 is the only controller: 1, 3 have no vote any more. Start it as before.\n");
+  expect(await printed([...rescue, "--force"])).toBe("node 2 is the only controller: 1, 3 are no longer voters. Start it as before.\n");
   await left.start();
   // The others may have died after it, so that it was out of sync for a moment.
   const elect = ["elect-leaders", ...at, "--election-type", "unclean", "--all-topic-partitions"];

@@ -40,7 +40,7 @@ test("the files that it makes fit together, also after --renew while the broker 
   await printed(["produce", "--topic", "t", ...admin], "hello\n");
   const asBob = [...at, "--command-config", bob];
   expect(await printed(["consume", "--topic", "t", "--from-beginning", "--exit-at-end", ...asBob])).toBe("hello\n");
-  expect((await millrace(["produce", "--topic", "t", ...asBob], "no\n")).error).toContain("this user has no right");
+  expect((await millrace(["produce", "--topic", "t", ...asBob], "no\n")).error).toContain("this user is not authorized");
 
   const before = certificateOf(readFileSync(file("server.pem"), "utf8"));
   await printed(["secure", dir, "--renew"]);

@@ -18,12 +18,12 @@ async function runWith(error: string) {
 
 test("a fault of the world that nobody waited for is told, and the broker serves on", async () => {
   const { text, code } = await runWith(`new KafkaError(2, "a damaged batch")`);
-  expect(text).toBe("nobody heard of an error: KafkaError: a damaged batch\nserves on\n");
+  expect(text).toBe("unhandled error: KafkaError: a damaged batch\nserves on\n");
   expect(code).toBe(0);
 });
 
 test("a mistake in the program ends it", async () => {
   const { text, code } = await runWith(`new TypeError("no such thing")`);
-  expect(text).toBe("nobody heard of an error: TypeError: no such thing\n");
+  expect(text).toBe("unhandled error: TypeError: no such thing\n");
   expect(code).toBe(1);
 });

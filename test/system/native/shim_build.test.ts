@@ -177,10 +177,10 @@ describe.skipIf(!ON_LINUX_X64)("choice of the native build", () => {
   test("nowhere to write and no compiler: TinyCC", async () => {
     const installation = new Installation();
     const env = { XDG_CACHE_HOME: NOWHERE, TMPDIR: NOWHERE };
-    expect(await installation.pick(env)).toStartWith("tcc true native build cc passed over: no C compiler");
+    expect(await installation.pick(env)).toStartWith("tcc true native build cc skipped: no C compiler");
     installation.addCompiler();
     if (COMPILER !== null) {
-      expect(await installation.pick(env)).toStartWith("tcc true native build cc passed over: no place");
+      expect(await installation.pick(env)).toStartWith("tcc true native build cc skipped: no place");
     }
   });
 
@@ -206,7 +206,7 @@ describe.skipIf(!ON_LINUX_X64)("choice of the native build", () => {
   test("without sources the portable path serves", async () => {
     const installation = new Installation();
     rmSync(join(installation.root, "native/shim.c"));
-    expect(await installation.pick()).toStartWith("off true native build cc passed over: no sources");
+    expect(await installation.pick()).toStartWith("off true native build cc skipped: no sources");
   });
 
   test("bundled code finds the sources above it", async () => {

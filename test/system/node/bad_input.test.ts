@@ -38,7 +38,7 @@ test("a controller says what is wrong with its place", async () => {
   const formatted = await printed(["format", "--config", config]);
   const [, id] = /of cluster (\S+)\nformat the other nodes of this cluster with --cluster-id \1\n$/.exec(formatted)!;
   await nodes.startAll();
-  expect(await serve(config)).toMatch(new RegExp(`^1: millrace: the controller at \\S+ is of another cluster, \\S+, than this data directory, ${id}`));
+  expect(await serve(config)).toMatch(new RegExp(`^1: millrace: the controller at \\S+ belongs to another cluster, \\S+, than this data directory, ${id}`));
 
   const taken = propertiesFile("taken", `3@127.0.0.1:${nodes.node(1).port}`, nodes.node(1).port);
   await printed(["format", "--config", taken]);

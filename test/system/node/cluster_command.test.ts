@@ -21,7 +21,7 @@ test("tells who leads, what is at risk, and what to do", async () => {
   expect(risky.out).toContain("-> for each topic `millrace topics --alter --topic orders --replication-factor 3`");
 
   const alter = ["topics", ...at, "--alter", "--topic", "orders", "--replication-factor"];
-  expect(await printed([...alter, "3"])).toBe("1 partitions change: `millrace cluster` tells when they are in sync.\n");
+  expect(await printed([...alter, "3"])).toBe("1 partitions change: `millrace cluster` shows when they are in sync.\n");
   const well = await eventually(() => cluster(), ({ out }) => out.includes("Nothing is at risk."));
   expect(well.out).toMatch(/^node address +broker +controller leads replicas in sync\n1 +127\.0\.0\.1:\d+ in service/m);
   expect(await printed([...alter, "3"])).toBe("Every partition has 3 already.\n");
@@ -34,7 +34,7 @@ test("tells who leads, what is at risk, and what to do", async () => {
   expect(told.risks.map(({ advice }) => advice)).toEqual(["start node 3", "start node 3"]);
   await nodes.node(2).kill();
   const down = await eventually(() => cluster(), ({ code }) => code === 1);
-  expect(down.out).toContain("down: nobody leads the controllers");
+  expect(down.out).toContain("down: there is no active controller");
   expect(down.out).not.toMatch(/catching up|--replace|cluster remove/);
   expect(down.out).toContain("millrace quorum rescue");
   await nodes.node(1).kill();

@@ -23,12 +23,12 @@ test("joining needs a login and rights on both sides", async () => {
   first.login = second.login = ["--command-config", `${files}/client.properties`];
   await first.start(...CONFIG, "--set", "sasl.mechanism.inter.broker.protocol=GSSAPI");
   await first.says("configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=right]");
-  expect(await second.refusal(...first.join)).toContain("it may want TLS or a login");
+  expect(await second.refusal(...first.join)).toContain("it may require TLS or SASL");
   expect(await second.refusal(...asAlice("wrong"))).toMatch(/^1: .*(credentials|password)/);
   expect(await second.refusal(...asAlice("right"))).toContain("needs Describe and ClusterAction on the cluster");
   await first.says("acls --add --allow-principal User:alice --cluster --operation Describe --operation ClusterAction");
   expect(await second.refusal(...asAlice("right"))).toContain("needs Alter on the cluster");
-  expect(await second.refusal(...CONFIG, ...first.join)).toContain("that node cannot take others in: towards other nodes");
+  expect(await second.refusal(...CONFIG, ...first.join)).toContain("that node cannot accept other nodes: towards other nodes");
   expect([second.dir, `${first.dir}/cluster.properties`].filter(existsSync)).toEqual([]);
 
   await killAll(first);

@@ -114,7 +114,7 @@ test("a reset does what it showed, and nothing once the group has moved", async 
   await site.call("reset", { group, moves });
   expect((await site.call("group", { group })).offsets.map(({ committed }) => committed)).toEqual([0, 5, 275]);
   expect(await site.refusal("reset", { group, moves })).toContain("has moved");
-  await program.waitFor(/a change was made on the page.*reset.*billing/, WAIT_MS);
+  await program.waitFor(/a change was made in the web UI.*reset.*billing/, WAIT_MS);
 });
 
 test("a share group is shown with its members", async () => {
@@ -184,6 +184,6 @@ describe("its port", () => {
 
   test("a page that was used does not keep the process", async () => {
     expect(await program.stop()).toBe(0);
-    expect(program.output).not.toContain("the page failed");
+    expect(program.output).not.toContain("the web UI failed");
   });
 });

@@ -58,7 +58,7 @@ test("a stranger gets nothing; beyond this machine it is encrypted", async () =>
 
 test("a wrong password is logged with the browser's address", async () => {
   await site.refusal("login", { user: "alice", password: "no", mechanism: "PLAIN" });
-  await until(() => program.output.includes("a login failed on the page peer=127.0.0.1"), "the line");
+  await until(() => program.output.includes("a login to the web UI failed peer=127.0.0.1"), "the line");
 });
 
 test("a deeply nested request is refused before it is parsed; brackets in a text do not count", async () => {
@@ -114,7 +114,7 @@ test.skipIf(!hasProgram("curl"))("an ACL for one host does not hold for a browse
     "-H", "Content-Type: application/json", "-d", JSON.stringify({ ...QUERY, topic: "open" }), `${site.url}api/messages`,
   ])).stdout;
   expect(await from("127.0.0.1")).toContain("hello");
-  expect(await from("127.0.0.2")).toContain("has no right");
+  expect(await from("127.0.0.2")).toContain("is not authorized");
 });
 
 test("settings show no password, and a login ends with its logout", async () => {

@@ -151,7 +151,7 @@ describe("refuses in one line with exit code 1", () => {
     const serving = serve("--port", "0", "--host", "no-such-host.invalid", "--dir", newFolder());
     expect(await serving.end()).toBe(1);
     await until(() => serving.error.endsWith("\n"), "the line");
-    expect(serving.error).toContain("no-such-host.invalid is no name of this machine that can be resolved");
+    expect(serving.error).toContain("no-such-host.invalid does not resolve to this machine");
   });
 
   test("a port that is taken, and a directory in use", async () => {

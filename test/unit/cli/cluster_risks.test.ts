@@ -30,8 +30,8 @@ describe("a cluster", () => {
         "another -> let nodes join until three are controllers: `millrace serve --join HOST:PORT`",
     ]],
     ["whose controllers are gone", { quorum: null }, [
-      "down: nobody leads the controllers: nothing can be changed, and no broker takes over from another -> " +
-        "start controllers until most of them run",
+      "down: there is no active controller: metadata cannot change, and there is no failover -> " +
+        "start a majority of the controllers",
     ]],
     ["with a dead node", {
       brokers: without(3), partitions: [partition({ isr: [1, 2] })],
@@ -55,14 +55,14 @@ describe("a cluster", () => {
         partition({ leader: -1, replicas: [2], isr: [] }), partition({ partition: 1, isr: [1] }), partition({ partition: 2, isr: [1, 3] }),
       ],
     }, [
-      "down: partition t-0 has no leader: nobody can read or write there -> start node 2",
-      "down: partition t-1 has fewer replicas in sync than min.insync.replicas: no acks=all there -> start node 2",
+      "down: partition t-0 has no leader: reads and writes fail -> start node 2",
+      "down: partition t-1 has fewer replicas in sync than min.insync.replicas: acks=all fails -> start node 2",
       "at risk: partition t-2 has replicas that are not in sync -> start node 2",
     ]],
     ["with few replicas", {
       partitions: [partition({ replicas: [1], isr: [1] }), partition({ partition: 1, replicas: [1, 2], isr: [1, 2] })],
     }, [
-      "at risk: partition t-0 has one replica: when its broker stops, nobody can read or write there -> " +
+      "at risk: partition t-0 has one replica: when its broker stops, reads and writes fail -> " +
         "for each topic `millrace topics --alter --topic t --replication-factor 3`",
       "at risk: partition t-1 has no more replicas than min.insync.replicas: all must run for acks=all -> " +
         "give them more replicas, or lower min.insync.replicas",

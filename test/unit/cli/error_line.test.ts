@@ -4,8 +4,8 @@ import { errorLine } from "../../../engine/cli/shell/error_line.ts";
 import { DiskFault, UsageError } from "../../../engine/core/model/errors.ts";
 
 test.each([
-  ["ENOSPC", "no room for /srv/log/x: the disk is full. Make room and start again"],
-  ["EDQUOT", "no room for /srv/log/x: a quota is used up. Raise it and start again"],
+  ["ENOSPC", "no space for /srv/log/x: the disk is full. Free space and restart"],
+  ["EDQUOT", "no space for /srv/log/x: a quota is used up. Raise it and start again"],
   ["EACCES", "not allowed to use /srv/log/x: check the owner and mode of it and of the directories above"],
   ["EIO", "write /srv/log/x: EIO"],
 ])("%s of a disk says what to do", (code, line) => {

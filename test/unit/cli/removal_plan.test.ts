@@ -27,5 +27,5 @@ test("replicas go to another rack, and keep their number", () => {
     { ids: [2], allowsFewer: false, allowsLoss: false },
   ).map(({ replicas }) => replicas);
   expect(plan([1, 2], [2], [1, 4])).toEqual([[1, 4], [3]]);
-  expect(() => plan([2, 5])).toThrow("t-0 is on node 5, which is away");
+  expect(() => plan([2, 5])).toThrow("t-0 is on node 5, which is down");
 });

@@ -29,7 +29,7 @@ test("the first of a kind are told at once, the rest as a number when their time
   clock.now += 1;
   logger.sweep();
   expect(lines.slice(LINES_OF_A_KIND_MAX + 2)).toEqual([
-    `warn  a request failed: more lines like this were left out count=${100 - LINES_OF_A_KIND_MAX}`,
+    `warn  a request failed: more lines like this were suppressed count=${100 - LINES_OF_A_KIND_MAX}`,
   ]);
   logger.warn("a request failed: again");
   expect(lines.at(-1)).toBe("warn  a request failed: again");
@@ -40,7 +40,7 @@ test("the end tells what is still untold", () => {
   for (let index = 0; index < LINES_OF_A_KIND_MAX + 1; index++) logger.error("bad");
   logger.end();
   logger.end();
-  expect(lines.at(-1)).toBe("error bad: more lines like this were left out count=1");
+  expect(lines.at(-1)).toBe("error bad: more lines like this were suppressed count=1");
   expect(lines).toHaveLength(LINES_OF_A_KIND_MAX + 1);
 });
 

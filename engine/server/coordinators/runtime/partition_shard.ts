@@ -158,7 +158,7 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
 
   #notHere(): KafkaError {
     const { index, topic } = this.partition;
-    return new KafkaError(ErrorCode.NOT_COORDINATOR, `${topic}-${index} is not loaded any more`);
+    return new KafkaError(ErrorCode.NOT_COORDINATOR, `${topic}-${index} is no longer loaded`);
   }
 }
 

@@ -105,7 +105,7 @@ class StateLoad {
       await this.#replayBatch(bytes, span);
       this.#next = after;
     }
-    if (this.#next === before) throw this.#damaged("no whole batch stands there");
+    if (this.#next === before) throw this.#damaged("there is no complete batch there");
     this.#byteCount += bytes.length;
   }
 
@@ -213,7 +213,7 @@ class StateLoad {
   #checkWanted(): void {
     const { partition } = this.#parts;
     if (!this.#parts.isCancelled() && !partition.isGone) return;
-    throw new KafkaError(ErrorCode.NOT_COORDINATOR, `${nameOf(partition)} is not loaded any more`);
+    throw new KafkaError(ErrorCode.NOT_COORDINATOR, `${nameOf(partition)} is no longer loaded`);
   }
 
   #unreadable(errorCode: ErrorCode): KafkaError {

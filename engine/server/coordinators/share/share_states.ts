@@ -188,7 +188,7 @@ function checked<One extends Result>(
   { results }: { readonly results: readonly { readonly partitions: readonly One[] }[] },
 ): One {
   const one = results[0]?.partitions[0];
-  if (one === undefined) throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "an empty answer");
+  if (one === undefined) throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "an empty response");
   if (one.errorCode === ErrorCode.NONE) return one;
   throw new KafkaError(one.errorCode as ErrorCode, one.errorMessage ?? "refused");
 }

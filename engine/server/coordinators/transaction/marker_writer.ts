@@ -160,6 +160,6 @@ function hasGoneOn(
     errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED;
   if (!isSo) return false;
   const fields = { topic, partition: index, producerId, code: errorName(errorCode) };
-  logger.warn(`a transaction's end was passed over: ${message}`, fields);
+  logger.warn(`a transaction's end was skipped: ${message}`, fields);
   return true;
 }

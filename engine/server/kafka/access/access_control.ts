@@ -35,7 +35,7 @@ export class AccessControl implements Access {
     }
     const isLocked = settings.superUsers.size === 0 && !settings.isAllowedWithoutAcl;
     if (isLocked && storedAcls(image()).next().done === true) {
-      logger.warn("nobody may do anything: name somebody in super.users, who can then add ACLs");
+      logger.warn("every request is denied: add a principal to super.users, which can then add ACLs");
     }
   }
 

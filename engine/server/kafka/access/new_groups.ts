@@ -139,7 +139,7 @@ const streamsGroupHeartbeat = guard<
 
 const HIDDEN = {
   errorCode: TOPIC_DENIED.errorCode,
-  errorMessage: "The group uses topics that the client has no right to describe.",
+  errorMessage: "The group uses topics that the client is not authorized to describe.",
 } as const;
 
 const NO_DESCRIPTION =

@@ -20,7 +20,7 @@ import { mapInTurns, once } from "../turns.ts";
 
 const TOO_MANY = {
   errorCode: ErrorCode.POLICY_VIOLATION,
-  errorMessage: "Too many configs for one answer: ask for fewer resources at a time.",
+  errorMessage: "Too many configs for one response: ask for fewer resources at a time.",
   configs: [],
 };
 

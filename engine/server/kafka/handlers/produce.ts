@@ -376,7 +376,7 @@ class ProduceCall implements Reply, SettlementWaiter {
     if (!this.#hasErrors()) return;
     for (const answer of this.#answers()) {
       if (answer.errorCode === ErrorCode.NONE) continue;
-      this.#call.caller.abort(`a produce request without answer failed with ${answer.errorCode}`);
+      this.#call.caller.abort(`a produce request with acks=0 failed with ${answer.errorCode}`);
       return;
     }
   }

@@ -70,7 +70,7 @@ export function changeDialog(
 }
 
 export function deleteDialog(name: string, loss: string, remove: () => Promise<void>): void {
-  const action = h("button.danger", { disabled: true }, "Delete for good");
+  const action = h("button.danger", { disabled: true }, "Delete permanently");
   const typed = h("input", {
     autocomplete: "off",
     oninput: () => void (action.disabled = typed.value !== name),

@@ -31,7 +31,7 @@ export function groupList(view: View, topic: string | null): Child {
   const list = live(view, async (refresh) => {
     const page = await call("groups", { ...listQuery(), topic }, view.signal);
     return [
-      page.unheard.map((id) => notice("warn", `Node ${id} does not answer: its groups are missing.`)),
+      page.unheard.map((id) => notice("warn", `Node ${id} does not respond: its groups are missing.`)),
       pagedTable(columns, page, "No groups yet. One appears when a consumer joins or commits.", refresh),
     ];
   });

@@ -12,7 +12,7 @@ export function loginView(session: Session): Child {
 function loginForm({ entry, mechanisms }: Session): Child {
   if (entry === "none") {
     return notice("warn", "This broker knows its clients by certificates or signed tokens. ",
-      "The page needs a listener that takes passwords: SASL with PLAIN or SCRAM.");
+      "The web UI needs a listener that accepts passwords: SASL with PLAIN or SCRAM.");
   }
   const action = h("button.primary", {}, "Sign in");
   if (entry === "token") {

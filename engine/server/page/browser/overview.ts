@@ -39,7 +39,7 @@ export function overviewView(view: View): Child {
       since = fresh.at(-1)?.time ?? since;
       for (const [name, chart] of charts)
         chart.add(fresh.map((one) => ({ time: one.time, value: one[name] })));
-      show(busiest, table(COLUMNS, now.busiest, "Nobody writes or reads at the moment."));
+      show(busiest, table(COLUMNS, now.busiest, "No client is producing or consuming."));
       return [
         figures({
           State: stateBadge(problems, risks),

@@ -21,7 +21,7 @@ export async function call<Name extends keyof Api>(
   const token = localStorage.getItem(TOKEN_KEY);
   const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(ask), signal })
-    .catch(() => Promise.reject(new Error("The broker does not answer.")));
+    .catch(() => Promise.reject(new Error("The broker does not respond.")));
   if (response.ok) return await response.json() as Answer<Name>;
   if (response.status === 401 && name !== "login" && name !== "session") await renewSession();
   const isJson = response.headers.get("Content-Type") === "application/json";

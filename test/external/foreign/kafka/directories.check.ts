@@ -98,7 +98,7 @@ test.skipIf(WHY_NOT !== null)("a disk that dies costs its leaders, and no record
   // A stop does not succeed on a disk that takes nothing.
   await ours.kill();
   await ours.start("millrace");
-  expect(ours.log).toContain("a data directory is left out");
+  expect(ours.log).toContain("a data directory is offline");
   expect(await directoriesOf(ours)).toEqual([sound!, { errorCode: 56, indexes: [] }]);
   await until(theirs, ({ isrNodes }, index) => isrNodes.length === (isLost(index) ? 1 : 2));
   await produce();

@@ -32,7 +32,7 @@ test.skipIf(WHY_NOT !== null)("a broker that cannot join a cluster of Kafka's sa
     Member.create(join(root, "lost"), controller, 5, { ...SOON, "controller.quorum.voters": `100@127.0.0.1:${member.port}` }),
   ]);
   expect(await Promise.all(refused.map((each) => each.refusal()))).toEqual([
-    expect.stringMatching(/^1: millrace: the controller at .* is of another cluster than this data directory/),
+    expect.stringMatching(/^1: millrace: the controller at .* belongs to another cluster than this directory/),
     "1: millrace: node.id 2 is in use: stop the broker that has it, or choose another",
     expect.stringContaining("is a broker: give the address of the controllers' own listener"),
   ]);

@@ -13,7 +13,7 @@ export const PORT = 9092;
 export const CONTROLLER_PORT = 9093;
 /** A bundle starts with less work. */
 const ENTRY = process.env["MILLRACE_ENTRY"] ?? MAIN;
-const LEFT_FOR_ROOM = /no part of the quorum any more.*(ENOSPC|full|space)/;
+const LEFT_FOR_ROOM = /has left the quorum.*(ENOSPC|full|space)/;
 const LOG_KEPT = 200_000;
 
 export class Machine {

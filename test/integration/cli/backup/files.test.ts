@@ -62,7 +62,7 @@ test("damage in a backup is found, stops a restore, and is mended by --full", as
     damage();
     expect(await refusal(command("backup", "--verify", backups))).toContain(chunk);
     expect(await refusal(command("restore", backups, dir))).toContain(chunk);
-    expect(await refusal(startNode(dir))).toContain("restored in part only");
+    expect(await refusal(startNode(dir))).toContain("only partly restored");
     await command("backup", node.dir, backups, "--full");
     await command("backup", "--verify", backups);
   }
@@ -169,7 +169,7 @@ test("a full disk or a kill at any write costs no backup, and the same command t
       const [dir, killed] = [path(), path()];
       const disk = fullDisk(count, () => cpSync(dir, killed, { recursive: true }));
       if (await refusal(restore(tools, plan, [{ dir, disk }])) === "no refusal") break;
-      for (const left of [dir, killed]) expect(await refusal(startNode(left))).toContain("restored in part only");
+      for (const left of [dir, killed]) expect(await refusal(startNode(left))).toContain("only partly restored");
       await using copy = await restored(backups, killed);
       expect(copy.values("t")).toEqual(["one", "two"]);
     }
@@ -183,12 +183,12 @@ test("several directories come back as several, and wrong places are refused", a
   for (const topic of ["t", "u"]) await node.append(topic, [topic]);
   expect(await refusal(command("backup", dirs[0]!, backups))).toContain("name all of log.dirs");
   expect(await refusal(command("backup", ...dirs))).toContain("name an empty folder");
-  expect(await refusal(command("backup", ...dirs, `${dirs[1]}/inner`))).toContain("lie apart");
+  expect(await refusal(command("backup", ...dirs, `${dirs[1]}/inner`))).toContain("separate directories");
   expect(await refusal(command("restore", dirs[0]!, path()))).toContain("has no backups");
   writeFileSync(config, `log.dirs=${dirs[1]}\nmetadata.log.dir=${dirs[0]}\n`);
   await command("backup", "--config", config, backups);
   expect(await refusal(command("restore", backups, ...dirs))).toContain("overwrites nothing");
-  expect(await refusal(command("restore", backups, `${config}/x`))).toContain("is no folder");
+  expect(await refusal(command("restore", backups, `${config}/x`))).toContain("is not a directory");
   await using stranger = await startNode(path());
   expect(await refusal(command("backup", stranger.dir, backups))).toContain("its own folder");
   await command("restore", backups, ...copies);

@@ -291,7 +291,7 @@ describe("a peer that is no broker", () => {
     const connecting = Cluster.connect(`127.0.0.1:${mute.port}`, "test", clock).catch((error: unknown) => error);
     while (clock.timerCount === 0) await Bun.sleep(1);
     clock.advance(10_000);
-    expect((await connecting as Error).message).toContain("does not answer as a Kafka broker would");
+    expect((await connecting as Error).message).toContain("does not respond like a Kafka broker");
     expect(clock.timerCount).toBe(0);
     mute.stop(true);
   });

@@ -169,7 +169,7 @@ test("too many of one address are turned away, and told in one line; overrides c
   await expect(call(running).client).rejects.toBeInstanceOf(ConnectionLost);
   await expect(call(running).client).rejects.toBeInstanceOf(ConnectionLost);
   await until(() => warnings.length > 0, "the warning");
-  expect(warnings).toEqual(["connections were turned away: max.connections.per.ip is reached"]);
+  expect(warnings).toEqual(["connections were refused: max.connections.per.ip is reached"]);
   one.close();
   await until(() => running.broker.connectionCount === 0, "it is gone");
   await call(running).client;

@@ -252,7 +252,7 @@ describe("with an authorizer", () => {
     const { client } = await start({ logger });
     await metadata(client, Array.from({ length: 500 }, (_, at) => `t${at}`));
     const denials = lines.filter((line) => line.startsWith("denied"));
-    expect(denials[0]).toBe("denied: User:ANONYMOUS has no right to DESCRIBE TOPIC t0");
+    expect(denials[0]).toBe("denied: User:ANONYMOUS is not authorized to DESCRIBE TOPIC t0");
     expect(denials.length).toBeLessThan(10);
   });
 });

@@ -87,8 +87,8 @@ describe("a change is in force for the next connection", () => {
 
 test.each([
   [{ "listener.name.tls.ssl.keystore.location": "/sevrer.pem" }, "cannot be read (ENOENT)"],
-  [{ "listener.name.tls.ssl.keystore.location": certificatePath("locked"), "listener.name.tls.ssl.key.password": "hidden" }, "password does not fit"],
-  [{ "listener.name.tls.ssl.truststore.location": certificatePath("trusted.p12") }, "password does not fit"],
+  [{ "listener.name.tls.ssl.keystore.location": certificatePath("locked"), "listener.name.tls.ssl.key.password": "hidden" }, "password is wrong or missing"],
+  [{ "listener.name.tls.ssl.truststore.location": certificatePath("trusted.p12") }, "password is wrong or missing"],
   [{ "listener.name.tls.ssl.keystore.type": "BKS" }, "there are PEM, PKCS12 and JKS"],
   [{ "ssl.cipher.suites": "TLS_NONE" }, "is not available"],
   [{ "listener.name.login.plain.sasl.jaas.config": 'module required user_a="hidden"' }, "the ; at its end is missing"],

@@ -101,7 +101,7 @@ describe("is taken", () => {
     };
     (await connectAs(running, "LOGIN", properties)).close();
     const wrong = { ...properties, "sasl.oauthbearer.client.credentials.client.secret": "hidden" };
-    await expect(connectAs(running, "LOGIN", wrong)).rejects.toThrow("gives no token: status 401");
+    await expect(connectAs(running, "LOGIN", wrong)).rejects.toThrow("returned no token: status 401");
     const path = join(tmpdir(), `millrace-token-${process.pid}`);
     writeFileSync(path, rsa(claims(), undefined, OTHER.privateKey));
     const stored = { ...properties, "sasl.oauthbearer.token.endpoint.url": `file://${path}` };
@@ -130,23 +130,23 @@ describe("is refused", () => {
   const keys = keysAt(new URL(`http://127.0.0.1:${provider.port}/keys`));
 
   test.each([
-    ["signed by somebody else", () => rsa(claims(), undefined, OTHER.privateKey), "none of the keys"],
+    ["signed by somebody else", () => rsa(claims(), undefined, OTHER.privateKey), "not signed by a trusted key"],
     ["signed by nobody", () => `${token({ alg: "none" }, claims(), () => Buffer.alloc(0))}`, "no signed token"],
-    ["that calls its signature none", () => token({ alg: "none", kid: "r" }, claims(), () => Buffer.from("x")), "none of the keys"],
+    ["that calls its signature none", () => token({ alg: "none", kid: "r" }, claims(), () => Buffer.from("x")), "not signed by a trusted key"],
     ["signed with the public key as a secret", () => token({ alg: "HS256", kid: "r" }, claims(), (signed) =>
-      createHmac("sha256", RSA.publicKey.export({ type: "spki", format: "pem" })).update(signed).digest()), "none of the keys"],
+      createHmac("sha256", RSA.publicKey.export({ type: "spki", format: "pem" })).update(signed).digest()), "not signed by a trusted key"],
     ["whose claims were changed", () => {
       const [header, , signature] = rsa(claims()).split(".");
       return [header, Buffer.from(JSON.stringify({ ...claims(), sub: "admin" })).toString("base64url"), signature].join(".");
-    }, "none of the keys"],
+    }, "not signed by a trusted key"],
     ["with rules that nobody knows", () => rsa(claims(), { alg: "RS256", kid: "r", crit: ["x"], x: 1 }), "no signed token"],
-    ["that has ended", () => rsa({ ...claims(), exp: now() - 60 }), "it has ended"],
+    ["that has ended", () => rsa({ ...claims(), exp: now() - 60 }), "it has expired"],
     ["that ended within the skew of clocks", () => rsa({ ...claims(), exp: now() - 5 }), "the credential has expired"],
     ["that does not end", () => rsa({ ...claims(), exp: undefined }), "when it ends"],
-    ["that does not hold yet", () => rsa({ ...claims(), nbf: now() + 600 }), "does not hold yet"],
-    ["of another issuer", () => rsa({ ...claims(), iss: "https://other.example" }), "another issuer"],
-    ["for somebody else", () => rsa({ ...claims(), aud: "web" }), "for somebody else"],
-    ["for nobody", () => rsa({ ...claims(), aud: undefined }), "for somebody else"],
+    ["that is not valid yet", () => rsa({ ...claims(), nbf: now() + 600 }), "is not valid yet"],
+    ["of another issuer", () => rsa({ ...claims(), iss: "https://other.example" }), "its issuer is not"],
+    ["for somebody else", () => rsa({ ...claims(), aud: "web" }), "its audience is not"],
+    ["for nobody", () => rsa({ ...claims(), aud: undefined }), "its audience is not"],
     ["that names nobody", () => rsa({ ...claims(), sub: " " }), "names nobody"],
   ])("a token %s", async (_, make, reason) => {
     const value = make();

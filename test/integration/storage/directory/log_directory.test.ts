@@ -136,7 +136,7 @@ describe("a directory that cannot be used is refused in one line, and left as it
     disk.remove(`${DATA}/meta.properties`);
     disk.install(`${DATA}/thesis.txt`, text("chapter one"));
     expect(refusal(disk)).toBe(
-      'FOREIGN /data is no data directory and not empty (it holds "thesis.txt"): name another one',
+      'FOREIGN /data is not a data directory and not empty (it holds "thesis.txt"): name another one',
     );
   });
 
@@ -144,7 +144,7 @@ describe("a directory that cannot be used is refused in one line, and left as it
     const disk = formattedDisk();
     disk.remove(`${DATA}/meta.properties`);
     disk.install(`${DATA}/__cluster_metadata-0/${"0".repeat(20)}.log`, text("records"));
-    expect(refusal(disk)).toStartWith("FOREIGN /data is no data directory and not empty");
+    expect(refusal(disk)).toStartWith("FOREIGN /data is not a data directory and not empty");
   });
 
   test("that is not there, or is a file", () => {
@@ -653,8 +653,8 @@ describe("beside the requests", () => {
     opened.clock.advance(250);
     await settledAppend(opened, "a", "three");
     expect(logger.lines).toEqual([
-      "error disk is nearly full: records are refused until there is room",
-      "info disk has room again: records are taken",
+      "error disk is nearly full: records are refused until space is freed",
+      "info disk has free space again: records are accepted",
     ]);
     await opened.directory.close();
   });
@@ -672,7 +672,7 @@ describe("beside the requests", () => {
     await microtasks();
     expect(await opened.directory.close()).toBe(false);
     expect(logger.lines.filter((line) => line.startsWith("error"))).toEqual([
-      "error disk failed: nothing is written to this directory any more",
+      "error disk failed: this directory accepts no more writes",
       "error not closed cleanly: the next start recovers",
     ]);
     expect(disk.exists(`${DATA}/.kafka_cleanshutdown`)).toBe(false);
@@ -691,7 +691,7 @@ describe("beside the requests", () => {
     const second = openDirectory({ disk: killed, logger });
     second.directory.start(source());
     expect([...second.directory.logs()].map((log) => log.topic)).toEqual(["b"]);
-    expect(logger.lines).toEqual(["warn upkeep of a log failed"]);
+    expect(logger.lines).toEqual(["warn log maintenance failed"]);
     killed.planRead = null;
     expect(await second.directory.close()).toBe(false);
   });

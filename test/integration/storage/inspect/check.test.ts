@@ -201,7 +201,7 @@ describe("damage is told apart", () => {
     expect(first).toStartWith(`error ${log} [${last}, ${torn.length}): a batch of`);
     const points = "recovery-point-offset-checkpoint";
     expect(after(crashed, { [log]: torn, [points]: "0\n0\n" })).toEqual([
-      expect.stringMatching(/^warning codec-none-0.*unfinished tail, cut away by the next start/),
+      expect.stringMatching(/^warning codec-none-0.*unfinished tail, truncated by the next start/),
     ]);
     // ... but not below the recovery point, which says that it was synced
     expect(after(crashed, { [log]: torn }).some((line) => line.startsWith(`error ${log}`))).toBe(true);
@@ -236,7 +236,7 @@ describe("damage is told apart", () => {
       after(files, change).filter((line) => line.startsWith("error") && line.includes(".log"));
     for (const [log, warning] of [
       [bytes.subarray(0, batchBytes), /260\.log: segment starts at 260, the one before ends at \d+: removed by the next start/],
-      [bytes.subarray(0, batchBytes + 100), /130\.log \[\d+, \d+\): unfinished, cut away by the next start with all/],
+      [bytes.subarray(0, batchBytes + 100), /130\.log \[\d+, \d+\): unfinished, truncated by the next start with all/],
       [new Uint8Array(0), /260\.log: segment starts at 260, the one before ends at 130: removed by the next start/],
     ] as const) {
       const change = { [`${middle}.log`]: log };
@@ -253,7 +253,7 @@ describe("damage is told apart", () => {
     const epochs = "codec-none-0/leader-epoch-checkpoint";
     for (const bytes of [new Uint8Array(0), new Uint8Array(8)]) {
       expect(after(crashed, { [metadata]: bytes, [epochs]: bytes })).toEqual([
-        `warning ${metadata}: empty, perhaps never synced: the next start writes it anew`,
+        `warning ${metadata}: empty, perhaps never fsynced: the next start rewrites it`,
       ]);
       const found = after(clean, { [metadata]: bytes, [epochs]: bytes });
       expect(found.some((line) => line.startsWith(`error ${metadata}`))).toBe(true);
@@ -277,8 +277,8 @@ describe("damage is told apart", () => {
     })).toMatchInlineSnapshot(`
       [
         "warning recovery-point-offset-checkpoint: missing after a clean stop",
-        "warning codec-none-0/partition.metadata: missing: nothing tells which topic this is",
-        "warning codec-none-0/00000000000000000000.log.swap: left over: swap files are settled by the next start",
+        "warning codec-none-0/partition.metadata: missing: the topic id is unknown",
+        "warning codec-none-0/00000000000000000000.log.swap: left over: swap files are cleaned up by the next start",
         "warning codec-none-0/notes.txt: no file of this name belongs here",
         "warning codec-none-0/00000000000000000099.index: index without its log",
         "warning codec-none-0/leader-epoch-checkpoint: missing: leader epochs cannot be checked",
@@ -323,7 +323,7 @@ describe("damage is told apart", () => {
   test("a topic that is not in the metadata was just being deleted, unless the stop was clean", () => {
     const found = (files: Files) =>
       lines(checkDirectory(diskOf(files), "/data", { codecs, topicIdOf: () => undefined }));
-    const left = /^warning codec-none-\d\/partition.metadata: of no topic that there is: the next start sets/;
+    const left = /^warning codec-none-\d\/partition.metadata: belongs to no existing topic: the next start sets/;
     expect(found(crashed)).toEqual([expect.stringMatching(left), expect.stringMatching(left)]);
     expect(found(clean).filter((line) => /^error .* elsewhere it is unknown$/.test(line))).toHaveLength(2);
   });

@@ -68,14 +68,14 @@ describe("a page", () => {
 
   test("of a load shows throughput, latency and CPU", () => {
     const html = loadHtml(loadResult({ usage: { brokerCpuSeconds: 0.5 } }), FACTS);
-    for (const title of ["Throughput over time", "Latency by percentile", "Processor time for a GiB"]) {
+    for (const title of ["Throughput over time", "Latency by percentile", "CPU time per GiB"]) {
       expect(html).toContain(`aria-label="${title}`);
     }
     expect(loadHtml(loadResult({ problem: "7 are missing" }), FACTS)).toContain('class="problem">7 are missing');
   });
 
   test("of a comparison shows both sides' CPU side by side", () => {
-    const bars = /processor time for a GiB[^]*?<\/svg>/.exec(compareHtml(comparison, FACTS))![0];
+    const bars = /CPU time per GiB[^]*?<\/svg>/.exec(compareHtml(comparison, FACTS))![0];
     expect(bars).toContain("millrace");
     expect(bars).toContain("kafka");
     expect(bars.match(/<rect/g)).toHaveLength(2);
@@ -134,9 +134,9 @@ describe("text", () => {
     const text = compareText(comparison, FACTS);
     expect(text).toMatch(/records\/s \(more is better\) +1,000 +1,000 +1\.5 +1\.25 - 1\.75 +- +0\.75 +-/);
     expect(text).toContain("1 pair counts of the 10 that were wanted");
-    expect(text).toContain("more than 1 % of all processors' time");
+    expect(text).toContain("more than 1 % of all CPU time");
     expect(text).toContain("3 slices were taken, 1 thrown out");
-    expect(text).toContain("first answer 100 ms after its start");
+    expect(text).toContain("first response 100 ms after its start");
   });
 
   test("of a comparison says in words who is better, and where nobody is", () => {

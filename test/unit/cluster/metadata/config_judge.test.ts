@@ -45,7 +45,7 @@ function alter(image: MetadataImage, changes: readonly Change[], properties: Val
 
 /** Broker configs that must neither be started with nor be set while running, with what the refusal says. */
 const HARMFUL: readonly (readonly [Values, string])[] = [
-  [{ "max.connections": "0" }, "nobody could connect any more, to change it back either: set at least 1"],
+  [{ "max.connections": "0" }, "no client could connect, not even to change it back: set at least 1"],
   [{ "max.connection.creation.rate": "0" }, "set at least 1"],
   [{ "max.connections.per.ip": "0" }, "set at least 1, or name those who may in max.connections.per.ip.overrides"],
   [{ "max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:0" }, "set at least 1"],
@@ -93,7 +93,7 @@ describe("a whole broker configuration", () => {
 
   test("of one listener lets somebody in, too", () => {
     const [result] = alter(EMPTY, [{ name: "1", values: { "listener.name.plaintext.max.connections": "0" } }]);
-    expect(result![1]).toContain("nobody could connect");
+    expect(result![1]).toContain("no client could connect");
   });
 
   test("with times at which members of groups are removed for ever is refused at the start", () => {
@@ -104,7 +104,7 @@ describe("a whole broker configuration", () => {
       expect(problemsOf({ [`group.${kind}.min.session.timeout.ms`]: "70000" })).toContain("must be at most");
     }
     expect(problemsOf({ "group.min.session.timeout.ms": "9", "group.max.session.timeout.ms": "8" }))
-      .toContain("nobody could join a classic group");
+      .toContain("no member could join a classic group");
   });
 
   test("that works although Kafka would not start with it starts, and can be told", () => {

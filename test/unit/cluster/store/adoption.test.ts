@@ -47,7 +47,7 @@ async function changes(disk: SimulatedDisk, action: () => Promise<void>): Promis
 }
 
 describe("without its metadata log a directory", () => {
-  const ADVICE = "put __cluster_metadata-0 back from a backup, or make topics from the folders with " +
+  const ADVICE = "restore __cluster_metadata-0 from a backup, or recreate the topics from their directories with " +
     "`millrace serve --adopt`";
 
   test("is refused and left as it was", async () => {
@@ -105,7 +105,7 @@ describe("without its metadata log a directory", () => {
     const log = `${METADATA}/00000000000000000000.log`;
     disk.flip(log, disk.fileSize(log) - 3, 0xff);
     const before = [disk.list(DATA_DIR), disk.readAll(log)];
-    await expect(openStore({ disk })).rejects.toThrow(/ends at \d+, but is damaged at \d+ .*: put it back from a backup/);
+    await expect(openStore({ disk })).rejects.toThrow(/ends at \d+, but is damaged at \d+ .*: restore it from a backup/);
     expect([disk.list(DATA_DIR), disk.readAll(log)]).toEqual(before);
     const store = await adopting(disk).opened;
     expect(store.image.topic("sparse")!.partitions.length).toBe(6);
@@ -137,9 +137,9 @@ describe("--adopt", () => {
     expect(valuesOf(store.partitions.find("sparse", 4)!)).toEqual(["in 4"]);
     expect(valuesOf(store.partitions.find("sparse", 0)!)).toEqual([]);
     const told = logger.lines.join("\n");
-    expect(told).toContain("warn topic made from its folders: partitions without one begin empty " +
+    expect(told).toContain("warn topic adopted from directories: partitions without one start empty " +
       '{"topic":"sparse","partitions":5,"without":"0,2-3"}');
-    expect(told).toMatch(/do not tell of .*configs .*quotas, ACLs and SCRAM credentials/);
+    expect(told).toMatch(/have no trace of .*configs .*quotas, ACLs and SCRAM credentials/);
     await store.close();
     const again = await openStore({ disk, firstId: 900 });
     expect(valuesOf(again.partitions.find("orders", 0)!)).toEqual(["a", "b", "c"]);
@@ -176,7 +176,7 @@ describe("--adopt", () => {
     disk.removeTree(METADATA);
     for (const name of disk.list(DATA_DIR)) if (!/-\d+$/.test(name)) disk.remove(`${DATA_DIR}/${name}`);
     const before = disk.list(DATA_DIR);
-    await expect(openStore({ disk })).rejects.toThrow("no meta.properties: put that back from a backup, or make topics");
+    await expect(openStore({ disk })).rejects.toThrow("no meta.properties: restore it from a backup, or make topics");
     expect(disk.list(DATA_DIR)).toEqual(before);
     const store = await adopting(disk).opened;
     expect(valuesOf(store.partitions.find("orders", 0)!)).toEqual(["a", "b"]);
@@ -219,7 +219,7 @@ describe("--adopt", () => {
     const { logger, opened } = adopting(disk);
     const store = await opened;
     expect([...store.image.topics()].map(({ name }) => name).sort()).toEqual(["orders", "sparse"]);
-    const told = logger.lines.filter((line) => line.includes("no topic is made")).join("\n");
+    const told = logger.lines.filter((line) => line.includes("is not adopted")).join("\n");
     expect(told).toContain("is of another topic");
     expect(told).toContain("no topic can have this name");
     expect(told).toContain("more than 10000 partitions");

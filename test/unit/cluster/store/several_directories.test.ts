@@ -163,7 +163,7 @@ describe("refusals leave everything as it was", () => {
   test("a partition that lies in two directories", async () => {
     const disks = await filled(2);
     disks[1]!.makeDirectory("/b/t-0");
-    expect(await refusal(openOn(disks))).toBe("t-0 lies in /a and in /b: move the older of the two folders elsewhere");
+    expect(await refusal(openOn(disks))).toBe("t-0 lies in /a and in /b: move the older of the two directories elsewhere");
     disks[1]!.removeTree("/b/t-0");
     const store = await openOn(disks);
     expect(store.lastStop).toBe("clean");

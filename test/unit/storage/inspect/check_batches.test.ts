@@ -73,7 +73,7 @@ describe("the header is held against the records", () => {
 
   test("its compression", () => {
     const lying = forged(makeBatch(["a"]), (bytes) => (bytes[batch.ATTRIBUTES_AT + 1] = Codec.zstd));
-    expect(check(directoryOf([lying]))[0]).toContain("records do not unpack (zstd)");
+    expect(check(directoryOf([lying]))[0]).toContain("records do not decompress (zstd)");
     const unknown = forged(makeBatch(["a"]), (bytes) => (bytes[batch.ATTRIBUTES_AT + 1] = 6));
     expect(check(directoryOf([unknown]))).toEqual([`error ${NAME}.log: codec 6 does not exist`]);
     const reserved = forged(makeBatch(["a"]), (bytes) => (bytes[batch.ATTRIBUTES_AT] = 1));
@@ -206,7 +206,7 @@ test("a batch that is being written while the check comes by is no problem", () 
   const half = bytes.slice();
   half.fill(0, bytes.length - 300);
   disk.install(`${LOG}.log`, half);
-  expect(check(disk)[0]).toContain("unfinished tail, cut away by the next start");
+  expect(check(disk)[0]).toContain("unfinished tail, truncated by the next start");
   let reads = 0;
   disk.planRead = (path, position) => {
     if (path === `${LOG}.log` && position > 0 && reads++ === 0) disk.file(path).write([bytes], 0);

@@ -61,7 +61,7 @@ test.each(["gzip", "snappy", "lz4", "zstd"] as const)("a batch of %s keeps its r
 test("damage in one is reported, and not made into a batch", async () => {
   const whole = makeBatch(records([10, 10, 10]), { codec: Codec.zstd });
   whole[batch.RECORDS_COUNT_AT + 3] = 4;
-  await expect(splitBatch(whole, codecs, crc32c)).rejects.toThrow("end elsewhere");
+  await expect(splitBatch(whole, codecs, crc32c)).rejects.toThrow("do not end where");
 });
 
 /** Unpacks no more than 2 MiB in one piece, whatever it is allowed. */

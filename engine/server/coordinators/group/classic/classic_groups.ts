@@ -209,7 +209,7 @@ export class ClassicGroups {
   /** Whoever asks again finds the shard that takes the place of this one. */
   #checkLoaded(): void {
     if (!this.#isUnloaded) return;
-    throw new KafkaError(ErrorCode.NOT_COORDINATOR, "the groups of this partition are not here any more");
+    throw new KafkaError(ErrorCode.NOT_COORDINATOR, "the groups of this partition have moved elsewhere");
   }
 
   /** Runs a request; `written` resolves when the records of its step are durable, at once without any. */

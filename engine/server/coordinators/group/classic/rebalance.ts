@@ -88,7 +88,7 @@ export function completeJoin(draft: Draft): void {
     return;
   }
   if (!hasJoinedLeader(draft)) { // C3
-    draft.note("nobody joined again, waiting for the sessions of static members to end", "warn");
+    draft.note("no member rejoined, waiting for the sessions of static members to end", "warn");
     startJoinTimer(draft);
     return;
   }

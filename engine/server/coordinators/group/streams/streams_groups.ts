@@ -138,7 +138,7 @@ export class StreamsGroups {
     const written = this.#write([...records, ...plan.records]);
     if (this.find(groupId) === null || this.#isUnloaded) {
       await written;
-      return refuse(ErrorCode.NOT_COORDINATOR, "The groups of this partition are not here any more.");
+      return refuse(ErrorCode.NOT_COORDINATOR, "The groups of this partition have moved elsewhere.");
     }
     const { upkeep } = this.#passingOf(groupId);
     upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: rules.sessionTimeoutMs });

@@ -31,9 +31,9 @@ test("a topic that is refused is named with the reason, in whatever order the an
 });
 
 test("a controller that does not answer is a reason, too", async () => {
-  const refusal = new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "no controller answers");
+  const refusal = new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "no controller responds");
   const internal = new InternalTopics(() => Promise.reject(refusal), new ManualClock(), SILENT_LOGGER);
   internal.ensure(topics, 1000);
   await settle();
-  expect(internal.ensure(topics, 1000)).toBe("a (no controller answers), b (no controller answers)");
+  expect(internal.ensure(topics, 1000)).toBe("a (no controller responds), b (no controller responds)");
 });
