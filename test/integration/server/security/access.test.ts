@@ -223,7 +223,7 @@ describe("with an authorizer", () => {
       processId: "p", topology: topologyOf({ reads: ["in"], keeps: ["app-store-changelog"] }),
       activeTasks: [], standbyTasks: [], warmupTasks: [],
     });
-    expect(JSON.stringify(status)).toContain("no right to CREATE app-store-changelog");
+    expect(JSON.stringify(status)).toContain("not authorized to CREATE app-store-changelog");
     expect(broker.store.image.topic("app-store-changelog")).toBeUndefined();
   });
 

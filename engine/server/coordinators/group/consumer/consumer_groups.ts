@@ -18,6 +18,7 @@ import type {
 } from "../classic/event.ts";
 import { ownProtocols } from "../classic/protocols.ts";
 import type { GroupContext } from "../group.ts";
+import { GroupHost } from "../group_host.ts";
 import type { ConsumerRecord } from "../group_records.ts";
 import { joinAnswer, planClassicHeartbeat, planJoin, planJoining, planSync } from "./classic_members.ts";
 import { ConsumerGroup } from "./consumer_group.ts";
@@ -44,36 +45,29 @@ import { Upkeep } from "./upkeep.ts";
  *   request, timer, patterns matched -> plan -> records -> replay -> timers
  *                                                       -> (durable) -> answer
  *
- * Invariants:
- *  K1  a group changes by the replay of records alone
- *  K2  timers run only for members of groups in `groups`
- *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
- *
  * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
  */
 export class ConsumerGroups {
   readonly #context: GroupContext;
   readonly #classic: ClassicGroups;
-  readonly #upkeep = new Map<string, Upkeep>();
+  readonly #host: GroupHost<ConsumerGroup, Upkeep>;
   /** Of the last image with new topics. After a start any topic may be new. */
   #newTopicsVersion = 0;
-  #isUnloaded = false;
 
   constructor(context: GroupContext, classic: ClassicGroups) {
     this.#context = context;
     this.#classic = classic;
+    const newTransient = (groupId: string) => this.#newUpkeep(groupId);
+    this.#host = new GroupHost(context, { name: "Consumer", groupClass: ConsumerGroup, newTransient });
   }
 
   /** Timers that run, of all groups. */
   get timerCount(): number {
-    let count = 0;
-    for (const upkeep of this.#upkeep.values()) count += upkeep.timerCount;
-    return count;
+    return this.#host.timerCount;
   }
 
   find(groupId: string): ConsumerGroup | null {
-    const group = this.#context.groups.get(groupId);
-    return group instanceof ConsumerGroup ? group : null;
+    return this.#host.find(groupId);
   }
 
   /** ConsumerGroupHeartbeat: a member joins, is alive, changes, leaves. */
@@ -138,31 +132,21 @@ export class ConsumerGroups {
   // Storage
 
   replay(record: ConsumerRecord): void {
-    const { groupId } = record.key;
-    const present = this.find(groupId);
-    if (record.value === null) {
-      if (present === null) return;
-      if (record.kind === "consumerMember") this.#upkeep.get(groupId)?.stopTimersOf(record.key.memberId);
-      if (record.kind === "consumerGroup") return this.#forget(groupId);
-    }
-    const group = present ?? new ConsumerGroup(groupId);
-    if (present === null) this.#context.groups.set(groupId, group);
-    applyRecord(group, record);
+    const member = record.kind === "consumerMember" ? record.key : null;
+    const group = this.#host.prepareReplay(record, record.kind === "consumerGroup" ? "group" : member);
+    if (group !== null) applyRecord(group, record);
   }
 
   loaded(): void {
     this.#newTopicsVersion = this.#context.image().position.offset;
     this.#context.onImage((image, delta) => this.#onImage(image, delta));
-    for (const group of this.#context.groups.values()) {
-      if (!(group instanceof ConsumerGroup)) continue;
+    for (const group of this.#host.all()) {
       this.#apply(group.groupId, timersAfterLoad(group, this.#sessionMs(group)));
     }
   }
 
   unloaded(): void {
-    this.#isUnloaded = true;
-    for (const upkeep of this.#upkeep.values()) upkeep.stop();
-    this.#upkeep.clear();
+    this.#host.unload();
   }
 
   // Groups and members that go
@@ -180,7 +164,7 @@ export class ConsumerGroups {
 
   async #remove(group: ConsumerGroup, members: readonly ConsumerMember[], reason: string): Promise<void> {
     const { groupId } = group;
-    if (members.length === 0) return this.#write([]);
+    if (members.length === 0) return this.#host.write([]);
     if (isDowngrade(group, members, this.#planContext(groupId, []).rules)) {
       try {
         return await this.#downgrade(group, members, null, reason);
@@ -193,7 +177,7 @@ export class ConsumerGroups {
     }
     const still = members.filter(({ memberId }) => this.find(groupId)?.member(memberId) != null);
     const { topics } = this.#planContext(groupId, []);
-    await this.#write(still.length === 0 ? [] : planRemoval(group, still, topics));
+    await this.#host.write(still.length === 0 ? [] : planRemoval(group, still, topics));
   }
 
   async #downgrade(
@@ -203,16 +187,11 @@ export class ConsumerGroups {
     reason: string,
   ): Promise<void> {
     const { groupId } = group;
-    const written = this.#write(planDowngrade(group, leaving, replacement, this.#planContext(groupId, [])));
-    if (!this.#isUnloaded) this.#classic.rebalance(groupId, `the group's protocol changed: ${reason}`);
+    const records = planDowngrade(group, leaving, replacement, this.#planContext(groupId, []));
+    const written = this.#host.write(records);
+    if (!this.#host.isUnloaded) this.#classic.rebalance(groupId, `the group's protocol changed: ${reason}`);
     await written;
     this.#context.logger.info("a consumer group became a classic one", { group: groupId, reason });
-  }
-
-  #forget(groupId: string): void {
-    this.#upkeep.get(groupId)?.stop();
-    this.#upkeep.delete(groupId);
-    this.#context.groups.delete(groupId);
   }
 
   /** The group, and the records that make it one of this protocol where it is not. GROUP_ID_NOT_FOUND. */
@@ -237,7 +216,7 @@ export class ConsumerGroups {
     lookups: RegexLookup[],
     isSeen?: HeartbeatRequest["isSeen"],
   ): PlanContext {
-    const upkeep = this.#upkeep.get(groupId);
+    const upkeep = this.#host.transients.get(groupId);
     const { clock } = this.#context;
     const nowMs = clock.wallMs();
     const topics = this.#context.image();
@@ -263,24 +242,14 @@ export class ConsumerGroups {
     plan: Plan<Answer>,
     lookups: readonly RegexLookup[] = [],
   ): Promise<Answer> {
-    const written = this.#write(plan.records);
-    if (this.find(groupId) !== null && !this.#isUnloaded) {
+    const written = this.#host.write(plan.records);
+    if (this.#host.hosts(groupId)) {
       this.#apply(groupId, plan.timers);
-      if (plan.knowsTopics === true) this.#upkeepOf(groupId).topicsMayHaveChanged = false;
+      if (plan.knowsTopics === true) this.#host.transientOf(groupId).topicsMayHaveChanged = false;
       for (const lookup of lookups) this.#goOnWith(groupId, lookup);
     }
     await written;
     return plan.answer;
-  }
-
-  /** What is written is replayed when this returns. */
-  async #write(records: readonly StateRecord[]): Promise<void> {
-    try {
-      await this.#context.write(records);
-    } catch (error) {
-      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
-      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
-    }
   }
 
   // Patterns
@@ -291,32 +260,27 @@ export class ConsumerGroups {
   }
 
   #goOnWith(groupId: string, lookup: RegexLookup): void {
-    this.#upkeepOf(groupId).lookUp(lookup, () => {
+    this.#host.transientOf(groupId).lookUp(lookup, () => {
       const group = this.find(groupId);
       assert(group !== null, "patterns of a group that is gone", groupId);
       const context = this.#planContext(groupId, []);
-      this.#inBackground(groupId, this.#write(planRefresh(group, lookup.result(), context)));
+      this.#host.inBackground(groupId, this.#host.write(planRefresh(group, lookup.result(), context)));
     });
   }
 
   // Timers
 
-  #upkeepOf(groupId: string): Upkeep {
-    const present = this.#upkeep.get(groupId);
-    if (present !== undefined) return present;
-    const { clock } = this.#context;
-    const upkeep = new Upkeep(
-      clock,
+  #newUpkeep(groupId: string): Upkeep {
+    return new Upkeep(
+      this.#context.clock,
       SLICE_MS,
       (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
       (memberIds) => this.#fellSilent(groupId, memberIds),
     );
-    this.#upkeep.set(groupId, upkeep);
-    return upkeep;
   }
 
   #apply(groupId: string, changes: readonly TimerChange[]): void {
-    for (const change of changes) this.#upkeepOf(groupId).apply(change);
+    for (const change of changes) this.#host.transientOf(groupId).apply(change);
   }
 
   /**
@@ -334,12 +298,12 @@ export class ConsumerGroups {
     if (group === null || member === null) return;
     if (timer === "rebalance" && member.epoch !== epoch) return;
     if ((timer === "join" || timer === "sync") && member.classic === null) return;
-    this.#context.logger.info("a member is removed from its group: its time is up", {
+    this.#context.logger.info("a member is removed from its group: a timeout expired", {
       group: groupId,
       member: memberId,
       timer,
     });
-    this.#inBackground(groupId, this.#remove(group, [member], `the ${timer} time of a member was up`));
+    this.#host.inBackground(groupId, this.#remove(group, [member], `the ${timer} time of a member was up`));
   }
 
   /** Their sessions ended: they go. */
@@ -348,23 +312,15 @@ export class ConsumerGroups {
     const members = memberIds.map((memberId) => group?.member(memberId) ?? null)
       .filter((member) => member !== null);
     if (group === null || members.length === 0) return;
-    this.#context.logger.info("members are removed from their group: they are silent", {
+    this.#context.logger.info("members are removed from their group: their sessions expired", {
       group: groupId,
       members: members.map(({ memberId }) => memberId).join(),
     });
-    this.#inBackground(groupId, this.#remove(group, members, "members were silent"));
+    this.#host.inBackground(groupId, this.#remove(group, members, "members were silent"));
   }
 
   #sessionMs(group: ConsumerGroup): number {
     return rulesOf(this.#context.config(), this.#context.image(), group.groupId).sessionTimeoutMs;
-  }
-
-  #inBackground(groupId: string, work: Promise<void>): void {
-    work.catch((error: unknown) => {
-      if (!(error instanceof KafkaError)) throw error;
-      if (this.#isUnloaded) return; // told where it happened
-      this.#context.logger.error("a group could not be changed", { group: groupId, reason: error.message });
-    });
   }
 
   #onImage(image: MetadataImage, delta: ImageDelta): void {
@@ -374,7 +330,7 @@ export class ConsumerGroups {
     }
     const names = [...changed, ...delta.deletedTopics.values()].map(({ name }) => name);
     if (names.length === 0) return;
-    for (const [groupId, upkeep] of this.#upkeep) {
+    for (const [groupId, upkeep] of this.#host.transients) {
       const group = this.find(groupId);
       if (group === null) continue;
       if (names.some((name) => group.isSubscribedTo(name))) upkeep.topicsMayHaveChanged = true;

@@ -1,5 +1,4 @@
 import type { Uuid } from "../../../../core/base/uuid.ts";
-import type { StateRecord } from "../../runtime/state_machine.ts";
 import { endOfTick } from "../../../../io/turn.ts";
 import { groupConfig } from "../../../../cluster/metadata/group_configs.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
@@ -7,10 +6,13 @@ import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { KafkaError } from "../../../../core/model/errors.ts";
 import type { Offset } from "../../../../core/model/offsets.ts";
+import type { Clock } from "../../../../io/clock.ts";
 import { Deadlines } from "../classic/deadlines.ts";
 import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
 import { refuse } from "../consumer/plan.ts";
 import type { GroupContext } from "../group.ts";
+import { GroupHost } from "../group_host.ts";
+import type { TransientState } from "../group_host.ts";
 import type { ShareGroupRecord } from "../group_records.ts";
 import { ShareGroup } from "./share_group.ts";
 import { checkShareHeartbeat, planShareHeartbeat, planShareLeave, unknownMember } from "./share_heartbeat.ts";
@@ -38,6 +40,31 @@ const NOT_BEGUN: StateRefusal = {
   message: "The group does not want it any more.",
 };
 
+/** The session timeouts of one group, by member id. */
+class Sessions implements TransientState {
+  readonly #deadlines: Deadlines<string>;
+
+  constructor(clock: Clock, onExpired: (memberId: string) => void) {
+    this.#deadlines = new Deadlines(clock, onExpired);
+  }
+
+  get timerCount(): number {
+    return this.#deadlines.size;
+  }
+
+  start(memberId: string, timeoutMs: number): void {
+    this.#deadlines.start(memberId, timeoutMs);
+  }
+
+  stopTimersOf(memberId: string): void {
+    this.#deadlines.stop(memberId);
+  }
+
+  stop(): void {
+    this.#deadlines.stopAll();
+  }
+}
+
 /**
  * ShareGroups: the share groups of one shard at work.
  *
@@ -46,47 +73,37 @@ const NOT_BEGUN: StateRefusal = {
  *
  * A partition is assigned once its state is stored, with a later heartbeat: whoever reads it finds one.
  *
- * Invariants:
- *  K1  a group changes by the replay of records alone
- *  K2  timers run only for members of groups in `groups`
- *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
- *
  * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
  */
 export class ShareGroups {
   readonly #context: GroupContext;
   readonly #states: ShareStates | null;
-  readonly #sessions = new Map<string, Deadlines<string>>();
+  readonly #host: GroupHost<ShareGroup, Sessions>;
   /** Groups whose topics or states may have changed since their epoch was decided on. */
   readonly #stale = new Set<string>();
   /** Groups with states that are being begun. */
   readonly #beginning = new Set<string>();
-  #isUnloaded = false;
 
   /** `states` null: share groups are not served. */
   constructor(context: GroupContext, states: ShareStates | null) {
     this.#context = context;
     this.#states = states;
+    const newTransient = (groupId: string) =>
+      new Sessions(context.clock, (memberId) => this.#passed(groupId, memberId));
+    this.#host = new GroupHost(context, { name: "Share", groupClass: ShareGroup, newTransient });
   }
 
   get timerCount(): number {
-    let count = 0;
-    for (const deadlines of this.#sessions.values()) count += deadlines.size;
-    return count;
+    return this.#host.timerCount;
   }
 
   find(groupId: string): ShareGroup | null {
-    const group = this.#context.groups.get(groupId);
-    return group instanceof ShareGroup ? group : null;
+    return this.#host.find(groupId);
   }
 
   /** GROUP_ID_NOT_FOUND, also for a group of another protocol. */
   get(groupId: string): ShareGroup {
-    const group = this.find(groupId);
-    if (group !== null) return group;
-    const isThere = this.#context.groups.has(groupId);
-    const message = isThere ? `Group ${groupId} is not a share group.` : `Share group ${groupId} not found.`;
-    return refuse(ErrorCode.GROUP_ID_NOT_FOUND, message);
+    return this.#host.get(groupId);
   }
 
   // Members
@@ -107,13 +124,13 @@ export class ShareGroups {
       mayHaveChanged,
     });
     this.#stale.delete(groupId);
-    const written = this.#write(records);
-    if (this.find(groupId) !== null && !this.#isUnloaded) {
-      this.#sessionsOf(groupId).start(memberId, rules.sessionTimeoutMs);
+    const written = this.#host.write(records);
+    if (this.#host.hosts(groupId)) {
+      this.#host.transientOf(groupId).start(memberId, rules.sessionTimeoutMs);
     }
     await written;
     const now = this.find(groupId);
-    if (now === null || this.#isUnloaded) return answer;
+    if (now === null || this.#host.isUnloaded) return answer;
     // What was begun since the answer was planned is not in it yet.
     const known = now.states.initialized;
     const isOutdated = known !== initialized && difference(known, initialized).size > 0;
@@ -132,7 +149,7 @@ export class ShareGroups {
   }
 
   #remove(group: ShareGroup, member: ShareMember): Promise<void> {
-    return this.#write(planShareLeave(group, member, this.#context.image()));
+    return this.#host.write(planShareLeave(group, member, this.#context.image()));
   }
 
   #groupFor({ groupId, memberEpoch }: ShareHeartbeatRequest): ShareGroup {
@@ -156,7 +173,7 @@ export class ShareGroups {
     }
     this.#beginning.add(groupId);
     const begun = this.#initialize(group, missing).finally(() => this.#beginning.delete(groupId));
-    this.#inBackground(groupId, begun);
+    this.#host.inBackground(groupId, begun);
     return true;
   }
 
@@ -165,7 +182,7 @@ export class ShareGroups {
     const refusals = await this.initialize(group, missing, starts);
     const refused = refusals.find((refusal) => refusal !== null);
     if (refused === undefined || refused === null) return;
-    this.#context.logger.error("states of share partitions could not be begun; to be tried again", {
+    this.#context.logger.error("states of share partitions could not be initialized; retrying", {
       group: group.groupId,
       reason: refused.message ?? String(refused.errorCode),
     });
@@ -182,7 +199,7 @@ export class ShareGroups {
   ): Promise<readonly (StateRefusal | null)[]> {
     const deleting = withoutTopics(states.deleting, topics);
     const initializing = union(states.initializing, topics);
-    await this.#write([statesRecord(groupId, { ...states, deleting, initializing })]);
+    await this.#host.write([statesRecord(groupId, { ...states, deleting, initializing })]);
     const refusals = await this.#inAll(starts, async ({ key, startOffset }, to) => {
       // The topic, or the group, may have gone meanwhile: nobody would delete what begins now.
       const isWanted = this.find(groupId)?.states.initializing.has(key.topicId) === true;
@@ -190,7 +207,7 @@ export class ShareGroups {
     });
     const begun = starts.filter((_, index) => refusals[index] === null).map(({ key }) => key);
     const now = this.get(groupId).states;
-    await this.#write([statesRecord(groupId, {
+    await this.#host.write([statesRecord(groupId, {
       ...now,
       initializing: difference(now.initializing, topics),
       initialized: union(now.initialized, namedTopics(begun, topics)),
@@ -205,7 +222,7 @@ export class ShareGroups {
   async deleteStates(group: ShareGroup, topics: NamedTopics): Promise<ReadonlyMap<Uuid, StateRefusal>> {
     const { groupId, states } = group;
     const names = new Map([...topics].map(([topicId, { name }]) => [topicId, name]));
-    await this.#write([statesRecord(groupId, {
+    await this.#host.write([statesRecord(groupId, {
       initializing: withoutTopics(states.initializing, topics),
       initialized: withoutTopics(states.initialized, topics),
       deleting: new Map([...states.deleting, ...names]),
@@ -221,7 +238,7 @@ export class ShareGroups {
     const now = this.find(groupId)?.states;
     if (now === undefined) return refused;
     const gone = new Set([...topics.keys()].filter((topicId) => !refused.has(topicId)));
-    await this.#write([statesRecord(groupId, { ...now, deleting: withoutTopics(now.deleting, gone) })]);
+    await this.#host.write([statesRecord(groupId, { ...now, deleting: withoutTopics(now.deleting, gone) })]);
     return refused;
   }
 
@@ -265,80 +282,44 @@ export class ShareGroups {
   // Storage
 
   replay(record: ShareGroupRecord): void {
-    const { groupId } = record.key;
-    const present = this.find(groupId);
-    if (record.value === null) {
-      if (present === null) return;
-      if (record.kind === "shareMember") this.#sessions.get(groupId)?.stop(record.key.memberId);
-      if (record.kind === "shareGroup") return this.#forget(groupId);
-    }
-    const group = present ?? new ShareGroup(groupId);
-    if (present === null) this.#context.groups.set(groupId, group);
+    const member = record.kind === "shareMember" ? record.key : null;
+    const group = this.#host.prepareReplay(record, record.kind === "shareGroup" ? "group" : member);
+    if (group === null) return void this.#stale.delete(record.key.groupId);
     applyShareRecord(group, record);
-    this.#stale.add(groupId);
+    this.#stale.add(group.groupId);
   }
 
   loaded(): void {
     this.#context.onImage((image, delta) => this.#onImage(image, delta));
     const isGone = { has: (topicId: Uuid) => this.#context.image().topicById(topicId) === undefined };
-    for (const group of [...this.#context.groups.values()]) {
-      if (!(group instanceof ShareGroup)) continue;
+    for (const group of this.#host.all()) {
       const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
-      const sessions = this.#sessionsOf(group.groupId);
+      const sessions = this.#host.transientOf(group.groupId);
       for (const memberId of group.members.keys()) sessions.start(memberId, sessionTimeoutMs);
       this.#forgetTopics(group, isGone);
     }
   }
 
   unloaded(): void {
-    this.#isUnloaded = true;
-    for (const deadlines of this.#sessions.values()) deadlines.stopAll();
-    this.#sessions.clear();
-  }
-
-  #forget(groupId: string): void {
-    this.#sessions.get(groupId)?.stopAll();
-    this.#sessions.delete(groupId);
-    this.#stale.delete(groupId);
-    this.#context.groups.delete(groupId);
-  }
-
-  /** What is written is replayed when this returns. */
-  async #write(records: readonly StateRecord[]): Promise<void> {
-    try {
-      await this.#context.write(records);
-    } catch (error) {
-      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
-      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
-    }
+    this.#host.unload();
   }
 
   // What happens by itself
-
-  #sessionsOf(groupId: string): Deadlines<string> {
-    const present = this.#sessions.get(groupId);
-    if (present !== undefined) return present;
-    const { clock } = this.#context;
-    const deadlines = new Deadlines<string>(clock, (memberId) => this.#passed(groupId, memberId));
-    this.#sessions.set(groupId, deadlines);
-    return deadlines;
-  }
 
   #passed(groupId: string, memberId: string): void {
     const group = this.find(groupId);
     const member = group?.member(memberId) ?? null;
     if (group === null || member === null) return;
     const fields = { group: groupId, member: memberId };
-    this.#context.logger.info("a member is removed from its share group: it is silent", fields);
-    this.#inBackground(groupId, this.#remove(group, member));
+    this.#context.logger.info("a member is removed from its share group: its session expired", fields);
+    this.#host.inBackground(groupId, this.#remove(group, member));
   }
 
   #onImage(image: MetadataImage, { changedTopics, deletedTopics }: ImageDelta): void {
     const names = [...changedTopics].map((id) => image.topicById(id)!.name);
     for (const { name } of deletedTopics.values()) names.push(name);
     if (names.length === 0) return;
-    for (const group of [...this.#context.groups.values()]) {
-      if (!(group instanceof ShareGroup)) continue;
+    for (const group of this.#host.all()) {
       if (names.some((name) => group.isSubscribedTo(name))) this.#stale.add(group.groupId);
       if (deletedTopics.size > 0) this.#forgetTopics(group, deletedTopics);
     }
@@ -352,16 +333,7 @@ export class ShareGroups {
       initialized: withoutTopics(states.initialized, gone),
       deleting: withoutTopics(states.deleting, gone),
     };
-    this.#inBackground(groupId, this.#write([statesRecord(groupId, left)]));
-  }
-
-  #inBackground(groupId: string, work: Promise<void>): void {
-    work.catch((error: unknown) => {
-      if (!(error instanceof KafkaError)) throw error;
-      if (this.#isUnloaded) return; // told where it happened
-      const fields = { group: groupId, reason: error.message };
-      this.#context.logger.error("a share group could not be changed", fields);
-    });
+    this.#host.inBackground(groupId, this.#host.write([statesRecord(groupId, left)]));
   }
 
   #rulesOf(groupId: string): ShareRules {

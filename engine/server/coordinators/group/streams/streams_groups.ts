@@ -4,13 +4,14 @@ import { SLICE_MS } from "../../../../io/turn.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
-import { KafkaError } from "../../../../core/model/errors.ts";
 import { ClassicGroup } from "../classic/classic_group.ts";
 import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
 import { refuse } from "../consumer/plan.ts";
 import type { TimerKind } from "../consumer/plan.ts";
 import { Upkeep } from "../consumer/upkeep.ts";
 import type { GroupContext } from "../group.ts";
+import { GroupHost } from "../group_host.ts";
+import type { TransientState } from "../group_host.ts";
 import type { StreamsGroupRecord } from "../group_records.ts";
 import { Status, configuredTopology } from "./configure.ts";
 import type { ConfiguredTopology, StatusAnswer } from "./configure.ts";
@@ -50,15 +51,32 @@ export interface StreamsHeartbeatAnswer {
 }
 
 /** What belongs to a group and is not stored. */
-interface Passing {
+class StreamsTransient implements TransientState {
   readonly upkeep: Upkeep;
   /** Null: topics may have changed since. */
-  configured: ConfiguredTopology | null;
+  configured: ConfiguredTopology | null = null;
   /** Runs while the group waits for more members before its first assignment. */
-  cancelDelay: Cancel | null;
+  cancelDelay: Cancel | null = null;
   /** Who asked the whole application to end. */
-  shutDownBy: string | null;
-  endpointEpoch: number;
+  shutDownBy: string | null = null;
+  endpointEpoch = 0;
+
+  constructor(upkeep: Upkeep) {
+    this.upkeep = upkeep;
+  }
+
+  get timerCount(): number {
+    return this.upkeep.timerCount + (this.cancelDelay === null ? 0 : 1);
+  }
+
+  stopTimersOf(memberId: string): void {
+    this.upkeep.stopTimersOf(memberId);
+  }
+
+  stop(): void {
+    this.upkeep.stop();
+    this.cancelDelay?.();
+  }
 }
 
 /** Topics that could not be created are tried again after so many heartbeats. */
@@ -70,47 +88,32 @@ const HEARTBEATS_BEFORE_RETRY = 2;
  *   heartbeat -> plan -> records -> replay -> (durable) -> answer
  *             `-> internal topics that are missing are created
  *
- * Invariants:
- *  K1  a group changes by the replay of records alone
- *  K2  timers run only for groups in `groups`
- *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
- *
  * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
  */
 export class StreamsGroups {
   readonly #context: GroupContext;
   readonly #internalTopics: InternalTopics;
-  readonly #passing = new Map<string, Passing>();
-  #isUnloaded = false;
+  readonly #host: GroupHost<StreamsGroup, StreamsTransient>;
 
   constructor(context: GroupContext, createTopics: CreateTopics) {
     this.#context = context;
     this.#internalTopics = new InternalTopics(createTopics, context.clock, context.logger);
+    const newTransient = (groupId: string) => this.#newTransient(groupId);
+    this.#host = new GroupHost(context, { name: "Streams", groupClass: StreamsGroup, newTransient });
   }
 
   /** Timers that run, of all groups. */
   get timerCount(): number {
-    let count = 0;
-    for (const { cancelDelay, upkeep } of this.#passing.values()) {
-      count += upkeep.timerCount + (cancelDelay === null ? 0 : 1);
-    }
-    return count;
+    return this.#host.timerCount;
   }
 
   find(groupId: string): StreamsGroup | null {
-    const group = this.#context.groups.get(groupId);
-    return group instanceof StreamsGroup ? group : null;
+    return this.#host.find(groupId);
   }
 
   /** GROUP_ID_NOT_FOUND, also for a group of another protocol. */
   get(groupId: string): StreamsGroup {
-    const group = this.find(groupId);
-    if (group !== null) return group;
-    const isThere = this.#context.groups.has(groupId);
-    return refuse(
-      ErrorCode.GROUP_ID_NOT_FOUND,
-      isThere ? `Group ${groupId} is not a streams group.` : `Streams group ${groupId} not found.`,
-    );
+    return this.#host.get(groupId);
   }
 
   describe(groupId: string): StreamsDescription {
@@ -126,21 +129,21 @@ export class StreamsGroups {
     if (memberEpoch === LEAVE_EPOCH) return this.#leave(request);
     const { group, records } = this.#groupFor(groupId, memberEpoch === JOIN_EPOCH);
     const rules = this.#rulesOf(groupId);
-    const passing = this.#passing.get(groupId);
+    const transient = this.#host.transients.get(groupId);
     const begins = group.isEmpty && rules.initialDelayMs > 0;
     const plan = planStreamsHeartbeat(group, request, {
       nowMs: this.#context.clock.wallMs(),
       topics: this.#context.image(),
       rules,
-      configured: passing?.configured ?? null,
-      isDelayed: begins || (passing !== undefined && passing.cancelDelay !== null),
+      configured: transient?.configured ?? null,
+      isDelayed: begins || (transient !== undefined && transient.cancelDelay !== null),
     });
-    const written = this.#write([...records, ...plan.records]);
-    if (this.find(groupId) === null || this.#isUnloaded) {
+    const written = this.#host.write([...records, ...plan.records]);
+    if (!this.#host.hosts(groupId)) {
       await written;
       return refuse(ErrorCode.NOT_COORDINATOR, "The groups of this partition have moved elsewhere.");
     }
-    const { upkeep } = this.#passingOf(groupId);
+    const { upkeep } = this.#host.transientOf(groupId);
     upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: rules.sessionTimeoutMs });
     for (const timer of plan.timers) upkeep.apply(timer);
     if (begins) this.#delay(groupId, rules.initialDelayMs);
@@ -156,11 +159,11 @@ export class StreamsGroups {
     { configured, member, statuses, tasks }: PlannedHeartbeat,
     { heartbeatIntervalMs }: StreamsRules,
   ): StreamsHeartbeatAnswer {
-    const passing = this.#passingOf(groupId);
-    passing.configured = configured;
+    const transient = this.#host.transientOf(groupId);
+    transient.configured = configured;
     if (request.shutsDown) this.#shutDown(groupId, member.memberId);
-    if (tasks !== null && member.userEndpoint !== null) passing.endpointEpoch++;
-    const knowsEndpoints = request.endpointEpoch === passing.endpointEpoch;
+    if (tasks !== null && member.userEndpoint !== null) transient.endpointEpoch++;
+    const knowsEndpoints = request.endpointEpoch === transient.endpointEpoch;
     const { members } = this.get(groupId);
     const endpoints = knowsEndpoints
       ? null
@@ -170,9 +173,9 @@ export class StreamsGroups {
       memberId: member.memberId,
       memberEpoch: member.epoch,
       heartbeatIntervalMs,
-      statuses: [...told, ...shutdownStatus(passing)],
+      statuses: [...told, ...shutdownStatus(transient)],
       tasks,
-      endpointEpoch: passing.endpointEpoch,
+      endpointEpoch: transient.endpointEpoch,
       endpoints,
     };
   }
@@ -187,7 +190,7 @@ export class StreamsGroups {
     const denied = mayCreate === undefined ? [] : missing.filter(({ name }) => !mayCreate(name));
     const failures = denied.length === 0
       ? this.#internalTopics.ensure(missing, HEARTBEATS_BEFORE_RETRY * heartbeatIntervalMs, createTopics)
-      : `no right to CREATE ${denied.map(({ name }) => name).join(", ")}`;
+      : `not authorized to CREATE ${denied.map(({ name }) => name).join(", ")}`;
     if (failures === null) return statuses;
     return statuses.map(({ statusCode, statusDetail }) => ({
       statusCode,
@@ -214,14 +217,14 @@ export class StreamsGroups {
   }
 
   #remove(group: StreamsGroup, members: readonly StreamsMember[]): Promise<void> {
-    return this.#write(planStreamsRemoval(group, members, this.#context.image()));
+    return this.#host.write(planStreamsRemoval(group, members, this.#context.image()));
   }
 
   /** Until nobody is left, every member is told to end. */
   #shutDown(groupId: string, memberId: string): void {
-    const passing = this.#passingOf(groupId);
-    if (passing.shutDownBy !== null) return;
-    passing.shutDownBy = memberId;
+    const transient = this.#host.transientOf(groupId);
+    if (transient.shutDownBy !== null) return;
+    transient.shutDownBy = memberId;
     const fields = { group: groupId, member: memberId };
     this.#context.logger.info("a member asks its whole application to end", fields);
   }
@@ -240,43 +243,35 @@ export class StreamsGroups {
   // The first assignment
 
   #delay(groupId: string, delayMs: number): void {
-    const passing = this.#passingOf(groupId);
-    passing.cancelDelay ??= this.#context.clock.after(delayMs, () => {
-      passing.cancelDelay = null;
+    const transient = this.#host.transientOf(groupId);
+    transient.cancelDelay ??= this.#context.clock.after(delayMs, () => {
+      transient.cancelDelay = null;
       const group = this.find(groupId);
       if (group === null || group.isEmpty || group.topology === null) return;
       const records: StateRecord[] = [];
       const configured = configuredTopology(group.topology, this.#context.image());
       const context = { nowMs: this.#context.clock.wallMs(), rules: this.#rulesOf(groupId) };
       planStreamsTarget(group, group.members, group.epoch, configured, context, records);
-      this.#inBackground(groupId, this.#write(records));
+      this.#host.inBackground(groupId, this.#host.write(records));
     });
   }
 
   // Storage
 
   replay(record: StreamsGroupRecord): void {
-    const { groupId } = record.key;
-    const present = this.find(groupId);
-    if (record.value === null) {
-      if (present === null) return;
-      const upkeep = this.#passing.get(groupId)?.upkeep;
-      if (record.kind === "streamsMember") upkeep?.stopTimersOf(record.key.memberId);
-      if (record.kind === "streamsGroup") return this.#forget(groupId);
-    }
-    const group = present ?? new StreamsGroup(groupId);
-    if (present === null) this.#context.groups.set(groupId, group);
+    const member = record.kind === "streamsMember" ? record.key : null;
+    const group = this.#host.prepareReplay(record, record.kind === "streamsGroup" ? "group" : member);
+    if (group === null) return;
     applyStreamsRecord(group, record);
-    const passing = this.#passing.get(groupId);
-    if (passing !== undefined && group.isEmpty) passing.shutDownBy = null;
+    const transient = this.#host.transients.get(group.groupId);
+    if (transient !== undefined && group.isEmpty) transient.shutDownBy = null;
   }
 
   loaded(): void {
     this.#context.onImage((image, delta) => this.#onImage(image, delta));
-    for (const group of this.#context.groups.values()) {
-      if (!(group instanceof StreamsGroup)) continue;
+    for (const group of this.#host.all()) {
       const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
-      const { upkeep } = this.#passingOf(group.groupId);
+      const { upkeep } = this.#host.transientOf(group.groupId);
       for (const { epoch, memberId, rebalanceTimeoutMs, state } of group.members.values()) {
         upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: sessionTimeoutMs });
         if (state !== MemberState.UNREVOKED_TASKS) continue;
@@ -286,46 +281,18 @@ export class StreamsGroups {
   }
 
   unloaded(): void {
-    this.#isUnloaded = true;
-    for (const groupId of [...this.#passing.keys()]) this.#stop(groupId);
-  }
-
-  #forget(groupId: string): void {
-    this.#stop(groupId);
-    this.#context.groups.delete(groupId);
-  }
-
-  #stop(groupId: string): void {
-    const passing = this.#passing.get(groupId);
-    passing?.upkeep.stop();
-    passing?.cancelDelay?.();
-    this.#passing.delete(groupId);
-  }
-
-  /** What is written is replayed when this returns. */
-  async #write(records: readonly StateRecord[]): Promise<void> {
-    try {
-      await this.#context.write(records);
-    } catch (error) {
-      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
-      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
-    }
+    this.#host.unload();
   }
 
   // What happens by itself
 
-  #passingOf(groupId: string): Passing {
-    const present = this.#passing.get(groupId);
-    if (present !== undefined) return present;
-    const upkeep = new Upkeep(
+  #newTransient(groupId: string): StreamsTransient {
+    return new StreamsTransient(new Upkeep(
       this.#context.clock,
       SLICE_MS,
       (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
-      (memberIds) => this.#removeAll(groupId, memberIds, "they are silent"),
-    );
-    const passing = { upkeep, configured: null, cancelDelay: null, shutDownBy: null, endpointEpoch: 0 };
-    this.#passing.set(groupId, passing);
-    return passing;
+      (memberIds) => this.#removeAll(groupId, memberIds, "their sessions expired"),
+    ));
   }
 
   /** A member did not give up what it should, and is still at the same epoch. */
@@ -341,26 +308,17 @@ export class StreamsGroups {
     if (group === null || members.length === 0) return;
     const fields = { group: groupId, members: members.map(({ memberId }) => memberId).join(), reason };
     this.#context.logger.info("members are removed from their streams group", fields);
-    this.#inBackground(groupId, this.#remove(group, members));
+    this.#host.inBackground(groupId, this.#remove(group, members));
   }
 
   #onImage(image: MetadataImage, { changedTopics, deletedTopics }: ImageDelta): void {
     const names = new Set([...changedTopics].map((id) => image.topicById(id)!.name));
     for (const { name } of deletedTopics.values()) names.add(name);
     if (names.size === 0) return;
-    for (const [groupId, passing] of this.#passing) {
+    for (const [groupId, transient] of this.#host.transients) {
       const topology = this.find(groupId)?.topology;
-      if (topology != null && !topicsOf(topology).isDisjointFrom(names)) passing.configured = null;
+      if (topology != null && !topicsOf(topology).isDisjointFrom(names)) transient.configured = null;
     }
-  }
-
-  #inBackground(groupId: string, work: Promise<void>): void {
-    work.catch((error: unknown) => {
-      if (!(error instanceof KafkaError)) throw error;
-      if (this.#isUnloaded) return; // told where it happened
-      const fields = { group: groupId, reason: error.message };
-      this.#context.logger.error("a streams group could not be changed", fields);
-    });
   }
 
   #rulesOf(groupId: string): StreamsRules {
@@ -368,7 +326,7 @@ export class StreamsGroups {
   }
 }
 
-function shutdownStatus({ shutDownBy }: Passing): StatusAnswer[] {
+function shutdownStatus({ shutDownBy }: StreamsTransient): StatusAnswer[] {
   if (shutDownBy === null) return [];
   const statusDetail = `Member ${shutDownBy} met a fatal error and asked the whole application to end.`;
   return [{ statusCode: Status.SHUTDOWN_APPLICATION, statusDetail }];

@@ -1,0 +1,146 @@
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { StateRecord } from "../runtime/state_machine.ts";
+import type { Group, GroupContext } from "./group.ts";
+
+/** What a coordinator keeps beside a group and does not store, above all its members' timers. */
+export interface TransientState {
+  readonly timerCount: number;
+  stopTimersOf(memberId: string): void;
+  stop(): void;
+}
+
+export interface GroupProtocol<G extends Group, T extends TransientState> {
+  /** As messages name it. */
+  readonly name: "Consumer" | "Share" | "Streams";
+  readonly groupClass: new (groupId: string) => G;
+  readonly newTransient: (groupId: string) => T;
+}
+
+/** A record of `__consumer_offsets`; a null value is a tombstone. */
+interface GroupRecord {
+  readonly key: { readonly groupId: string };
+  readonly value: unknown;
+}
+
+/** What a record is about, as far as its tombstone concerns the host. */
+export type RecordSubject = "group" | { readonly memberId: string } | null;
+
+/**
+ * GroupHost: the groups of one heartbeat protocol (consumer, share or streams) in one shard: their lookup,
+ * replay, writes and timers. The protocol plans; the host carries out.
+ *
+ * Invariants:
+ *  K1  a group changes by the replay of records alone
+ *  K2  timers run only for members of groups in `context.groups`
+ *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
+ *
+ * Owner: ConsumerGroups, ShareGroups or StreamsGroups. Errors: KafkaError.
+ */
+export class GroupHost<G extends Group, T extends TransientState> {
+  readonly #context: GroupContext;
+  readonly #protocol: GroupProtocol<G, T>;
+  readonly #transients = new Map<string, T>();
+  #isUnloaded = false;
+
+  constructor(context: GroupContext, protocol: GroupProtocol<G, T>) {
+    this.#context = context;
+    this.#protocol = protocol;
+  }
+
+  get isUnloaded(): boolean {
+    return this.#isUnloaded;
+  }
+
+  /** By group id, for the groups that have any. */
+  get transients(): ReadonlyMap<string, T> {
+    return this.#transients;
+  }
+
+  get timerCount(): number {
+    let count = 0;
+    for (const { timerCount } of this.#transients.values()) count += timerCount;
+    return count;
+  }
+
+  find(groupId: string): G | null {
+    const group = this.#context.groups.get(groupId);
+    return group instanceof this.#protocol.groupClass ? group : null;
+  }
+
+  /** Throws GROUP_ID_NOT_FOUND, also for a group of another protocol. */
+  get(groupId: string): G {
+    const group = this.find(groupId);
+    if (group !== null) return group;
+    const { name } = this.#protocol;
+    const message = this.#context.groups.has(groupId)
+      ? `Group ${groupId} is not a ${name.toLowerCase()} group.`
+      : `${name} group ${groupId} not found.`;
+    throw new KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, message);
+  }
+
+  all(): G[] {
+    const { groupClass } = this.#protocol;
+    return [...this.#context.groups.values()].filter((group): group is G => group instanceof groupClass);
+  }
+
+  /** K2. A write may have deleted the group, or failed and unloaded the shard. */
+  hosts(groupId: string): boolean {
+    return !this.#isUnloaded && this.find(groupId) !== null;
+  }
+
+  transientOf(groupId: string): T {
+    const present = this.#transients.get(groupId);
+    if (present !== undefined) return present;
+    const transient = this.#protocol.newTransient(groupId);
+    this.#transients.set(groupId, transient);
+    return transient;
+  }
+
+  /** K1. Returns the group that the record is to be applied to; null: there is none, or no longer. */
+  prepareReplay({ key: { groupId }, value }: GroupRecord, subject: RecordSubject): G | null {
+    const present = this.find(groupId);
+    if (value !== null) return present ?? this.#create(groupId);
+    if (present === null || subject === null) return present;
+    if (subject !== "group") {
+      this.#transients.get(groupId)?.stopTimersOf(subject.memberId);
+      return present;
+    }
+    this.#transients.get(groupId)?.stop();
+    this.#transients.delete(groupId);
+    this.#context.groups.delete(groupId);
+    return null;
+  }
+
+  /** The records are replayed when this returns, and committed when it resolves. */
+  async write(records: readonly StateRecord[]): Promise<void> {
+    try {
+      await this.#context.write(records);
+    } catch (error) {
+      if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
+      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
+    }
+  }
+
+  /** For a change that no request waits for. */
+  inBackground(groupId: string, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      if (this.#isUnloaded) return; // the shard has logged why
+      const text = `a ${this.#protocol.name.toLowerCase()} group could not be changed`;
+      this.#context.logger.error(text, { group: groupId, reason: error.message });
+    });
+  }
+
+  unload(): void {
+    this.#isUnloaded = true;
+    for (const transient of this.#transients.values()) transient.stop();
+    this.#transients.clear();
+  }
+
+  #create(groupId: string): G {
+    const group = new this.#protocol.groupClass(groupId);
+    this.#context.groups.set(groupId, group);
+    return group;
+  }
+}
