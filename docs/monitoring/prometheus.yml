@@ -4,7 +4,7 @@ global:
   evaluation_interval: 15s
 rule_files: [alerts.yml]
 scrape_configs:
-  # One job a cluster, with every node of it. The rules look at jobs whose names begin with "millrace".
+  # One job per cluster, listing all its nodes. The alert rules match jobs whose names start with "millrace".
   - job_name: millrace
     static_configs:
       - targets: ["127.0.0.1:9644"]
