@@ -16,11 +16,11 @@ import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
 /** `millrace acls`: the flags of kafka-acls. */
 export const aclsCommand: Command = {
   name: "acls",
-  summary: "List, add and remove ACLs: who may do what with topics, groups, transactions and the cluster.",
+  summary: "List, add and remove ACLs on topics, groups, transactional IDs and the cluster.",
   positionals: "",
   flags: { ...CONNECTION_FLAGS, ...ACL_FLAGS },
   notes: `
-A denial wins over every permission. What no ACL allows is denied; super.users may do everything.
+Deny overrides allow. Anything that no ACL allows is denied, except to super.users.
 Operations: ${[...OPERATION_NAMES.values()].join(", ")}
 
 Examples:

@@ -11,14 +11,14 @@ import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
 /** `millrace broker-api-versions`: what kafka-broker-api-versions prints. */
 export const brokerApiVersionsCommand: Command = {
   name: "broker-api-versions",
-  summary: "Print which versions of which APIs the brokers serve.",
+  summary: "List the APIs and versions that each broker supports.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `
-"usable" is the highest version that this program and the broker both know.`,
+"usable" is the highest version that this tool and the broker both support.`,
   run: (flags, _positionals, terminal) =>
     withCluster(flags, (cluster) => print(cluster, flags, terminal)),
 };

@@ -22,19 +22,19 @@ const REACH_MS_MAX = 3_000;
 /** `millrace cluster`: one screen: who leads, who is in sync, what is at risk, and what to do about it. */
 export const clusterCommand: Command = {
   name: "cluster",
-  summary: "Tell in one screen how a cluster is, and what to do where something is at risk.",
+  summary: "Show cluster health, risks and suggested fixes; remove nodes.",
   positionals: "[remove ID...]",
   flags: {
     ...CONNECTION_FLAGS,
     json: { kind: "switch", help: "print JSON" },
-    "fewer-replicas": { kind: "switch", help: "to remove: also when too few brokers are left" },
-    "lose-records": { kind: "switch", help: "to remove: also when only a stopped node has some records" },
+    "fewer-replicas": { kind: "switch", help: "remove: proceed even if too few brokers remain" },
+    "lose-records": { kind: "switch", help: "remove: proceed even if records would be lost" },
   },
   notes: `
-Ends with 1 when something is down: a partition without a leader, or one that refuses acks=all.
+Exits with code 1 if a partition is offline or rejects acks=all.
 
-remove takes nodes out for good, whether they run or not: their replicas move to the others, they lose their
-votes, and a broker that runs stops. After Ctrl-C the same command goes on.`,
+remove permanently decommissions nodes, running or not: it reassigns their replicas, removes them from the
+controller quorum and shuts down running brokers. After Ctrl-C, run the same command again to resume.`,
   run(flags, [action, ...ids], terminal) {
     if (action === "remove") return removeNodes(flags, ids, terminal);
     if (action !== undefined) {

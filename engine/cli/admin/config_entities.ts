@@ -46,8 +46,8 @@ export const ENTITY_FLAGS: Record<string, Flag> = {
     value: "KIND",
     help: "topics, brokers, broker-loggers, client-metrics, groups, users, clients, ips",
   },
-  "entity-name": { kind: "list", value: "NAME", help: "of the entity, in the order of --entity-type" },
-  "entity-default": { kind: "switch", help: "the defaults of that kind instead of one entity" },
+  "entity-name": { kind: "list", value: "NAME", help: "entity name, in the same order as --entity-type" },
+  "entity-default": { kind: "switch", help: "use the defaults of the entity type instead of one entity" },
   ...Object.fromEntries(
     SHORT_WAYS.map(
       ({ flag, isDefault, type }) =>

@@ -43,21 +43,21 @@ const DYNAMIC_SOURCES: ReadonlySet<number> = new Set([1, 2, 3, 6, 7, 8]);
 /** `millrace configs`: the flags of kafka-configs. */
 export const configsCommand: Command = {
   name: "configs",
-  summary: "Describe and alter configs of topics, brokers, groups; quotas of users and clients.",
+  summary: "Describe and alter topic, broker and group configs, and user and client quotas.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    describe: { kind: "switch", help: "print what is set (with --all, also what is default)" },
+    describe: { kind: "switch", help: "print configs that are set (with --all, defaults too)" },
     alter: { kind: "switch", help: "change configs: --add-config and --delete-config" },
     ...ENTITY_FLAGS,
     "add-config": {
       kind: "list",
       value: "K=V,K=[V,V]",
-      help: "configs to set; brackets keep commas together",
+      help: "configs to set; put values that contain commas in brackets",
     },
     "add-config-file": { kind: "text", value: "FILE", help: "configs to set, as a properties file" },
-    "delete-config": { kind: "list", value: "K,K", help: "configs to take away" },
-    all: { kind: "switch", help: "with --describe: every config, not only what was set" },
+    "delete-config": { kind: "list", value: "K,K", help: "configs to remove" },
+    all: { kind: "switch", help: "with --describe: include default values" },
     json: { kind: "switch", help: "with --describe: print JSON" },
   },
   notes: `

@@ -21,67 +21,68 @@ import { TIME_HELP } from "../shell/time_flag.ts";
 /** `millrace consume`: records to standard output, alone or as one of a group. */
 export const consumeCommand: Command = {
   name: "consume",
-  summary: "Print the records of a topic.",
+  summary: "Consume and print the records of a topic.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    topic: { kind: "text", short: "t", value: "NAME", help: "topic to read" },
-    partition: { kind: "text", short: "p", value: "N", help: "one partition only (default: all)" },
+    topic: { kind: "text", short: "t", value: "NAME", help: "topic to consume" },
+    partition: { kind: "text", short: "p", value: "N", help: "consume only this partition (default: all)" },
     group: {
       kind: "text",
       short: "g",
       value: "ID",
-      help: "share the partitions with the group's other members, go on where it stopped, commit",
+      help: "join this consumer group, resume from its committed offsets, and commit",
     },
-    "from-beginning": { kind: "switch", help: "start at the oldest record (default: only new ones)" },
+    "from-beginning": { kind: "switch", help: "start at the earliest offset (default: latest)" },
     offset: {
       kind: "list",
       short: "o",
       value: "WHERE",
-      help: "start at an offset, at earliest or latest, N before the end (-N), or at a time (@TIME)",
+      help: "start at an offset, earliest, latest, N before the end (-N), or a time (@TIME)",
     },
     "max-messages": { kind: "text", short: "c", value: "N", help: "stop after N records" },
-    "exit-at-end": { kind: "switch", short: "e", help: "stop at what was the end at the start" },
-    "timeout-ms": { kind: "text", value: "MS", help: "stop when no record came for so long" },
-    "print-key": { kind: "switch", help: "print key, separator, value" },
+    "exit-at-end": { kind: "switch", short: "e", help: "stop at the end offsets as of startup" },
+    "timeout-ms": { kind: "text", value: "MS", help: "stop if no record arrives for this long" },
+    "print-key": { kind: "switch", help: "print the key and a separator before each value" },
     "key-separator": {
       kind: "text",
       short: "K",
       value: "TEXT",
-      help: "between key and value (default: \\t, a tab); implies --print-key",
+      help: "separator between key and value (default: \\t, a tab); implies --print-key",
     },
     "formatter-property": {
       kind: "list",
       value: "KEY=VALUE",
-      help: "print.key=true and key.separator=TEXT, as --key-separator",
+      help: "print.key=true and key.separator=TEXT; same as --key-separator",
     },
-    property: { kind: "list", value: "KEY=VALUE", help: "the same" },
+    property: { kind: "list", value: "KEY=VALUE", help: "alias for --formatter-property" },
     "isolation-level": {
       kind: "text",
       value: "LEVEL",
-      help: "read_uncommitted (default), or read_committed: without what was aborted",
+      help: "read_uncommitted (default), or read_committed to skip aborted transactions",
     },
     json: {
       kind: "switch",
-      help: "an object a record: topic, partition, offset, timestamp, key, value, headers",
+      help: "one object per record: topic, partition, offset, timestamp, key, value, headers",
     },
   },
   notes: `
-With --group, what was printed is committed every few seconds and at the end, Ctrl-C included; after a crash
-the records since then come again. --from-beginning is for partitions that the group has not committed yet.
-To take a few records only, use --max-messages: \`| head\` does not tell how many it has read.
+With --group, the offsets of printed records are committed every few seconds and on exit, including Ctrl-C.
+After a crash, records since the last commit are delivered again. --from-beginning applies only to
+partitions without a committed offset. To read only a few records, use --max-messages: with \`| head\`, the
+command cannot tell how many were read.
 
-A broker that goes away is waited for, except with --exit-at-end and --timeout-ms, which then end with 1.
-So is a topic that does not exist yet, except with --exit-at-end: it is then read from its first record.
+If a broker goes down, the command waits for it; with --exit-at-end or --timeout-ms it exits with code 1.
+Unless --exit-at-end is set, it also waits for a missing topic, and then reads it from the beginning.
 
---offset also takes kcat's words: beginning, end, stored (with --group), s@TIME to start at, and e@TIME to
-stop at, or at the present end. Give it twice for both; e@TIME alone starts at the beginning.
+--offset also accepts kcat's values: beginning, end, stored (with --group), s@TIME (start time) and e@TIME
+(stop time, or the current end). Repeat the flag to give both; e@TIME alone starts at the beginning.
 
 ${TIME_HELP}
 
-Values are written as they are, each followed by a newline; null is the word null. Only on a terminal are
-control characters escaped. In JSON, bytes that are no UTF-8 stand as {"base64": "..."}, and
-\`millrace produce --from-json\` writes the records again. Records of one partition keep their order.
+Values are printed unchanged, each followed by a newline; a null value prints as null. Control characters
+are escaped only on a terminal. In JSON, data that is not UTF-8 appears as {"base64": "..."}, and
+\`millrace produce --from-json\` can import the output. Order is preserved within each partition.
 
 Examples:
   millrace consume --topic events --from-beginning --exit-at-end

@@ -33,25 +33,37 @@ export const delegationTokensCommand: Command = {
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    create: { kind: "switch", help: "make a token" },
-    renew: { kind: "switch", help: "let the token of --hmac hold longer" },
-    expire: { kind: "switch", help: "end the token of --hmac" },
-    describe: { kind: "switch", help: "show the tokens that this user may see" },
+    create: { kind: "switch", help: "create a token" },
+    renew: { kind: "switch", help: "renew the token given by --hmac" },
+    expire: { kind: "switch", help: "expire the token given by --hmac" },
+    describe: { kind: "switch", help: "list the tokens visible to this user" },
     "owner-principal": {
       kind: "list",
       value: "User:NAME",
-      help: "--create: for this user (default: who asks); --describe: of these users only",
+      help: "--create: the owner (default: the caller); --describe: filter by owner",
     },
-    "renewer-principal": { kind: "list", value: "User:NAME", help: "--create: who else may renew it" },
-    "max-life-time-period": { kind: "number", value: "MS", help: "--create: how long it can be renewed" },
-    "renew-time-period": { kind: "number", value: "MS", help: "--renew: how long it holds from now" },
-    "expiry-time-period": { kind: "number", value: "MS", help: "--expire: when it ends (default -1: now)" },
-    hmac: { kind: "text", value: "BASE64", help: "which token" },
+    "renewer-principal": {
+      kind: "list",
+      value: "User:NAME",
+      help: "--create: another principal allowed to renew the token",
+    },
+    "max-life-time-period": {
+      kind: "number",
+      value: "MS",
+      help: "--create: maximum lifetime, including renewals",
+    },
+    "renew-time-period": { kind: "number", value: "MS", help: "--renew: new validity period, from now" },
+    "expiry-time-period": {
+      kind: "number",
+      value: "MS",
+      help: "--expire: time until expiry (default -1: now)",
+    },
+    hmac: { kind: "text", value: "BASE64", help: "HMAC of the token" },
     json: { kind: "switch", help: "print JSON, with times in milliseconds" },
   },
   notes: `
-Without a period, or with -1, --create and --renew take the longest that the broker allows. Times are in UTC.
-A client logs in with SCRAM, and username="TOKENID" password="HMAC" tokenauth="true" in sasl.jaas.config.`,
+With no period, or -1, --create and --renew use the broker's maximum. Times are in UTC. Clients authenticate
+with SCRAM, setting username="TOKENID" password="HMAC" tokenauth="true" in sasl.jaas.config.`,
   run,
 };
 

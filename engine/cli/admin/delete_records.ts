@@ -14,18 +14,18 @@ const TO_THE_END = -1;
 /** `millrace delete-records`: kafka-delete-records, and the same for one partition without a file. */
 export const deleteRecordsCommand: Command = {
   name: "delete-records",
-  summary: "Delete the records of partitions below given offsets.",
+  summary: "Delete the records before a given offset in each partition.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    "offset-json-file": { kind: "text", value: "FILE", help: "which offsets, as JSON (see below)" },
-    topic: { kind: "text", short: "t", value: "NAME", help: "without a file: the topic" },
-    partition: { kind: "text", short: "p", value: "N", help: "its partition (default 0)" },
-    "before-offset": { kind: "text", value: "N", help: "delete what lies below; -1: everything" },
+    "offset-json-file": { kind: "text", value: "FILE", help: "JSON file of offsets (see below)" },
+    topic: { kind: "text", short: "t", value: "NAME", help: "topic, instead of a file" },
+    partition: { kind: "text", short: "p", value: "N", help: "partition of --topic (default 0)" },
+    "before-offset": { kind: "text", value: "N", help: "delete records before this offset; -1: all" },
   },
   notes: `
-The file: {"partitions": [{"topic": "events", "partition": 0, "offset": 42}], "version": 1}
-where offset -1 stands for the end. Prints the new first offset of each partition.`,
+File format: {"partitions": [{"topic": "events", "partition": 0, "offset": 42}], "version": 1}
+Offset -1 means the end of the partition. Prints the new log start offset of each partition.`,
   run: (flags, _positionals, terminal) =>
     withCluster(flags, (cluster) => deleteRecords(cluster, flags, terminal)),
 };

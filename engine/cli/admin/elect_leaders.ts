@@ -16,25 +16,25 @@ const FILE_EXAMPLE = '{"partitions": [{"topic": "events", "partition": 0}]}';
 /** `millrace elect-leaders`: the flags of kafka-leader-election. */
 export const electLeadersCommand: Command = {
   name: "elect-leaders",
-  summary: "Let preferred replicas lead again, or any replica where none can.",
+  summary: "Trigger a preferred or unclean leader election.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
     "election-type": {
       kind: "text",
       value: "TYPE",
-      help: "preferred: the first replica leads, if in sync; unclean: any (see below)",
+      help: "preferred: elect the first replica if in sync; unclean: any replica (see below)",
     },
-    "all-topic-partitions": { kind: "switch", help: "wherever such an election is due" },
-    topic: { kind: "text", value: "NAME", help: "only in this topic, with --partition" },
+    "all-topic-partitions": { kind: "switch", help: "all partitions that need this election" },
+    topic: { kind: "text", value: "NAME", help: "only this topic; use with --partition" },
     partition: { kind: "text", value: "N", help: "the partition of --topic" },
-    "path-to-json-file": { kind: "text", value: "FILE", help: "only these partitions, as JSON (see below)" },
+    "path-to-json-file": { kind: "text", value: "FILE", help: "JSON file of partitions (see below)" },
     json: { kind: "switch", help: "print the result of each partition as JSON" },
   },
   notes: `
-An unclean election is held only where a partition has no leader. It can lose records that only replicas
-out of service hold.
-The file: ${FILE_EXAMPLE}
+An unclean election applies only to partitions without a leader. It can lose records that exist only on
+offline replicas.
+File format: ${FILE_EXAMPLE}
 
 Example:
   millrace elect-leaders --election-type preferred --all-topic-partitions`,

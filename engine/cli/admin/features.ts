@@ -16,16 +16,16 @@ const WAIT_MS = 30_000;
 /** `millrace features`: the words of kafka-features, with levels as numbers. */
 export const featuresCommand: Command = {
   name: "features",
-  summary: "Describe the features of a cluster, raise and lower their levels.",
+  summary: "Describe, upgrade and downgrade the feature levels of a cluster.",
   positionals: "describe | upgrade | downgrade",
   flags: {
     ...CONNECTION_FLAGS,
-    feature: { kind: "list", value: "NAME=LEVEL", help: "what to change; may be repeated: all or none" },
-    "dry-run": { kind: "switch", help: "only ask whether it is possible" },
+    feature: { kind: "list", value: "NAME=LEVEL", help: "level to set; repeatable, applied atomically" },
+    "dry-run": { kind: "switch", help: "validate the change without applying it" },
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `
-A level is refused while a node does not know it, and a lower one when metadata could be lost.
+A level is rejected if any node does not support it. A downgrade is rejected if it could lose metadata.
 
 Example:
   millrace features upgrade --feature metadata.version=30 --dry-run`,

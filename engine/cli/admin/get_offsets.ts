@@ -28,27 +28,27 @@ const TIMES: ReadonlyMap<string, number> = new Map([
 /** `millrace get-offsets`: the flags and the lines of kafka-get-offsets. */
 export const getOffsetsCommand: Command = {
   name: "get-offsets",
-  summary: "Print offsets of partitions: the end, the beginning, or those of a time.",
+  summary: "Print partition offsets: latest, earliest, or by timestamp.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    topic: { kind: "text", value: "NAME", help: "a regular expression over whole names (default: all)" },
+    topic: { kind: "text", value: "NAME", help: "regular expression matching the whole name (default: all)" },
     partitions: { kind: "text", value: "N,N", help: "only these partitions" },
     "topic-partitions": {
       kind: "text",
       value: "LIST",
-      help: "in place of both: TOPIC[:N | :FROM-UNTIL | :FROM- | :-UNTIL], separated by commas",
+      help: "instead of both: comma-separated TOPIC[:N | :FROM-UNTIL | :FROM- | :-UNTIL]",
     },
     time: {
       kind: "text",
       value: "WHEN",
       help: "latest (default), earliest, max-timestamp, earliest-local, latest-tiered, or a TIME (below)",
     },
-    "exclude-internal-topics": { kind: "switch", help: "leave out the broker's own topics" },
+    "exclude-internal-topics": { kind: "switch", help: "exclude internal topics" },
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `
-One line a partition: TOPIC:PARTITION:OFFSET; the offset is missing where there is none.
+Prints TOPIC:PARTITION:OFFSET for each partition. OFFSET is empty if there is no matching offset.
 
 ${TIME_HELP}
 

@@ -10,14 +10,14 @@ import { CONNECTION_FLAGS, existingTopic, withCluster } from "../shell/connectio
 /** `millrace log-dirs`: the flags and the JSON of kafka-log-dirs. */
 export const logDirsCommand: Command = {
   name: "log-dirs",
-  summary: "Describe log directories: size of every partition, room on the disk.",
+  summary: "Describe log directories: partition sizes and free disk space.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
     describe: { kind: "switch", help: "describe the log directories" },
     "broker-list": { kind: "text", value: "ID,ID", help: "only these brokers" },
     "topic-list": { kind: "text", value: "NAME,NAME", help: "only these topics" },
-    json: { kind: "switch", help: "only the JSON, without the lines before it" },
+    json: { kind: "switch", help: "print only the JSON, without the status lines" },
   },
   run(flags, _positionals, terminal) {
     if (!flags.switch("describe")) throw new UsageError("give --describe");

@@ -37,7 +37,7 @@ const TELL_OF_WAIT_MS = 200;
 /** `millrace produce`: one record a line, from a file or standard input. */
 export const produceCommand: Command = {
   name: "produce",
-  summary: "Write lines to a topic, one record a line.",
+  summary: "Produce records to a topic, one per input line.",
   positionals: "[FILE]",
   flags: {
     ...CONNECTION_FLAGS,
@@ -45,19 +45,19 @@ export const produceCommand: Command = {
       kind: "text",
       short: "t",
       value: "NAME",
-      help: "topic to write to, created if the broker does that",
+      help: "topic to produce to; auto-created if the broker allows it",
     },
     partition: {
       kind: "text",
       short: "p",
       value: "N",
-      help: "one partition (default: by key, else in turn)",
+      help: "target partition (default: by key, else round-robin)",
     },
     "key-separator": {
       kind: "text",
       short: "K",
       value: "TEXT",
-      help: "what stands before it is the key; lines without it have none (\\t: a tab)",
+      help: "split each line into key and value here; lines without it have no key (\\t: a tab)",
     },
     compression: {
       kind: "text",
@@ -69,35 +69,38 @@ export const produceCommand: Command = {
       kind: "list",
       short: "H",
       value: "KEY=VALUE",
-      help: "header of every record; may be repeated",
+      help: "header to add to every record; repeatable",
     },
-    "compression-codec": { kind: "optional", value: "CODEC", help: "as --compression; alone: gzip" },
+    "compression-codec": {
+      kind: "optional",
+      value: "CODEC",
+      help: "alias for --compression; gzip if no value is given",
+    },
     "reader-property": {
       kind: "list",
       value: "KEY=VALUE",
-      help: "parse.key=true and key.separator=TEXT (default: tab), as --key-separator",
+      help: "parse.key=true and key.separator=TEXT (default: tab); same as --key-separator",
     },
-    property: { kind: "list", value: "KEY=VALUE", help: "the same" },
-    acks: { kind: "text", value: "ACKS", help: "all (default), 1, or 0: do not wait for an answer" },
+    property: { kind: "list", value: "KEY=VALUE", help: "alias for --reader-property" },
+    acks: { kind: "text", value: "ACKS", help: "all (default), 1, or 0 (no acknowledgement)" },
     "batch-size": {
       kind: "text",
       value: "BYTES",
-      help: `bytes of a batch before compression (default ${BATCH_BYTES_DEFAULT})`,
+      help: `batch size in bytes, before compression (default ${BATCH_BYTES_DEFAULT})`,
     },
-    "from-json": { kind: "switch", help: "each line is a record as `consume --json` prints it" },
-    "keep-partitions": { kind: "switch", help: "with --from-json: write to the partition that a line names" },
-    json: { kind: "switch", help: "print how many records were written as JSON (for input: --from-json)" },
+    "from-json": { kind: "switch", help: "read records in the format of `consume --json`" },
+    "keep-partitions": { kind: "switch", help: "with --from-json: use the partition given in each line" },
+    json: { kind: "switch", help: "print the record count as JSON (for JSON input, see --from-json)" },
   },
   notes: `
-A line ends at a newline, which is not part of it; nothing else is changed. Without FILE, or with -,
-lines come from standard input, and are sent a tenth of a second later at most. Ctrl-C sends what has come
-and ends; a second one ends at once, whatever was not sent. With acks=all (the default) what a broker that
-starts again has not acknowledged is sent again for two minutes, and is there once. What was acknowledged
-before an error stays. A line that is too long for the topic (max.message.bytes) is such an error: the lines
-before it are written, those after it are not.
+Each line is sent unchanged, without its newline. With no FILE, or with -, lines are read from standard
+input and sent within 100 ms. Ctrl-C sends the lines already read and exits; a second Ctrl-C exits
+immediately. With acks=all (the default), unacknowledged records are retried for two minutes across a broker
+restart, without duplicates. Records acknowledged before an error remain in the topic. A line larger than
+the topic's max.message.bytes is such an error: earlier lines are written, and later ones are not.
 
-With --from-json a line gives key, value, headers and timestamp; only "value" is required. A record goes to
-the partition of its key; those without a key that shared a partition share one again.
+With --from-json, each line has a key, value, headers and timestamp; only "value" is required. Records are
+partitioned by key, and keyless records from the same source partition stay together.
 
 Examples:
   echo hello | millrace produce --topic events

@@ -15,30 +15,30 @@ const UNKNOWN = -1;
 /** `millrace quorum`: the flags and the texts of kafka-metadata-quorum. */
 export const quorumCommand: Command = {
   name: "quorum",
-  summary: "Describe the controllers of a cluster, add and remove them.",
+  summary: "Describe the controller quorum; add and remove controllers.",
   positionals: "describe | upgrade | add-controller | remove-controller | rescue",
   flags: {
     ...CONNECTION_FLAGS,
-    status: { kind: "switch", help: "a summary: leader, epoch, greatest lag, voters and observers" },
-    replication: { kind: "switch", help: "one line for each node that follows the metadata log" },
-    "human-readable": { kind: "switch", help: "with --replication: times as \"5 ms ago\"" },
+    status: { kind: "switch", help: "show the leader, epoch, maximum lag, voters and observers" },
+    replication: { kind: "switch", help: "show the replication state of each voter and observer" },
+    "human-readable": { kind: "switch", help: "with --replication: show times as \"5 ms ago\"" },
     json: { kind: "switch", help: "print JSON" },
-    config: { kind: "text", value: "FILE", help: "to add or rescue: the controller's server.properties" },
-    dir: { kind: "text", value: "DIR", help: "to rescue: its data directory, where it has no such file" },
-    force: { kind: "switch", help: "to rescue: do it" },
-    "controller-id": { kind: "number", short: "i", value: "ID", help: "to remove: its node id" },
+    config: { kind: "text", value: "FILE", help: "add-controller, rescue: its server.properties" },
+    dir: { kind: "text", value: "DIR", help: "rescue: the data directory, instead of --config" },
+    force: { kind: "switch", help: "rescue: apply the change" },
+    "controller-id": { kind: "number", short: "i", value: "ID", help: "remove-controller: node ID" },
     "controller-directory-id": {
       kind: "text",
       short: "d",
       value: "ID",
-      help: "and its directory, when a lost disk has left two votes",
+      help: "remove-controller: directory ID, if a lost disk left two voters with that node ID",
     },
   },
   notes: `
-upgrade lets controllers change, once and for good (kraft.version 1). Add a controller on its own machine,
-when it runs and has caught up.
-rescue is for a cluster that has lost most of its controllers for good: one that is left, and stopped, gets
-the only vote. Without --force it only says what that means.
+upgrade irreversibly switches to a dynamic quorum (kraft.version 1). Run add-controller on the new
+controller's machine, once it is running and has caught up.
+rescue is for a cluster that has permanently lost a majority of its controllers: it makes one surviving,
+stopped controller the only voter. Without --force, it only explains the consequences.
 
 Examples:
   millrace quorum describe --status

@@ -23,72 +23,72 @@ const OPTIONS: Readonly<Record<string, Flag & { readonly of: readonly Action[] }
     of: ["generate"],
     kind: "text",
     value: "FILE",
-    help: "the topics to spread anew, as JSON (see below)",
+    help: "JSON file of topics to reassign (see below)",
   },
-  "broker-list": { of: ["generate"], kind: "text", value: "ID,ID", help: "the brokers to spread them over" },
-  "disable-rack-aware": { of: ["generate"], kind: "switch", help: "do not look at the brokers' racks" },
+  "broker-list": { of: ["generate"], kind: "text", value: "ID,ID", help: "brokers to assign them to" },
+  "disable-rack-aware": { of: ["generate"], kind: "switch", help: "ignore broker racks" },
   "reassignment-json-file": {
     of: ["execute", "verify", "cancel"],
     kind: "text",
     value: "FILE",
-    help: "partitions and their new replicas, as JSON (see below)",
+    help: "JSON file of partitions and their new replicas (see below)",
   },
   throttle: {
     of: ["execute"],
     kind: "text",
     value: "BYTES",
-    help: "copy at most so many bytes a second between brokers",
+    help: "limit replication between brokers, in bytes per second",
   },
   "replica-alter-log-dirs-throttle": {
     of: ["execute"],
     kind: "text",
     value: "BYTES",
-    help: "the same between log directories of a broker",
+    help: "limit moves between a broker's log directories, in bytes per second",
   },
   timeout: {
     of: ["execute", "cancel"],
     kind: "text",
     value: "MS",
-    help: "how long to wait until replicas can be moved to log directories (default 10000)",
+    help: "how long to wait for log directory moves to start (default 10000)",
   },
   additional: {
     of: ["execute"],
     kind: "switch",
-    help: "beside reassignments that are under way; also to change their --throttle",
+    help: "run alongside reassignments in progress, or change their --throttle",
   },
   "disallow-replication-factor-change": {
     of: ["execute"],
     kind: "switch",
-    help: "refuse a file that changes the number of replicas",
+    help: "reject a file that changes the replication factor",
   },
-  "preserve-throttles": { of: ["verify", "cancel"], kind: "switch", help: "leave throttles as they are" },
+  "preserve-throttles": { of: ["verify", "cancel"], kind: "switch", help: "do not remove throttles" },
   json: {
     of: ["generate", "execute", "verify", "list"],
     kind: "switch",
-    help: "print JSON alone: the new assignment, with --execute the one before",
+    help: "print only JSON: the proposal or, with --execute, the previous assignment",
   },
 };
 
 /** `millrace reassign`: the flags, files and texts of kafka-reassign-partitions. */
 export const reassignCommand: Command = {
   name: "reassign",
-  summary: "Move partitions to other brokers, or change their number of replicas.",
+  summary: "Reassign partitions to other brokers, or change their replication factor.",
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    generate: { kind: "switch", help: "propose how to spread topics over brokers; changes nothing" },
-    execute: { kind: "switch", help: "start to move partitions as a file says" },
-    verify: { kind: "switch", help: "tell how far they are; takes throttles away when all are done" },
-    cancel: { kind: "switch", help: "go back to the replicas before" },
-    list: { kind: "switch", help: "list what is being moved" },
+    generate: { kind: "switch", help: "propose an assignment without applying it" },
+    execute: { kind: "switch", help: "start the reassignment in the file" },
+    verify: { kind: "switch", help: "show progress, and remove throttles once complete" },
+    cancel: { kind: "switch", help: "cancel and restore the previous replicas" },
+    list: { kind: "switch", help: "list reassignments in progress" },
     ...OPTIONS,
   },
   notes: `
-The files:
+File formats:
   ${TOPICS_EXAMPLE}
   ${REASSIGNMENT_EXAMPLE}
-The first of the replicas is preferred as leader. "log_dirs": ["any", "/disk2", "any"] beside them names a
-directory for each. What --generate prints can be given as it is: its proposal counts.
+The first replica is the preferred leader. An optional "log_dirs": ["any", "/disk2", "any"] sets the
+directory of each replica. The output of --generate is also accepted: its proposed assignment is used.
 
 Example:
   millrace reassign --generate --topics-to-move-json-file topics.json --broker-list 1,2,3 --json > new.json

@@ -42,19 +42,19 @@ interface State extends DescribedPartition {
 /** With `--describe`: only the partitions for which one of those that are given holds. */
 const REPORTS: Readonly<Record<string, { readonly help: string; holds(state: State): boolean }>> = {
   "under-replicated-partitions": {
-    help: "only partitions of which a replica is not in sync",
+    help: "only under-replicated partitions",
     holds: ({ isrNodes, wantedReplicas }) => isrNodes.length < wantedReplicas,
   },
   "unavailable-partitions": {
-    help: "only partitions without a leader in service",
+    help: "only partitions without an available leader",
     holds: ({ hasLiveLeader }) => !hasLiveLeader,
   },
   "under-min-isr-partitions": {
-    help: `only those with fewer replicas in sync than ${MIN_IN_SYNC}`,
+    help: `only partitions with an ISR smaller than ${MIN_IN_SYNC}`,
     holds: ({ isrNodes, leaderId, minInSync }) => leaderId < 0 || isrNodes.length < minInSync,
   },
   "at-min-isr-partitions": {
-    help: `only those with exactly ${MIN_IN_SYNC} in sync`,
+    help: `only partitions with an ISR size equal to ${MIN_IN_SYNC}`,
     holds: ({ isrNodes, minInSync }) => isrNodes.length === minInSync,
   },
 };
@@ -65,7 +65,7 @@ export const DESCRIPTION_FLAGS: Readonly<Record<string, Flag>> = {
     Object.entries(REPORTS).map(([name, { help }]): [string, Flag] =>
       [name, { kind: "switch", help: `with --describe: ${help}` }]),
   ),
-  [OVERRIDES]: { kind: "switch", help: "with --describe: only topics with configs of their own" },
+  [OVERRIDES]: { kind: "switch", help: "with --describe: only topics with config overrides" },
 };
 
 export async function describeTopics(

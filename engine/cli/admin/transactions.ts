@@ -39,14 +39,18 @@ const FENCING_TIMEOUT_MS = 60_000;
 /** `millrace transactions`: the subcommands and flags of kafka-transactions. */
 export const transactionsCommand: Command = {
   name: "transactions",
-  summary: "List and describe transactions, find and abort hanging ones.",
+  summary: "List and describe transactions; find and abort hanging ones.",
   positionals: "list | describe | describe-producers | find-hanging | abort | forceTerminateTransaction",
   flags: {
     ...CONNECTION_FLAGS,
-    "transactional-id": { kind: "text", value: "ID", help: "describe, forceTerminateTransaction: which" },
-    transactionalId: { kind: "text", value: "ID", help: "another spelling of --transactional-id" },
-    "transactional-id-pattern": { kind: "text", value: "REGEX", help: "list: only ids that match (RE2)" },
-    "duration-filter": { kind: "text", value: "MS", help: "list: only those that run for longer" },
+    "transactional-id": {
+      kind: "text",
+      value: "ID",
+      help: "describe, forceTerminateTransaction: transactional ID",
+    },
+    transactionalId: { kind: "text", value: "ID", help: "alias for --transactional-id" },
+    "transactional-id-pattern": { kind: "text", value: "REGEX", help: "list: only matching IDs (RE2)" },
+    "duration-filter": { kind: "text", value: "MS", help: "list: only those running longer than this" },
     topic: {
       kind: "text",
       short: "t",
@@ -62,17 +66,17 @@ export const transactionsCommand: Command = {
     "broker-id": {
       kind: "text",
       value: "ID",
-      help: "describe-producers, find-hanging: the broker to ask",
+      help: "describe-producers, find-hanging: broker to query",
     },
     "max-transaction-timeout": {
       kind: "text",
       value: "MINUTES",
-      help: `find-hanging: what counts as hanging (default ${HANGING_MINUTES_DEFAULT})`,
+      help: `find-hanging: age at which a transaction counts as hanging (default ${HANGING_MINUTES_DEFAULT})`,
     },
-    "start-offset": { kind: "text", value: "N", help: "abort: where the open transaction begins" },
-    "producer-id": { kind: "text", value: "N", help: "abort: or its producer id ..." },
-    "producer-epoch": { kind: "text", value: "N", help: "abort: ... producer epoch ..." },
-    "coordinator-epoch": { kind: "text", value: "N", help: "abort: ... and coordinator epoch" },
+    "start-offset": { kind: "text", value: "N", help: "abort: start offset of the open transaction" },
+    "producer-id": { kind: "text", value: "N", help: "abort: producer ID, instead of --start-offset" },
+    "producer-epoch": { kind: "text", value: "N", help: "abort: producer epoch, with --producer-id" },
+    "coordinator-epoch": { kind: "text", value: "N", help: "abort: coordinator epoch, with --producer-id" },
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `

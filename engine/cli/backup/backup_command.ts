@@ -15,18 +15,18 @@ import { cellText, tableText } from "../shell/table.ts";
 /** `millrace backup`: a copy of a node that runs or is stopped. */
 export const backupCommand: Command = {
   name: "backup",
-  summary: "Back up the data directories of a node, also while it runs.",
+  summary: "Back up the data directories of a running or stopped node.",
   positionals: "DIR... TARGET",
   flags: {
     ...DIRECTORIES_FLAG,
-    keep: { kind: "number", value: "N", help: "afterwards remove all but the newest N backups" },
-    full: { kind: "switch", help: "read everything again, and build on no earlier backup" },
-    list: { kind: "switch", help: "make none: show the backups in TARGET" },
-    verify: { kind: "switch", help: "make none: read all backups in TARGET and test their checksums" },
-    json: { kind: "switch", help: "one JSON object a backup" },
+    keep: { kind: "number", value: "N", help: "after the backup, keep only the newest N" },
+    full: { kind: "switch", help: "take a full backup instead of an incremental one" },
+    list: { kind: "switch", help: "only list the backups in TARGET" },
+    verify: { kind: "switch", help: "only verify the checksums of all backups in TARGET" },
+    json: { kind: "switch", help: "print one JSON object per backup" },
   },
   notes: `
-TARGET is a local folder for all backups of one node. Each run copies what is new since the last one.
+TARGET is a local directory for all backups of one node. Each run copies only data added since the last.
 
   millrace backup data /mnt/backups --keep 14
   millrace backup --verify /mnt/backups

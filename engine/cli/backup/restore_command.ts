@@ -17,21 +17,25 @@ import { TIME_HELP, timestampOf, typedTime } from "../shell/time_flag.ts";
 /** `millrace restore`: new data directories from a backup. */
 export const restoreCommand: Command = {
   name: "restore",
-  summary: "Make a data directory from a backup, up to a time or an offset.",
+  summary: "Restore a data directory from a backup, optionally to a point in time or an offset.",
   positionals: "BACKUPS DIR...",
   flags: {
     ...DIRECTORIES_FLAG,
-    backup: { kind: "number", value: "N", help: "which one (default: the newest, or the first after TIME)" },
-    "to-time": { kind: "text", value: "TIME", help: "leave out what came later" },
+    backup: {
+      kind: "number",
+      value: "N",
+      help: "backup to use (default: the newest, or the first after TIME)",
+    },
+    "to-time": { kind: "text", value: "TIME", help: "omit everything written after this time" },
     "to-offset": {
       kind: "list",
       value: "TOPIC:PARTITION:OFFSET",
-      help: "leave out this record and all behind it; may be repeated",
+      help: "omit this offset and all later ones; repeatable",
     },
-    standalone: { kind: "switch", help: "make a node that is alone from a node of a cluster" },
-    "dry-run": { kind: "switch", help: "write nothing: show where each partition would end" },
-    force: { kind: "switch", help: "go on where the backups lack something of that point" },
-    json: { kind: "switch", help: "the outcome as one JSON object" },
+    standalone: { kind: "switch", help: "restore a cluster node as a standalone node" },
+    "dry-run": { kind: "switch", help: "only show where each partition would end" },
+    force: { kind: "switch", help: "continue even if the backups lack data for that point" },
+    json: { kind: "switch", help: "print the result as JSON" },
   },
   notes: `
 BACKUPS is the TARGET of \`millrace backup\`. DIR must be new or empty.

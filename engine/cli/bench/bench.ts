@@ -19,39 +19,43 @@ const LOADS = LOAD_KINDS.join(", ");
 /** `millrace bench`: a load on any broker that speaks Kafka's protocol, and two of them side by side. */
 export const benchCommand: Command = {
   name: "bench",
-  summary: "Measure a broker's throughput, latency and CPU; compare two.",
+  summary: "Benchmark a broker's throughput, latency and CPU time, or compare two brokers.",
   positionals: "LOAD | compare A B",
   flags: {
     ...CONNECTION_FLAGS,
     ...PLAN_FLAGS,
-    records: { kind: "text", value: "N", help: "send or fetch about so many, and measure all of it" },
+    records: {
+      kind: "text",
+      value: "N",
+      help: "produce or fetch about this many records, and measure the whole run",
+    },
     ...COMPARE_FLAGS,
-    keep: { kind: "switch", help: "leave the topics there" },
-    json: { kind: "switch", help: "print the whole result as JSON" },
-    html: { kind: "text", value: "FILE", help: "write a page with plots; it needs nothing else to open" },
+    keep: { kind: "switch", help: "do not delete the topics afterwards" },
+    json: { kind: "switch", help: "print the full result as JSON" },
+    html: { kind: "text", value: "FILE", help: "write a self-contained HTML report with plots" },
   },
   notes: `
-LOAD: produce   how much the broker takes (closed loop; batches of 256 KiB)
-      fetch     how fast consumers read what is stored (1 MiB an answer)
-      latency   one record a request at a rate, until it is acknowledged and until a consumer has it (open
-                loop: from the moment at which each was due, so a stall counts for all that it delayed)
-      mixed     producers and consumers at once (batches of 16 KiB)
-      durable   one record a request, acknowledged when it is on the device, 128 under way
-compare A B: slices of both in turn; the median ratio with its 95 % interval. A and B are addresses, or names
-of brokers that are then started on this machine with matching settings:
+LOAD: produce   maximum produce throughput (closed loop, 256 KiB batches)
+      fetch     maximum fetch throughput for stored data (1 MiB responses)
+      latency   acknowledgement and end-to-end latency at a fixed rate, one record per request (open loop:
+                measured from the scheduled send time, so a stall counts for every request it delays)
+      mixed     producers and consumers together (16 KiB batches)
+      durable   one record per request, acknowledged after fsync, 128 in flight
+compare A B: alternates short runs (slices) on two brokers, and reports the median ratio with its 95%
+confidence interval. A and B are addresses, or these brokers, started locally with matching settings:
       millrace                this program
-      kafka                   Apache Kafka 4.3.1: Java, and Maven to fetch it once (or --kafka-libs)
-      kfake, kfake-memory     franz-go's broker, with files and without: Go, to build it once
-With a C compiler a third program takes part, which does the least that the load needs: the floor. Slices
-are 2s after 0.5s of warm-up; --flush is os unless told otherwise (durable: commit).
+      kafka                   Apache Kafka 4.3.1; needs Java, and Maven to download it (or --kafka-libs)
+      kfake, kfake-memory     franz-go's broker, on disk or in memory; needs Go to build it once
+If a C compiler is available, a minimal C server runs as a baseline ("floor" in the report). Each slice
+lasts 2s after 0.5s of warm-up. --flush defaults to os, or to commit for the durable load.
 
-Batches are encoded once; requests differ in little more than their correlation id. Requests that are due
-together leave with one write. A run makes topics millrace-bench-*, counts what is acknowledged against what
-is there in the end, and removes them; it needs room for what it writes.
+Batches are encoded once, so requests differ in little more than their correlation ID. Requests that are due
+at the same time share one write. A run creates topics named millrace-bench-*, checks the acknowledged
+count against what is stored, and deletes them. The broker needs disk space for everything written.
 
-Where the generator stops: it is one thread. docs/benchmarks.md has its figures beside those of a generator in
-C. "generator" in the report tells how much of its processor it used: near 1, it is what was measured. (An
-open loop turns without sleeping between requests that are close together, and always shows much.)
+The load generator is single-threaded; docs/benchmarks.md lists its limits. "generator" in the report is its
+CPU usage: near 1, the generator is the bottleneck. (An open loop busy-waits between closely spaced
+requests, so its usage is always high.)
 
 Workloads: ${workloadLines()}
 

@@ -22,15 +22,31 @@ import { securityOf } from "../shell/connection_flags.ts";
 import { isOneFile } from "../../io/system/version.ts";
 
 export const COMPARE_FLAGS: Record<string, Flag> = {
-  "load": { kind: "text", value: "LOAD", help: "compare: what is compared (default produce)" },
-  "pairs": { kind: "text", value: "N", help: "compare: pairs of slices that must count (default 10)" },
-  "first-warm-up": { kind: "text", value: "TIME", help: "compare: each side (5s, with kafka 60s)" },
-  "steal-max": { kind: "text", value: "PERCENT", help: "compare: more throws a slice out (default 1)" },
-  "foreign-max": { kind: "text", value: "PERCENT", help: "compare: other programs, likewise (default 12)" },
-  "slower-max": { kind: "text", value: "PERCENT", help: "compare: a slower machine, likewise (default 25)" },
-  "no-floor": { kind: "switch", help: "compare: without the C program below both" },
-  "no-touch": { kind: "switch", help: "compare: do not touch memory before each slice" },
-  "kafka-libs": { kind: "text", value: "DIR", help: "compare: Apache Kafka's libs folder" },
+  "load": { kind: "text", value: "LOAD", help: "compare: load to run (default produce)" },
+  "pairs": { kind: "text", value: "N", help: "compare: number of valid slice pairs (default 10)" },
+  "first-warm-up": {
+    kind: "text",
+    value: "TIME",
+    help: "compare: initial warm-up per broker (5s; 60s with kafka)",
+  },
+  "steal-max": {
+    kind: "text",
+    value: "PERCENT",
+    help: "compare: discard a slice above this CPU steal (default 1)",
+  },
+  "foreign-max": {
+    kind: "text",
+    value: "PERCENT",
+    help: "compare: discard a slice above this CPU use by other processes (default 12)",
+  },
+  "slower-max": {
+    kind: "text",
+    value: "PERCENT",
+    help: "compare: discard a slice above this machine slowdown (default 25)",
+  },
+  "no-floor": { kind: "switch", help: "compare: skip the C baseline" },
+  "no-touch": { kind: "switch", help: "compare: do not pre-fault memory before each slice" },
+  "kafka-libs": { kind: "text", value: "DIR", help: "compare: Apache Kafka's libs directory" },
 };
 
 /** Slices are short, and alternate: neither side has the better minute. */

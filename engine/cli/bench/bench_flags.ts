@@ -8,22 +8,35 @@ import type { Flag, Flags } from "../shell/command.ts";
 
 /** What describes a load, for a single one and for those that are compared. */
 export const PLAN_FLAGS: Record<string, Flag> = {
-  workload: { kind: "text", short: "w", value: "NAME", help: "figures of an OpenMessaging workload (below)" },
-  topics: { kind: "text", value: "N", help: "topics (default 1)" },
-  partitions: { kind: "text", short: "p", value: "N", help: "partitions of each (default 1)" },
-  "record-size": { kind: "text", value: "SIZE", help: "of a record's value: 100, 1k (default 1k)" },
-  "batch-size": { kind: "text", value: "SIZE", help: "of a batch before compression; 1: one record each" },
+  workload: { kind: "text", short: "w", value: "NAME", help: "use an OpenMessaging workload (see below)" },
+  topics: { kind: "text", value: "N", help: "number of topics (default 1)" },
+  partitions: { kind: "text", short: "p", value: "N", help: "partitions per topic (default 1)" },
+  "record-size": { kind: "text", value: "SIZE", help: "record value size: 100, 1k (default 1k)" },
+  "batch-size": {
+    kind: "text",
+    value: "SIZE",
+    help: "batch size before compression; 1: one record per batch",
+  },
   compression: { kind: "text", short: "z", value: "CODEC", help: "none, gzip, snappy, lz4 or zstd" },
-  acks: { kind: "text", value: "0|1|all", help: "whom a producer waits for (default 1; durable: all)" },
-  connections: { kind: "text", short: "c", value: "N", help: "of producers, or of fetch's consumers" },
-  consumers: { kind: "text", value: "N", help: "readers of each partition's end (latency, mixed: 1)" },
-  "in-flight": { kind: "text", value: "N", help: "requests under way on a connection" },
-  rate: { kind: "text", value: "N", help: "records a second: an open loop (latency: 1000)" },
-  flush: { kind: "text", value: "MODE", help: "before an answer: broker (as it is), os or commit (durable)" },
-  fill: { kind: "text", value: "SIZE", help: "what fetch stores and reads (default 256m)" },
-  "warm-up": { kind: "text", value: "TIME", help: "not measured (default 2s)" },
-  duration: { kind: "text", short: "d", value: "TIME", help: "measured: 10s, 500ms, 2m (default 10s)" },
-  seed: { kind: "text", value: "N", help: "decides the records' bytes, and what is drawn (default 1)" },
+  acks: { kind: "text", value: "0|1|all", help: "producer acks (default 1; durable: all)" },
+  connections: {
+    kind: "text",
+    short: "c",
+    value: "N",
+    help: "producer connections; for fetch, consumer connections",
+  },
+  consumers: { kind: "text", value: "N", help: "tailing consumers per partition (latency, mixed: 1)" },
+  "in-flight": { kind: "text", value: "N", help: "in-flight requests per connection" },
+  rate: { kind: "text", value: "N", help: "records per second, as an open loop (latency: 1000)" },
+  flush: {
+    kind: "text",
+    value: "MODE",
+    help: "flush mode: broker (its own setting), os, or commit (durable)",
+  },
+  fill: { kind: "text", value: "SIZE", help: "fetch: amount of data to store and read (default 256m)" },
+  "warm-up": { kind: "text", value: "TIME", help: "unmeasured warm-up time (default 2s)" },
+  duration: { kind: "text", short: "d", value: "TIME", help: "measured time: 10s, 500ms, 2m (default 10s)" },
+  seed: { kind: "text", value: "N", help: "seed for record contents and random choices (default 1)" },
 };
 
 export function planOf(kind: LoadKind, flags: Flags): LoadPlan {

@@ -20,17 +20,17 @@ import { Progress } from "../shell/progress.ts";
 /** `millrace check`: everything in a data directory read and verified. */
 export const checkCommand: Command = {
   name: "check",
-  summary: "Verify everything in a data directory: batches, indexes, checkpoints.",
+  summary: "Verify the batches, indexes and checkpoints in a data directory.",
   positionals: DIRECTORIES,
   flags: {
     ...DIRECTORIES_FLAG,
-    json: { kind: "switch", help: "one JSON object a problem: severity, path, position, message" },
-    strict: { kind: "switch", help: "a warning counts as a problem, too" },
+    json: { kind: "switch", help: "one JSON object per problem: severity, path, position, message" },
+    strict: { kind: "switch", help: "treat warnings as errors" },
   },
   notes: `
-Changes nothing and takes no lock: a directory in use is read up to the last whole batch.
-Exit code 1 when there are problems. Warnings are oddities that cost nothing: what the next start
-removes or writes anew.`,
+Read-only, and takes no lock: a directory in use is read up to the last complete batch.
+Exits with code 1 if it finds errors. Warnings are harmless: they concern files that the next start
+removes or rebuilds.`,
   run: check,
 };
 

@@ -6,7 +6,11 @@ import { readPropertiesFile } from "../shell/properties_file.ts";
 export const DIRECTORIES = "DIR...";
 
 export const DIRECTORIES_FLAG: Readonly<Record<string, Flag>> = {
-  config: { kind: "text", value: "FILE", help: "a server.properties: its log.dirs and metadata.log.dir" },
+  config: {
+    kind: "text",
+    value: "FILE",
+    help: "use log.dirs and metadata.log.dir from this server.properties",
+  },
 };
 
 /** The data directories that a command is about, as they were written. Throws UsageError without any. */

@@ -15,26 +15,26 @@ const LINES_AT_ONCE = 256;
 /** `millrace dump`: one file of a data directory as text, as kafka-dump-log prints it. */
 export const dumpCommand: Command = {
   name: "dump",
-  summary: "Show a segment, an index or another file of a data directory.",
+  summary: "Print a segment, an index or another file from a data directory.",
   positionals: "FILE...",
   flags: {
-    files: { kind: "text", value: "FILE,FILE", help: "the files, as kafka-dump-log takes them" },
-    "deep-iteration": { kind: "switch", help: "a line for each record, not only for each batch" },
-    "print-data-log": { kind: "switch", help: "keys and values too (implies --deep-iteration)" },
+    files: { kind: "text", value: "FILE,FILE", help: "files to print, as in kafka-dump-log" },
+    "deep-iteration": { kind: "switch", help: "print each record, not only each batch" },
+    "print-data-log": { kind: "switch", help: "also print keys and values (implies --deep-iteration)" },
     "cluster-metadata-decoder": {
       kind: "switch",
-      help: "values as metadata records, in JSON (implies --deep-iteration)",
+      help: "decode metadata records as JSON (implies --deep-iteration)",
     },
-    "offsets-decoder": { kind: "switch", help: "the same for records of __consumer_offsets, keys too" },
-    "transaction-log-decoder": { kind: "switch", help: "the same for those of __transaction_state" },
-    "share-group-state-decoder": { kind: "switch", help: "the same for those of __share_group_state" },
-    "skip-record-metadata": { kind: "switch", help: "only keys and values of records" },
+    "offsets-decoder": { kind: "switch", help: "decode the keys and values of __consumer_offsets" },
+    "transaction-log-decoder": { kind: "switch", help: "decode the records of __transaction_state" },
+    "share-group-state-decoder": { kind: "switch", help: "decode the records of __share_group_state" },
+    "skip-record-metadata": { kind: "switch", help: "print only the keys and values of records" },
   },
   notes: `
-Files: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint, the *-offset-checkpoint files and
-leader-epoch-checkpoint. Reads without a lock and changes nothing. To verify indexes: \`millrace check\`.
-Line breaks and other control characters are escaped (\\n, \\u001b); \`consume\` gives the exact bytes.
-In JSON, hashes and other integers beyond 2^53 lose their last digits.
+Supported files: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint, *-offset-checkpoint and
+leader-epoch-checkpoint. Read-only, and takes no lock. To verify indexes, use \`millrace check\`.
+Line breaks and other control characters are escaped (\\n, \\u001b); \`consume\` prints the exact bytes.
+In JSON, hashes and other integers above 2^53 lose precision.
 
 Examples:
   millrace dump --deep-iteration data/events-0/00000000000000000000.log

@@ -21,43 +21,43 @@ import { systemReason } from "../shell/system_reason.ts";
 /** `millrace format`: a data directory for one node of a cluster. */
 export const formatCommand: Command = {
   name: "format",
-  summary: "Make the data directories of a node of a cluster.",
+  summary: "Format the data directories of a cluster node.",
   positionals: "",
   flags: {
-    "cluster-id": { kind: "text", short: "t", value: "ID", help: "the cluster that the directory is for" },
-    config: { kind: "text", short: "c", value: "FILE", help: "the server.properties of the node" },
+    "cluster-id": { kind: "text", short: "t", value: "ID", help: "ID of the cluster" },
+    config: { kind: "text", short: "c", value: "FILE", help: "the node's server.properties" },
     "ignore-formatted": {
       kind: "switch",
       short: "g",
-      help: "a directory that is formatted is no error; others are made",
+      help: "skip directories that are already formatted",
     },
     standalone: {
       kind: "switch",
       short: "s",
-      help: "this controller is the first of a cluster whose controllers can change",
+      help: "bootstrap a dynamic quorum with this controller as its only voter",
     },
     "initial-controllers": {
       kind: "text",
       short: "I",
       value: "LIST",
-      help: "the first controllers of such a cluster, the same for each: ID@HOST:PORT:DIRECTORY-ID,...",
+      help: "initial voters of a dynamic quorum, the same on each: ID@HOST:PORT:DIRECTORY-ID,...",
     },
     "no-initial-controllers": {
       kind: "switch",
       short: "N",
-      help: "this node joins controllers that are there already",
+      help: "this node joins an existing dynamic quorum",
     },
     "add-scram": {
       kind: "list",
       short: "S",
       value: "TEXT",
-      help: "a user from the first moment on: SCRAM-SHA-512=[name=NAME,password=SECRET]; may be repeated",
+      help: "add an initial user: SCRAM-SHA-512=[name=NAME,password=SECRET]; repeatable",
     },
   },
   notes: `
-The flags are those of Kafka's kafka-storage format. A node that is alone needs none of this: serve makes its
-directory. Without --cluster-id a controller is the first node of a new cluster, whose id is printed for the
-others. The id of a running cluster: \`millrace cluster --bootstrap-server HOST:PORT\``,
+The flags match Kafka's kafka-storage format. A single node needs no formatting: serve does it. Without
+--cluster-id, a controller becomes the first node of a new cluster, and the new ID is printed for use on the
+other nodes. To get the ID of a running cluster: \`millrace cluster --bootstrap-server HOST:PORT\``,
   run: format,
 };
 

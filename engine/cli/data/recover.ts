@@ -17,13 +17,13 @@ import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_director
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {
   name: "recover",
-  summary: "Make the directory of a killed broker fit for Apache Kafka.",
+  summary: "Replay a crashed broker's journal so that Apache Kafka can open its data directory.",
   positionals: DIRECTORIES,
   flags: DIRECTORIES_FLAG,
   notes: `
-A broker that was killed, or lost its power, may leave a journal: ${JOURNAL_DIRECTORY}. Its next start
-takes care of that by itself, and so does this command for whoever goes on with Apache Kafka, which refuses to
-start beside it. Changes nothing where there is none.`,
+After a crash or power loss, a data directory can contain a journal (${JOURNAL_DIRECTORY}), and Apache Kafka
+refuses to start while it exists. This command replays and removes it, as Millrace itself does at startup.
+If there is no journal, it changes nothing.`,
   run: recover,
 };
 

@@ -17,31 +17,31 @@ import { systemReason } from "../shell/system_reason.ts";
 /** `millrace secure`: everything that a broker needs which strangers can reach. */
 export const secureCommand: Command = {
   name: "secure",
-  summary: "Make certificates, an administrator, and the settings of a broker that strangers can reach.",
+  summary: "Generate certificates, an admin user and the configuration for a broker with TLS, SASL and ACLs.",
   positionals: "[DIR]",
   flags: {
     host: {
       kind: "list",
       value: "NAME",
-      help: "name or address that clients use (default: this machine's name); may be repeated",
+      help: "host name or address that clients use (default: this machine's name); repeatable",
     },
-    port: { kind: "number", short: "p", value: "PORT", help: "where it listens (default 9092)" },
-    dir: { kind: "text", short: "d", value: "DIR", help: "its data directory (default ./data)" },
-    user: { kind: "text", value: "NAME", help: "the administrator (default admin)" },
-    days: { kind: "number", value: "N", help: "how long the broker's certificate is good (default 825)" },
-    renew: { kind: "switch", help: "only make a new certificate; a broker that runs takes it over" },
+    port: { kind: "number", short: "p", value: "PORT", help: "listener port (default 9092)" },
+    dir: { kind: "text", short: "d", value: "DIR", help: "data directory (default ./data)" },
+    user: { kind: "text", value: "NAME", help: "admin user name (default admin)" },
+    days: { kind: "number", value: "N", help: "validity of the broker certificate (default 825)" },
+    renew: { kind: "switch", help: "only renew the certificate; a running broker reloads it" },
   },
   notes: `
-Makes the folder DIR (default ./secure) with:
-  server.properties    for \`millrace serve --config\`: TLS, passwords, ACLs
-  client.properties    the administrator's, for --command-config here and in Kafka's tools
-  ca.pem               what clients have to trust
+Creates the directory DIR (default ./secure) with:
+  server.properties    for \`millrace serve --config\`: TLS, SASL, ACLs
+  client.properties    admin credentials, for --command-config in Millrace's and Kafka's tools
+  ca.pem               the CA certificate that clients must trust
   server.pem, ca-key.pem
-                       private keys; keep ca-key.pem elsewhere, it is needed for new certificates only
+                       private keys; store ca-key.pem elsewhere, as it is only needed to issue certificates
 
-./secure needs no flag: \`npm start\` and \`millrace serve\` find it, and so do commands that name no broker.
+\`npm start\`, \`millrace serve\` and commands without --bootstrap-server use ./secure automatically.
 
-Other users get a password and rights while the broker runs:
+To add users and grant permissions while the broker is running:
   millrace configs --alter --entity-type users --entity-name alice --add-config 'SCRAM-SHA-512=[password=...]'
   millrace acls --add --allow-principal User:alice --producer --topic events`,
   run: secure,

@@ -49,63 +49,63 @@ const NOT_YET: Health = { ok: false, details: {} };
 /** `millrace serve`: a broker on one data directory. */
 export const serveCommand: Command = {
   name: "serve",
-  summary: "Serve a data directory to Kafka clients.",
+  summary: "Run a Kafka-compatible broker or controller.",
   positionals: "[server.properties]",
   flags: {
     port: {
       kind: "text",
       value: "PORT",
-      help: `port to listen on, 0 for any free one (default ${DEFAULT_PORT})`,
+      help: `port to listen on; 0 picks a free port (default ${DEFAULT_PORT})`,
     },
     host: {
       kind: "text",
       value: "HOST",
-      help: `address to listen on (default ${DEFAULT_HOST}: this machine alone)`,
+      help: `address to listen on (default ${DEFAULT_HOST}: local only)`,
     },
     dir: {
       kind: "text",
       value: "DIR",
-      help: `data directory, made when absent (default ${DEFAULT_DIRECTORY})`,
+      help: `data directory, created if missing (default ${DEFAULT_DIRECTORY})`,
     },
     flush: {
       kind: "text",
       value: "MODE",
-      help: "commit: acknowledged is on the device (default); os: it is in the page cache",
+      help: "commit: acknowledge after fsync (default); os: after the page cache write",
     },
-    config: { kind: "text", value: "FILE", help: "a server.properties, with Kafka's names" },
+    config: { kind: "text", value: "FILE", help: "a Kafka server.properties file" },
     "from-environment": {
       kind: "switch",
-      help: "properties from variables: KAFKA_LISTENERS, KAFKA_LOG_DIRS ..., as Kafka's container image",
+      help: "read properties from KAFKA_LISTENERS, KAFKA_LOG_DIRS, etc., like Kafka's container image",
     },
     "controller-port": {
       kind: "text",
       value: "PORT",
-      help: "of this node's controller (default: the next free one above --port); none: broker only",
+      help: "controller port (default: the next free port above --port); none: broker only",
     },
-    join: { kind: "text", value: "HOST:PORT", help: "join the cluster of the node that clients find there" },
-    replace: { kind: "number", value: "ID", help: "with --join: be this node, whose disk is lost" },
+    join: { kind: "text", value: "HOST:PORT", help: "join the cluster of the node with this client address" },
+    replace: { kind: "number", value: "ID", help: "with --join: replace this node after losing its disk" },
     set: {
       kind: "list",
       value: "KEY=VALUE",
-      help: "one property; may be repeated, wins over --config",
+      help: "set a property; repeatable, overrides --config",
     },
-    adopt: { kind: "switch", help: "make topics from folders that the metadata log does not know" },
+    adopt: { kind: "switch", help: "recreate topics from partition directories missing from the metadata" },
     "log-level": {
       kind: "text",
       value: "LEVEL",
       help: "debug, info, warn or error (default info)",
     },
-    "json-log": { kind: "switch", help: "log lines as JSON" },
-    "health-port": { kind: "text", value: "PORT", help: "for GET /health and /metrics; or HOST:PORT" },
-    "metrics-port": { kind: "text", value: "PORT", help: "a port for Prometheus alone; or HOST:PORT" },
+    "json-log": { kind: "switch", help: "write log lines as JSON" },
+    "health-port": { kind: "text", value: "PORT", help: "serve GET /health and /metrics; or HOST:PORT" },
+    "metrics-port": { kind: "text", value: "PORT", help: "separate port for Prometheus; or HOST:PORT" },
     ...PAGE_FLAGS,
   },
   notes: `
-Without --config, secure/server.properties is read if \`millrace secure\` has made it here.
-process.roles in the properties makes it a broker or a controller of a cluster: see \`millrace format\`.
+Without --config, secure/server.properties is used if \`millrace secure\` created it in this directory.
+Set process.roles to run as a broker or controller in a cluster: see \`millrace format\`.
 
-Stops cleanly on SIGTERM, SIGINT and SIGHUP: what is in flight is answered, everything is synced. A second
-signal exits at once.`,
+SIGTERM, SIGINT and SIGHUP trigger a clean shutdown: in-flight requests complete and all data is fsynced.
+A second signal exits immediately.`,
   run: serve,
 };
 

@@ -27,9 +27,9 @@ export const PAGE_FLAGS = {
   "page-port": {
     kind: "text",
     value: "PORT",
-    help: `of the page for browsers; or HOST:PORT, or off (default ${PAGE_PORT}, else any free one)`,
+    help: `web UI port, HOST:PORT or off (default ${PAGE_PORT}, or a free port if taken)`,
   },
-  "page-name": { kind: "list", value: "NAME", help: "a host name that reaches the page or /metrics" },
+  "page-name": { kind: "list", value: "NAME", help: "host name allowed for the web UI and /metrics" },
 } as const;
 
 export interface PagePlan {

@@ -13,20 +13,20 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024;
 /** `millrace test-broker`: the broker of "millrace/testing", for tests in any language. */
 export const testBrokerCommand: Command = {
   name: "test-broker",
-  summary: "Serve a broker for tests, with a clock and faults under their control.",
+  summary: "Run a test broker with a controllable clock and fault injection.",
   positionals: "",
   flags: {
-    topics: { kind: "text", value: "JSON", help: 'with records: {"orders": 3, "greetings": ["hello"]}' },
-    brokers: { kind: "number", value: "N", help: "how many (default 1); a leader that moves needs 2" },
-    port: { kind: "text", value: "PORT", help: "of broker 1 (default: any free one)" },
-    "control-port": { kind: "text", value: "PORT", help: "of the control API (default: any free one)" },
-    now: { kind: "text", value: "TIME", help: "where the clock starts" },
-    set: { kind: "list", value: "KEY=VALUE", help: "one property; may be repeated" },
-    "until-eof": { kind: "switch", help: "stop when standard input ends, as it does when the test dies" },
+    topics: { kind: "text", value: "JSON", help: 'initial topics: {"orders": 3, "greetings": ["hello"]}' },
+    brokers: { kind: "number", value: "N", help: "number of brokers (default 1); leader changes need 2" },
+    port: { kind: "text", value: "PORT", help: "port of broker 1 (default: a free port)" },
+    "control-port": { kind: "text", value: "PORT", help: "control API port (default: a free port)" },
+    now: { kind: "text", value: "TIME", help: "initial time of the broker's clock" },
+    set: { kind: "list", value: "KEY=VALUE", help: "set a property; repeatable" },
+    "until-eof": { kind: "switch", help: "stop when standard input closes, e.g. if the test crashes" },
   },
   notes: `
-When it is ready it prints one line of JSON: {"bootstrapServers": "...", "control": "http://..."}.
-It listens on ${HOST} only. SIGTERM and POST /stop end it and remove its data. The calls: docs/testing.md.`,
+When ready, prints one line of JSON: {"bootstrapServers": "...", "control": "http://..."}.
+Listens only on ${HOST}. SIGTERM or POST /stop stops it and deletes its data. API: docs/testing.md.`,
   run,
 };
 

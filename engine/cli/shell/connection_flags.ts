@@ -20,12 +20,12 @@ export const CONNECTION_FLAGS: Record<string, Flag> = {
     kind: "text",
     short: "b",
     value: "HOST:PORT",
-    help: `broker to ask, several separated by commas (default ${DEFAULT_SERVER})`,
+    help: `brokers to connect to, comma-separated (default ${DEFAULT_SERVER})`,
   },
   "command-config": {
     kind: "text",
     value: "FILE",
-    help: "a client.properties, with Java's or librdkafka's names: how to log in, whom to trust",
+    help: "client properties file with TLS and SASL settings, in Java or librdkafka format",
   },
 };
 

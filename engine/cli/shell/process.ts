@@ -27,7 +27,7 @@ const terminal = new ProcessTerminal();
 async function overview(table: Commands): Promise<string> {
   const commands = await Promise.all(Object.values(table).map((load) => load()));
   const lines = commands.map(({ name, summary }) => `  ${name.padEnd(COMMAND_COLUMN)} ${summary}`);
-  return `Usage: millrace COMMAND [flags]\n\n${lines.join("\n")}\n\nmillrace COMMAND --help tells more.\n`;
+  return `Usage: millrace COMMAND [flags]\n\n${lines.join("\n")}\n\nDetails: millrace COMMAND --help\n`;
 }
 
 async function run(table: Commands, args: readonly string[]): Promise<number> {

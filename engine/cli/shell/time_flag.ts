@@ -20,9 +20,9 @@ export interface TopicPartitions {
 
 /** For the notes of a command's help. */
 export const TIME_HELP = `\
-A TIME is a date and time such as 2026-03-01T17:05:09.120, in UTC unless a zone such as +02:00 follows, or as
-\`date\` or the web UI prints it. A number is milliseconds since 1970, and one of ten digits Unix seconds;
-1700000000s and 1700000000ms say which.`;
+TIME is a date and time such as 2026-03-01T17:05:09.120 (UTC unless a zone such as +02:00 follows), or a time
+as printed by \`date\` or the web UI. A number is Unix time in milliseconds, or in seconds if it has ten
+digits. Add a unit to be explicit: 1700000000s, 1700000000ms.`;
 
 export const TIME_FORMS = `milliseconds since 1970, or ${DATE_TIME_FORM}`;
 
