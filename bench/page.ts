@@ -1,9 +1,9 @@
 /**
  * What the page costs. Needs Chromium for `view`.
  *
- *   bun cli/bench/page.ts view             the first view with 10,000 topics, and its weight
- *   bun cli/bench/page.ts search           the speed of a search, and how long other clients wait meanwhile
- *   bun cli/bench/page.ts start [MAIN.js]  start and idle memory, in turns with no page or with another bundle
+ *   bun bench/page.ts view             the first view with 10,000 topics, and its weight
+ *   bun bench/page.ts search           the speed of a search, and how long other clients wait meanwhile
+ *   bun bench/page.ts start [MAIN.js]  start and idle memory, in turns with no page or with another bundle
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -118,7 +118,7 @@ async function start(other?: string): Promise<void> {
 
 try {
   const part = { view, search, start }[process.argv[2] ?? ""];
-  if (part === undefined) throw new Error("usage: bun cli/bench/page.ts view | search | start [MAIN.js]");
+  if (part === undefined) throw new Error("usage: bun bench/page.ts view | search | start [MAIN.js]");
   await part(process.argv[3]);
   const row = (values: number[]) => Object.fromEntries(Object.entries({ least: 0, median: 0.5, p99: 0.99, most: 1 })
     .map(([name, share]) => [name, Number(quantile(values, share).toFixed(1))]));

@@ -7,7 +7,7 @@
  *   bun bench/release.ts --steal-max 0.1     on a machine whose host takes more time away (--foreign-max likewise)
  *   bun bench/release.ts --quick --to DIR    an indication on a busy machine: nothing is thrown out
  *
- * Writes bench/results/VERSION.json (every slice), VERSION.md (every figure and goal) and *.svg, and puts the
+ * Writes bench/results/VERSION.json (every slice), VERSION.md (every figure) and *.svg, and puts the
  * short table into docs/benchmarks.md, a few figures into README.md; with --to all of it into DIR. Rows that are not asked for keep the figures they had;
  * a row that fails says why in the tables, and the others are measured all the same.
  */

@@ -17,7 +17,7 @@ import { newDir, removeDir } from "./targets.ts";
 const WORKS = [
   { title: "append, awaited one by one", work: "single", durable: false },
   { title: `append ${BATCH_RECORDS} at a time`, work: "batch", durable: false },
-  { title: "append one by one, each on the device", work: "single", durable: true },
+  { title: "append one by one, with fsync", work: "single", durable: true },
   { title: `append ${BATCH_RECORDS} at a time, on the device`, work: "batch", durable: true },
   { title: "read back", work: "read", durable: false },
 ] as const;

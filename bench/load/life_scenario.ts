@@ -1,5 +1,5 @@
 /**
- * life: what a broker costs before and between requests: from exec to the first Metadata answer, its memory idle and
+ * life: what a broker costs before and between requests: from time to the first Metadata response, its memory idle and
  * loaded, and how long after a kill -9 under load it serves again.
  */
 import { mkdirSync } from "node:fs";
@@ -21,10 +21,10 @@ const LOAD_MS = 2500;
 const KAFKA_STARTS = 2;
 
 const FIGURES = [
-  { figure: "startMs", label: ["exec to the first Metadata answer", "ms", "less"], max: 30 },
-  { figure: "idleMib", label: ["resident, idle", "MiB", "less"], max: 50 },
-  { figure: "loadedMib", label: ["resident, after a load", "MiB", "less"], max: 200 },
-  { figure: "againMs", label: ["serving again after kill -9 under load", "ms", "less"], max: 100 },
+  { figure: "startMs", label: ["time to the first Metadata response", "ms", "less"], max: 30 },
+  { figure: "idleMib", label: ["resident memory, idle", "MiB", "less"], max: 50 },
+  { figure: "loadedMib", label: ["resident memory after load", "MiB", "less"], max: 200 },
+  { figure: "againMs", label: ["recovery after kill -9 under load", "ms", "less"], max: 100 },
 ] as const;
 
 type Life = Readonly<Record<(typeof FIGURES)[number]["figure"], number>>;

@@ -48,7 +48,7 @@ const FIGURE_LABELS: Readonly<Record<keyof Figures, Label>> = {
   megabytesPerSecond: ["throughput", "MB/s", "more"],
   requestsPerSecond: ["requests", "/s", "more"],
   cpuSecondsPerGib: ["broker CPU", "s/GiB", "less"],
-  cpuUsPerRequest: ["broker CPU a request", "us", "less"],
+  cpuUsPerRequest: ["broker CPU per request", "us", "less"],
   generatorCores: ["generator", "processors", "less"],
   p50Us: ["p50", "us", "less"],
   p99Us: ["p99", "us", "less"],

@@ -213,7 +213,7 @@ const LABELS = {
   createMs: ["create and fill", "ms", "less"],
   restartMs: ["clean stop and start", "ms", "less"],
   residentMib: ["resident memory", "MiB", "less"],
-  servingMs: ["serving again after kill -9", "ms", "less"],
+  servingMs: ["recovery after kill -9", "ms", "less"],
 } as const;
 
 function summarize(partitions: number, rows: readonly Row[], kafkaRows: readonly Row[] | null): Outcome {

@@ -69,7 +69,7 @@ function summarize(
       kafka: null,
       floor: of(machine),
     }, [{ figure, of: null, bound: "at most", value: mostMs }]),
-    aside: `a process that does nothing: ${shortNumber(of(machine))} ms`,
+    aside: `an idle process: ${shortNumber(of(machine))} ms`,
   });
   const lines = [line("p9999", "p99.99", p9999, 1), line("max", "longest", ({ maxMs }) => maxMs, 10)];
   const cells = ({ percentiles, maxMs }: LatencySummary): string[] =>

@@ -58,7 +58,7 @@ export const SPECIAL_SCENARIOS: readonly SpecialScenario[] = [
   },
   {
     name: "life",
-    about: "exec to the first answer, idle and loaded memory, and serving again after kill -9",
+    about: "exec to the first answer, idle and loaded memory, and recovery after kill -9",
     run: runLifeScenario,
   },
   {

@@ -10,16 +10,16 @@ interface Headline {
 }
 
 const HEADLINES: readonly Headline[] = [
-  { scenario: "produce-256k", figure: "megabytesPerSecond", title: "produce batches of 256 KiB into the page cache" },
-  { scenario: "fetch-1m", figure: "megabytesPerSecond", title: "fetch 1 MiB at a time, one consumer" },
-  { scenario: "fetch-16k-100", figure: "requestsPerSecond", title: "fetch 16 KiB at a time, 100 consumers" },
+  { scenario: "produce-256k", figure: "megabytesPerSecond", title: "produce throughput, 256 KiB batches, no fsync" },
+  { scenario: "fetch-1m", figure: "megabytesPerSecond", title: "fetch throughput, 1 MiB responses, one consumer" },
+  { scenario: "fetch-16k-100", figure: "requestsPerSecond", title: "fetch requests, 16 KiB responses, 100 consumers" },
   {
     scenario: "durable-128",
     figure: "requestsPerSecond",
-    title: "records of 1 KB acknowledged when they are on the device, 128 in flight",
+    title: "1 KB records fsynced before the ack, 128 in flight",
   },
-  { scenario: "latency-half", figure: "p99Us", title: "latency to the consumer at half of Kafka's top rate, p99" },
-  { scenario: "life", figure: "startMs", title: "start until the first answer" },
+  { scenario: "latency-half", figure: "p99Us", title: "p99 end-to-end latency at half of Kafka's peak throughput" },
+  { scenario: "life", figure: "startMs", title: "startup time to the first response" },
   { scenario: "life", figure: "idleMib", title: "memory, idle" },
 ];
 

@@ -12,8 +12,8 @@ import { isCpu } from "./table.ts";
 export function releasePlots(release: Release): ReadonlyMap<string, string> {
   const plots: [string, string][] = [
     ["speed.svg", speedPlot(release)],
-    ["latency-1k.svg", latencyOf(release, "latency-1k", "1,000 messages a second")],
-    ["latency-10k.svg", latencyOf(release, "latency-10k", "10,000 messages a second")],
+    ["latency-1k.svg", latencyOf(release, "latency-1k", "1,000 records/s")],
+    ["latency-10k.svg", latencyOf(release, "latency-10k", "10,000 records/s")],
     ...growthPlots(release),
   ];
   return new Map(plots.filter(([, plot]) => plot !== "").map(([name, plot]) => [name, plotFile(plot)]));
@@ -67,7 +67,7 @@ function speedPlot(release: Release): string {
   const xOf = (value: number): number =>
     LEFT + (Math.log(value / low) / Math.log(high / low)) * (WIDTH - LEFT - RIGHT);
   const height = TOP + groups.reduce((sum, { rows }) => sum + GROUP + rows.length * ROW, 0) + 12;
-  const content: string[] = legendOf(["throughput: more is better", "broker CPU: less is better"]);
+  const content: string[] = legendOf(["throughput: higher is better", "broker CPU: lower is better"]);
   for (const tick of TICKS.filter((one) => one >= low && one <= high)) {
     const x = xOf(tick).toFixed(1);
     const className = tick === 1 ? "axis" : "grid";
@@ -83,8 +83,8 @@ function speedPlot(release: Release): string {
       y += ROW;
     }
   }
-  const about = "as multiples of Apache Kafka 4.3.1's, on one machine, logarithmic";
-  return `${opening("Throughput and processor time", about, height, WIDTH)}${content.join("")}</svg>`;
+  const about = "relative to Apache Kafka 4.3.1 on the same machine, log scale";
+  return `${opening("Throughput and CPU time", about, height, WIDTH)}${content.join("")}</svg>`;
 }
 
 function ratioRow({ title, rate, cpu }: Ratios, y: number, xOf: (value: number) => number): string[] {

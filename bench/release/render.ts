@@ -16,7 +16,7 @@ const RESULTS_FROM_DOCS = "../bench/results/";
 export function renderRelease(release: Release, folder: string | null): void {
   const plots = releasePlots(release);
   for (const [name, plot] of plots) writeFileSync(join(folder ?? RESULTS, name), plot);
-  const figures = `# Figures of ${release.version}\n\n${longTable(release)}`;
+  const figures = `# Results for ${release.version}\n\n${longTable(release)}`;
   writeFileSync(join(folder ?? RESULTS, `${release.version}.md`), figures);
   if (folder !== null) {
     writeFileSync(join(folder, "README.md"), `${figuresText(release, [...plots.keys()], "")}\n`);
@@ -33,7 +33,7 @@ export function pageChanges(release: Release, plots: readonly string[]): Readonl
   const figures = [figuresText(release, plots, RESULTS_FROM_DOCS)];
   const others = otherProcessors(release.version);
   if (others.length > 0) {
-    figures.push("### By processor", processorsTable([{ release, folder: "" }, ...others], RESULTS_FROM_DOCS));
+    figures.push("### By CPU model", processorsTable([{ release, folder: "" }, ...others], RESULTS_FROM_DOCS));
   }
   return new Map([
     ["docs/benchmarks.md", (page) => putBetweenMarks(page, "release figures", figures.join("\n\n"))],

@@ -29,14 +29,14 @@ export const GROUPS: readonly Group[] = [
   {
     title: "Produce, 1 KB records, acks=1, page cache",
     rows: [
-      row("produce-1m", "batches of 1 MiB", 60),
-      row("produce-256k", "batches of 256 KiB", 60),
-      row("produce-16k", "batches of 16 KiB", 60),
+      row("produce-1m", "1 MiB batches", 60),
+      row("produce-256k", "256 KiB batches", 60),
+      row("produce-16k", "16 KiB batches", 60),
       row("produce-256k-16p", "256 KiB, 16 partitions, 16 connections", 60),
     ],
   },
   {
-    title: "One record of 100 B a request",
+    title: "Produce, one 100 B record per request",
     rows: [
       row("small-100x1", "100 connections, one in flight", 40),
       row("small-10x10", "10 connections, 10 in flight", 40),
@@ -46,54 +46,54 @@ export const GROUPS: readonly Group[] = [
   {
     title: "Fetch from the page cache",
     rows: [
-      row("fetch-1m", "answers of 1 MiB, one consumer", 42),
-      row("fetch-1m-10", "answers of 1 MiB, ten consumers", 42),
-      row("fetch-16k-100", "answers of 16 KiB, 100 consumers", 42),
-      row("fetch-170b-100", "answers of 170 B, 100 consumers", 42),
+      row("fetch-1m", "1 MiB responses, one consumer", 42),
+      row("fetch-1m-10", "1 MiB responses, ten consumers", 42),
+      row("fetch-16k-100", "16 KiB responses, 100 consumers", 42),
+      row("fetch-170b-100", "170 B responses, 100 consumers", 42),
     ],
   },
   {
-    title: "Acknowledged when it is on the device, 1 KB",
+    title: "Produce with fsync before the ack, 1 KB records",
     rows: [
       row("durable-1", "one in flight", 36),
       row("durable-16", "16 in flight", 36),
       row("durable-128", "128 in flight", 36),
-      row("durable-100p", "100 partitions, a connection each", 46),
-      alone("durable-1000p", "1,000 partitions, a connection each", 20),
+      row("durable-100p", "100 partitions, one connection each", 46),
+      alone("durable-1000p", "1,000 partitions, one connection each", 20),
       alone("durable-100p-16", "100 partitions, 16 connections", 20),
       alone("durable-1000p-16", "1,000 partitions, 16 connections", 20),
     ],
   },
   {
-    title: "Latency until a consumer has it, 1 KB, one a request",
+    title: "End-to-end latency, one 1 KB record per request",
     rows: [
-      row("latency-1k", "1,000 messages a second", 40),
-      row("latency-10k", "10,000 messages a second", 40),
-      row("latency-half", "half of Kafka's most", 46),
+      row("latency-1k", "1,000 records/s", 40),
+      row("latency-10k", "10,000 records/s", 40),
+      row("latency-half", "half of Kafka's peak throughput", 46),
     ],
   },
   {
-    title: "A producer beside readers at full speed",
+    title: "Produce latency with consumers at full speed",
     rows: [
       row("beside-ten", "ten consumers of cached data", 100),
-      row("cold", "a consumer of 10 GiB from disk", 155),
+      row("cold", "one consumer reading 10 GiB from disk", 155),
     ],
   },
   {
-    title: "Before and between requests",
+    title: "Startup, shutdown and memory",
     rows: [
-      row("life", "a broker", 60),
-      row("partitions", "10,000 partitions that hold data", 90),
-      alone("partitions-100k", "100,000 partitions that hold data", 90),
+      row("life", "one broker", 60),
+      row("partitions", "10,000 non-empty partitions", 90),
+      alone("partitions-100k", "100,000 non-empty partitions", 90),
     ],
   },
   {
-    title: "What stays as it is",
+    title: "Overhead and scaling",
     rows: [
       alone("codecs", "compressed batches", 50),
       alone("pauses", "at 70 % load", 66),
-      row("grow", "cost of a request", 65),
-      alone("grow-session", "cost of a fetch in a session", 30),
+      row("grow", "CPU time per request", 65),
+      alone("grow-session", "CPU time per fetch in a session", 30),
     ],
   },
 ];

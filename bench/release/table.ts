@@ -1,4 +1,4 @@
-/** A release's figures as Markdown: the short table for docs/benchmarks.md, and one with every line and goal. */
+/** A release's figures as Markdown: the short table for docs/benchmarks.md, and one with every line. */
 import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
 import { median } from "../../engine/cli/bench/statistics.ts";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
@@ -32,36 +32,31 @@ function ratioText(line: Line | null): string {
 }
 
 const FAILURE_MAX = 100;
-const SHORT_HEAD = ["", "Millrace", "Apache Kafka", "Millrace / Kafka", "broker CPU / Kafka's", "goals"];
+const SHORT_HEAD = ["", "Millrace", "Apache Kafka", "Millrace / Kafka", "CPU time / Kafka's"];
 
 export function shortTable(release: Release): string {
   const rows = GROUPS.flatMap((group) => {
     const own = measuredRows(release, group).flatMap(([row, measurement]) => shortRows(row, measurement));
-    return own.length === 0 ? [] : [[`**${group.title}**`, "", "", "", "", ""], ...own];
+    return own.length === 0 ? [] : [[`**${group.title}**`, "", "", "", ""], ...own];
   });
   return markdownTable(SHORT_HEAD, rows);
 }
 
 function shortRows(row: Row, measurement: Measurement): string[][] {
-  if (measurement.failure !== undefined) return [[row.title, "-", "-", "-", "-", failureText(measurement.failure)]];
+  if (measurement.failure !== undefined) return [[row.title, failureText(measurement.failure), "-", "-", "-"]];
   const { shown, cpu } = shownLines(measurement);
   const isDisturbed = measurement.notes.includes(DISTURBED);
   return shown.map((line, index) => {
     const beside = index === 0 ? cpu : null;
-    const verdicts = [...line.verdicts, ...(beside?.verdicts ?? [])];
-    // The first column names the figure already.
-    const missed = verdicts.filter(({ met }) => !met).map(({ goal }) => goal.replace(`${line.label}: `, ""));
-    const goals = verdicts.length === 0 ? "" : missed.length === 0 ? "met" : `missed: ${missed.join("; ")}`;
     const isRatio = line.unit === "x";
     const title = shown.length === 1 && !isRatio ? row.title : `${row.title}: ${line.label}`;
-    const asides = [...(line.aside === undefined ? [] : [line.aside]), ...(isDisturbed ? ["on a disturbed machine"] : [])];
+    const asides = [...(line.aside === undefined ? [] : [line.aside]), ...(isDisturbed ? ["noisy run"] : [])];
     return [
       [title, ...asides].join(", "),
       valueText(line.millrace, line.unit),
       valueText(line.kafka, line.unit),
       isRatio ? "" : ratioText(line),
       beside === null ? "" : ratioText(beside),
-      goals,
     ];
   });
 }
@@ -87,7 +82,7 @@ export function embeddedTable(release: Release): string {
   const table = release.measurements["embedded"]?.details["table"] as EmbeddedTable | undefined;
   if (table === undefined) return "";
   const rows = table.rows.map(({ title, recordsPerSecond }) => [title, ...recordsPerSecond.map(shortNumber)]);
-  return markdownTable(["records of 100 B a second", ...table.stores.map((store) => `\`${store}\``)], rows);
+  return markdownTable(["Embedded log, 100 B records/s", ...table.stores.map((store) => `\`${store}\``)], rows);
 }
 
 /** One figure that another generator printed, in each round. */
@@ -115,24 +110,24 @@ function machineLine(release: Release, folder: string): string {
   if (newest === undefined) return "";
   const { processor, processors, memoryGib, kernel, bun, date, conditions } = newest.machine;
   const state = conditions === undefined ? "" : `${conditionsText(conditions)}; `;
-  return `${processor}, ${processors} processors, ${memoryGib} GiB, Linux ${kernel}, Bun ${bun}, ${date.slice(0, 10)}; ` +
+  return `${processor}, ${processors} CPUs, ${memoryGib} GiB, Linux ${kernel}, Bun ${bun}, ${date.slice(0, 10)}; ` +
     state +
-    `load generator and broker share the machine. Every figure and goal: [${release.version}.md]` +
-    `(${folder}${release.version}.md); every slice: [${release.version}.json](${folder}${release.version}.json).`;
+    `load generator and broker share the machine. All results: [${release.version}.md]` +
+    `(${folder}${release.version}.md); raw data: [${release.version}.json](${folder}${release.version}.json).`;
 }
 
 /** How notes begin that limit what a row says. */
 const LIMITS = ["the generator", DISTURBED, NOT_WARM];
-const LONG_HEAD = ["", "figure", "Millrace", "Apache Kafka", "Millrace / Kafka", "floor", "Millrace / floor", "goals"];
+const LONG_HEAD = ["", "figure", "Millrace", "Apache Kafka", "Millrace / Kafka", "baseline", "Millrace / baseline"];
 
-/** Every line, with the intervals of its ratios and each goal. */
+/** Every line, with the intervals of its ratios. */
 export function longTable(release: Release): string {
   const foreign = foreignTable(release);
   const interval = (ratio: Line["toKafka"]): string => (ratio === null ? "-" :
     `${shortNumber(ratio.median)} (${shortNumber(ratio.low)} - ${shortNumber(ratio.high)})`);
   const groups = GROUPS.map((group) => {
     const rows = measuredRows(release, group).flatMap(([row, { lines, failure }]) => [
-      ...(failure === undefined ? [] : [[row.title, "", "-", "-", "-", "-", "-", failureText(failure)]]),
+      ...(failure === undefined ? [] : [[row.title, failureText(failure), "-", "-", "-", "-", "-"]]),
       ...lines.map((line, index) => [
         index === 0 ? row.title : "",
         line.label,
@@ -141,14 +136,13 @@ export function longTable(release: Release): string {
         interval(line.toKafka),
         valueText(line.floor, line.unit),
         interval(line.toFloor),
-        line.verdicts.map(({ goal, met }) => `${met ? "met" : "**missed**"}: ${goal}`).join("; "),
       ]),
     ]);
     const limits = measuredRows(release, group).flatMap(([row, { notes }]) =>
       notes.filter((note) => LIMITS.some((limit) => note.startsWith(limit))).map((note) => `\n${row.title}: ${note}.\n`));
     return rows.length === 0 ? "" : `## ${group.title}\n\n${markdownTable(LONG_HEAD, rows)}\n${limits.join("")}`;
   });
-  if (foreign !== "") groups.push(`## Generators that others wrote: medians\n\n${foreign}\n`);
+  if (foreign !== "") groups.push(`## Third-party load generators: medians\n\n${foreign}\n`);
   return groups.filter((text) => text !== "").join("\n");
 }
 

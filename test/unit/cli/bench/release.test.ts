@@ -61,7 +61,7 @@ test("processors stand side by side, and a lead that the pairs do not show is ca
   expect(table.split("\n")).toEqual([
     "| Millrace / Kafka | [P, d](results/9.9.9.md) | [P, d](results/other/9.9.9.md) |",
     "|---|---:|---:|",
-    "| **One record of 100 B a request** |  |  |",
+    "| **Produce, one 100 B record per request** |  |  |",
     "| 100 connections, one in flight | 2.5 x at 0.417 x the CPU | 1.1 x at 0.94 x the CPU, within the noise |",
   ]);
 });
@@ -144,7 +144,7 @@ describe("a release", () => {
     const failed = { ...about, scenario: "produce-1m", lines: [], failure: "a connection ended | or so" };
     const release = withMeasurement(RELEASE, failed);
     const cells = "not measured: a connection ended / or so |";
-    expect(shortTable(release)).toContain(`| batches of 1 MiB | - | - | - | - | ${cells}`);
+    expect(shortTable(release)).toContain(`| 1 MiB batches | ${cells} - | - | - |\n`);
     expect(longTable(release)).toContain(cells);
     expect(shortTable(release)).toContain("| 100 connections, one in flight | 300/s |");
   });
@@ -155,11 +155,10 @@ describe("a release", () => {
     expect(progressLine(rows, 1, 1200)).toContain("[2 of 3, about 100 min left] s1: t");
   });
 
-  test("has a short table with what was missed, and a long one with every goal", () => {
-    expect(shortTable(RELEASE)).toContain(
-      "| 100 connections, one in flight | 300/s | 100/s | 2.5 x | 0.417 x | missed: at least 0.9 x the floor's |",
-    );
-    expect(longTable(RELEASE)).toContain("met: requests: at least 2 x Kafka's; **missed**: requests: at least 0.9 x");
+  test("has a short table of medians, and a long one with intervals and the baseline; neither shows goals", () => {
+    expect(shortTable(RELEASE)).toEndWith("| 100 connections, one in flight | 300/s | 100/s | 2.5 x | 0.417 x |");
+    expect(longTable(RELEASE)).toContain("| requests | 300/s | 100/s | 2.5 (2 - 3) | 400/s | 0.625 (0.5 - 0.75) |\n");
+    expect(shortTable(RELEASE) + longTable(RELEASE)).not.toMatch(/goal|missed|at least/);
   });
 
   test("is drawn: Kafka in the middle, latencies and growth where they were measured", () => {
