@@ -18,7 +18,7 @@ const WORKS = [
   { title: "append, awaited one by one", work: "single", durable: false },
   { title: `append ${BATCH_RECORDS} at a time`, work: "batch", durable: false },
   { title: "append one by one, with fsync", work: "single", durable: true },
-  { title: `append ${BATCH_RECORDS} at a time, on the device`, work: "batch", durable: true },
+  { title: `append ${BATCH_RECORDS} at a time, with fsync`, work: "batch", durable: true },
   { title: "read back", work: "read", durable: false },
 ] as const;
 type Work = (typeof WORKS)[number];
