@@ -28,7 +28,7 @@ test("joining needs a login and rights on both sides", async () => {
   expect(await second.refusal(...asAlice("right"))).toContain("needs Describe and ClusterAction on the cluster");
   await first.says("acls --add --allow-principal User:alice --cluster --operation Describe --operation ClusterAction");
   expect(await second.refusal(...asAlice("right"))).toContain("needs Alter on the cluster");
-  expect(await second.refusal(...CONFIG, ...first.join)).toContain("that node cannot accept other nodes: towards other nodes");
+  expect(await second.refusal(...CONFIG, ...first.join)).toContain("that node cannot accept other nodes: connections to other nodes");
   expect([second.dir, `${first.dir}/cluster.properties`].filter(existsSync)).toEqual([]);
 
   await killAll(first);
