@@ -1,6 +1,6 @@
 /** Runs the commands of the README and of the tutorial, in order. In the blocks only the port differs. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Program, run } from "../../support/programs/process.ts";
 import { freePair } from "../../support/node/machines.ts";
@@ -26,6 +26,13 @@ describe.skipIf(WHY_NOT !== null)("the README", () => {
     expect([...outputs.keys()][0]).toBe("npm start");
     expect(outputs.get("npm start")).toContain(`data in ${join(folder, "data")},`);
     expect(outputs.get("npx millrace consume --topic first --from-beginning --exit-at-end")).toBe("hello\n");
+  }, PAGE_TIMEOUT_MS);
+
+  test("embeds a log", async () => {
+    const cwd = join(newClone(), "program");
+    writeFileSync(join(cwd, "app.ts"), blocksOf(readPage("README.md"), "ts")[0]!.text);
+    const result = await run([process.execPath, "--no-install", "app.ts"], { cwd });
+    expect(result, result.stderr).toMatchObject({ code: 0, stdout: "0 signed up\n" });
   }, PAGE_TIMEOUT_MS);
 
   test("makes a cluster of three nodes in three lines", async () => {
