@@ -237,13 +237,14 @@ export class Kafka {
 export async function kafkaTool(
   className: string,
   args: readonly string[],
-  options: { readonly input?: string; readonly mayFail?: boolean; readonly timeoutMs?: number } = {},
+  options: { readonly input?: string; readonly mayFail?: boolean; readonly timeoutMs?: number; readonly cwd?: string } = {},
 ): Promise<RunResult> {
   const command = ["java", ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args];
   const runner = options.mayFail === true ? run : mustRun;
   return runner(command, {
     timeoutMs: options.timeoutMs ?? 300_000,
     ...(options.input === undefined ? {} : { input: options.input }),
+    ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
 }
 
