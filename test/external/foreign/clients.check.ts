@@ -97,7 +97,7 @@ describe("docs/clients.md", () => {
   beforeAll(() => printed([process.execPath, MAIN, "secure"], root), PAGE_TIMEOUT_MS);
 
   test("has no client that is not run here", () => {
-    expect(PAGE.match(/(?<=^## ).*/gm)).toEqual(EXAMPLES.map(({ heading }) => heading));
+    expect([...PAGE.matchAll(/^## (.*)/gm)].map((match) => match[1])).toEqual(EXAMPLES.map(({ heading }) => heading));
   });
 
   for (const example of EXAMPLES) {

@@ -1,4 +1,4 @@
-/** Each row of "Disasters" in docs/cluster.md, on three nodes that are processes. */
+/** Each row of "Disaster recovery" in docs/cluster.md, on three nodes that are processes. */
 import { afterEach, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
