@@ -161,7 +161,7 @@ describe("refused in one line:", () => {
 
   test("a pattern that is none", async () => {
     const list = ["transactions", ...world.at, "list", "--transactional-id-pattern", "("];
-    expect(await lineOf(list)).toContain("no regular expression");
+    expect(await lineOf(list)).toContain("not a valid regular expression");
   });
 
   test("a file that is missing, or none", async () => {
@@ -206,7 +206,7 @@ describe("refused in one line:", () => {
     expect(await lineOf(["serve", "--health-port", "65536", "--port", "0", "--dir", join(world.root, "unused")]))
       .toContain("--health-port 65536: ports go from 1 to 65535");
     expect(await lineOf(["serve", "--port", "0", "--dir", "/proc/none/data"]))
-      .toContain("/proc/none could not be made (ENOENT): choose another place with --dir");
+      .toContain("/proc/none could not be created (ENOENT): choose another place with --dir");
     expect(await lineOf(["serve", "--port", "0", "--host", "192.0.2.1", "--dir", join(world.root, "unused")]))
       .toContain("192.0.2.1 is not an address of this machine: choose another with --host");
   });

@@ -51,7 +51,7 @@ test("--initial-controllers: each knows all, and has the directory id that it wa
 test.each<[string, string[], Record<string, string>, string]>([
   ["two of the flags", ["-s", "-N"], {}, "give one of them"],
   ["fixed voters", ["-s"], { "controller.quorum.voters": "1@one:9093" }, "leave out controller.quorum.voters"],
-  ["a broker", ["-s"], { "process.roles": "broker", "listeners": "PLAINTEXT://one:9092", "advertised.listeners": "PLAINTEXT://one:9092" }, "no controller"],
+  ["a broker", ["-s"], { "process.roles": "broker", "listeners": "PLAINTEXT://one:9092", "advertised.listeners": "PLAINTEXT://one:9092" }, "not a controller"],
   ["a list without directories", ["-I", "1@one:9093"], {}, "ID@HOST:PORT:DIRECTORY-ID"],
   ["a list without this node", ["-I", `2@two:9093:${ID}`], {}, "--no-initial-controllers"],
   ["a list that names one twice", ["-I", `1@one:9093:${ID},1@two:9093:${ID}`], {}, "node.id of its own"],

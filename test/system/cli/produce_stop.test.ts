@@ -28,7 +28,7 @@ test("it says what is not written, and a second one leaves without it", async ()
   producer.write("b\nc\n");
   await producer.waitFor(/: trying again/, WAIT_MS_MAX);
   producer.signal("SIGINT");
-  await producer.waitFor(/not written yet: 2 lines: sending; press Ctrl-C again to leave/, WAIT_MS_MAX);
+  await producer.waitFor(/not written yet: 2 lines: sending; press Ctrl-C again to exit/, WAIT_MS_MAX);
   // One key may arrive twice: only what comes later than that is another.
   let code: number | null = null;
   void producer.exited.then((exitCode) => (code = exitCode));

@@ -6,8 +6,8 @@ const ENGINE = join(import.meta.dir, "../../../engine");
 /** What a process does about a rejection that nobody hears. */
 async function runWith(error: string) {
   const script = `
-    import { tellUnheard } from "${ENGINE}/cli/unheard.ts";
-    import { KafkaError } from "${ENGINE}/model/errors.ts";
+    import { tellUnheard } from "${ENGINE}/cli/serve/unheard.ts";
+    import { KafkaError } from "${ENGINE}/core/model/errors.ts";
     tellUnheard({ debug() {}, info() {}, warn() {}, error: (text) => console.log(text.split("\\n")[0]) });
     Promise.reject(${error});
     setTimeout(() => console.log("serves on"), 20);`;
