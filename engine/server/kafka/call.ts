@@ -70,7 +70,7 @@ export interface Services extends NodeServices {
 /** A request on any listener. */
 export type NodeCall = Call<NodeServices>;
 
-/** Counts requests and their times (metrics/request_times.ts). */
+/** Counts requests and their times (request_times.ts). */
 export interface RequestMeter {
   /** For how many requests the time of this one stands; 0: it is not timed. */
   weightOf(call: NodeCall): number;
