@@ -143,12 +143,14 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/quorum/ballot_box.ts",
     right: "await this.#writing;",
     wrong: "",
+    also: { file: "engine/cluster/quorum/quorum_voter.ts", right: "assert(!this.#ballots.isStoring,", wrong: "assert(true," },
   },
   "old-epoch-commit": {
     what: "the leader of the quorum counts records of earlier epochs before a majority has one of its own",
     file: "engine/cluster/quorum/log_agreement.ts",
     right: "return held > epochStart ? held : null;",
     wrong: "return held;",
+    also: { file: "engine/cluster/quorum/leading.ts", right: "assert(point > this.#epochStart,", wrong: "assert(true," },
   },
   "early-voter-fetch": {
     what: "a voter fetches on before its device has what it got",

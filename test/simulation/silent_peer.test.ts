@@ -16,7 +16,7 @@ test("nobody waits for the answer of a broker that was fenced for its silence", 
   ask().catch(({ message }: Error) => (reason = message));
   harness.until(() => store!.image.brokers.get(2)!.fenced);
   harness.until(() => reason !== "", SOON_MS);
-  expect(reason).toStartWith("broker 2 does not answer");
+  expect(reason).toStartWith("broker 2 does not respond");
 });
 
 test("a silent broker is fenced when its session ends, and no later", () => {

@@ -142,6 +142,7 @@ function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeCluster
     "node.id": String(seat.id),
     "process.roles": Object.keys(listeners).join(),
     listeners: Object.values(listeners).join(),
+    "controller.listener.enable": "true", // else a combined node that is alone runs without a quorum
     "controller.listener.names": LISTENER,
     ...(options.hasChangeableVoters === true
       ? { "controller.quorum.bootstrap.servers": voting.map(addressOf).join(), "controller.quorum.auto.join.enable": "true" }

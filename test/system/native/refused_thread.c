@@ -4,7 +4,7 @@
  */
 #define _GNU_SOURCE
 #define pthread_create create_second_time
-#include "../../native/shim.c"
+#include "../../../native/shim.c"
 #undef pthread_create
 
 extern i32 pthread_create(thread_id *, const void *, void *(*)(void *), void *);

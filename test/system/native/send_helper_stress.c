@@ -2,7 +2,7 @@
  * The send helper under ThreadSanitizer: each job leaves once, whoever claims it, and has left when the turn
  * is finished. Prints "ok", or dies. The C library is linked here: the sanitizer needs it.
  */
-#include "../../native/shim.c"
+#include "../../../native/shim.c"
 
 extern int printf(const char *, ...);
 extern void abort(void);

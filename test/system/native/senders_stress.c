@@ -5,7 +5,7 @@
  *   cc -g -O1 -fsanitize=thread -o stress test/system/native/senders_stress.c && ./stress
  */
 #define _GNU_SOURCE
-#include "../../native/shim.c"
+#include "../../../native/shim.c"
 
 extern int socketpair(int, int, int, int *);
 extern long read(int, void *, unsigned long);

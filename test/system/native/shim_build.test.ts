@@ -186,7 +186,7 @@ describe.skipIf(!ON_LINUX_X64)("choice of the native build", () => {
 
   test("a compiler that fails is passed over, and says why when asked for", async () => {
     const installation = new Installation().addCompiler('echo "x.c:1: error: no such luck" >&2; exit 3');
-    expect(await installation.pick()).toContain("tcc true native build cc passed over");
+    expect(await installation.pick()).toContain("tcc true native build cc skipped");
     expect(await installation.pick({ MILLRACE_NATIVE: "cc" })).toMatch(
       /^threw ShimUnavailable .*failed \(3\): x\.c:1: error: no such luck$/,
     );

@@ -3,7 +3,7 @@
  * check every result. A read or write that two threads do without an order between them ends them.
  */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -13,14 +13,20 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const SOURCES = ["senders_stress.c", "send_helper_stress.c", "file_syncs_stress.c", "unpack_stress.c", "refused_thread.c"];
 
-for (const source of SOURCES) {
-  for (const sanitizer of ["thread", "address,undefined"]) {
+const compiler = Bun.which("cc");
+const build = (source: string, sanitizer: string, program: string) =>
+  Bun.spawnSync([compiler!, "-g", "-O1", `-fsanitize=${sanitizer}`, "-o", program, source]);
+const EMPTY = join(folder, "empty.c");
+writeFileSync(EMPTY, "int main(void) { return 0; }\n");
+
+for (const sanitizer of ["thread", "address,undefined"]) {
+  // Not every machine has the sanitizers' libraries.
+  const isThere = compiler !== null && build(EMPTY, sanitizer, join(folder, "empty")).success;
+  for (const source of SOURCES) {
     const program = join(folder, `${source}-${sanitizer}`);
-    const compiler = Bun.which("cc");
-    const arguments_ = ["-g", "-O1", `-fsanitize=${sanitizer}`, "-o", program, join(import.meta.dir, source)];
-    // Not every machine has the sanitizers' libraries, or lets them map what they need.
-    const isBuilt = compiler !== null && Bun.spawnSync([compiler, ...arguments_], { stderr: "ignore" }).success;
-    test.skipIf(!isBuilt)(`${source}: no fault is found by -fsanitize=${sanitizer}`, async () => {
+    test.skipIf(!isThere)(`${source}: no fault is found by -fsanitize=${sanitizer}`, async () => {
+      const built = build(join(import.meta.dir, source), sanitizer, program);
+      expect(built.success, built.stderr.toString()).toBe(true);
       const child = Bun.spawn([program], { stdout: "pipe", stderr: "pipe" });
       const [out, errors] = await Promise.all([child.stdout.text(), child.stderr.text()]);
       expect(errors).toBe("");

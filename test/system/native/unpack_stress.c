@@ -6,7 +6,7 @@
  *   cc -g -O1 -fsanitize=address,undefined -o stress test/system/native/unpack_stress.c && ./stress
  */
 #define _GNU_SOURCE
-#include "../../native/shim.c"
+#include "../../../native/shim.c"
 
 extern long read(int, void *, unsigned long);
 extern int fcntl(int, int, ...);
