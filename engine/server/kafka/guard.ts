@@ -254,7 +254,7 @@ export class Guard implements Dispatcher, Login {
 
   #tellFailure(reason: string): void {
     const fields = { listener: this.#gate.listener, peer: this.#socket.remoteAddress };
-    this.services.logger.warn(`authentication failed: ${reason}`, fields);
+    this.services.logger.warn(`a login failed: ${reason}`, fields);
   }
 
   get #now(): number {

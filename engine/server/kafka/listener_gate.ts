@@ -126,7 +126,7 @@ interface State {
 function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
   const { audiences, issuer, keysRefreshMs: refreshMs, keysTls: tls, keysUrl } = rules;
   if (keysUrl === null) {
-    logger.warn("unsigned tokens are accepted: anyone can authenticate as any user; use this only in tests");
+    logger.warn("unsigned tokens are accepted: anyone can impersonate a user; use this only in tests");
     return UNSIGNED;
   }
   if (issuer === null || audiences.length === 0) {

@@ -26,8 +26,7 @@ describe("a cluster", () => {
       partitions: [partition({ replicas: [1], isr: [1], minInSync: 1 })],
     }, []],
     ["with one controller", { quorum: { leaderId: 1, voters: [VOTERS[0]!] } }, [
-      "at risk: node 1 is the only controller: when it stops, nothing can be changed, and no broker takes over from " +
-        "another -> let nodes join until three are controllers: `millrace serve --join HOST:PORT`",
+      "at risk: node 1 is the only controller: when it stops, metadata cannot change, and there is no failover -> let nodes join until three are controllers: `millrace serve --join HOST:PORT`",
     ]],
     ["whose controllers are gone", { quorum: null }, [
       "down: there is no active controller: metadata cannot change, and there is no failover -> " +

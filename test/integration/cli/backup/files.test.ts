@@ -115,7 +115,7 @@ test("segments that are torn, cut, swapped or deleted while they are read", () =
   appendFileSync(file(0), Buffer.alloc(500));
   expect(copy()).toEqual(batches(0, 0, 1));
   meanwhile = () => writeFileSync(file(0), batches(1, 0, 1, 2));
-  expect(copy).toThrow("is cut");
+  expect(copy).toThrow("keeps being truncated");
   expect(copy()).toEqual(batches(1, 0, 1, 2));
   for (const base of [3, 4, 5]) writeFileSync(file(base), batches(1, base));
   writeFileSync(`${file(0)}.swap`, batches(1, 1, 3));

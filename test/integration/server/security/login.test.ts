@@ -314,7 +314,7 @@ test("a key store is changed as tools change configs, and stays changed", async 
 
 test("who speaks in the clear where TLS is spoken is hung up on, and told of", async () => {
   await expect(connectAs(running, "TLS", {})).rejects.toThrow("is closed");
-  expect(logged.join("\n")).toContain("a TLS handshake failed: it does not speak TLS");
+  expect(logged.join("\n")).toContain("a TLS handshake failed: it does not use TLS");
 });
 
 test("who only looks whether a TLS port is open is not told of", async () => {
@@ -337,5 +337,5 @@ test("passwords are in no log line and no description", async () => {
   expect(described.find(({ name }) => name === "listener.name.login.plain.sasl.jaas.config"))
     .toMatchObject({ value: null, isSensitive: true });
   expect(`${JSON.stringify(described)}${logged.join("\n")}`).not.toMatch(/wonder|s3cret|b.?"ob/);
-  expect(logged.join("\n")).toContain("authentication failed");
+  expect(logged.join("\n")).toContain("a login failed");
 });

@@ -126,7 +126,7 @@ describe("text", () => {
 
   test("warns of a generator at its end, and of stolen time", () => {
     const text = loadText(loadResult({ usage: { generatorCpuSeconds: 0.95, stealSeconds: 0.1 } }), FACTS);
-    expect(text).toContain("note: the generator used all of its processor");
+    expect(text).toContain("note: the generator saturated its core");
     expect(text).toContain("note: the host took 5 %");
   });
 

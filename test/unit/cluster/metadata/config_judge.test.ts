@@ -47,7 +47,7 @@ function alter(image: MetadataImage, changes: readonly Change[], properties: Val
 const HARMFUL: readonly (readonly [Values, string])[] = [
   [{ "max.connections": "0" }, "no client could connect, not even to change it back: set at least 1"],
   [{ "max.connection.creation.rate": "0" }, "set at least 1"],
-  [{ "max.connections.per.ip": "0" }, "set at least 1, or name those who may in max.connections.per.ip.overrides"],
+  [{ "max.connections.per.ip": "0" }, "set at least 1, or list the allowed addresses in max.connections.per.ip.overrides"],
   [{ "max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:0" }, "set at least 1"],
   [{ "max.connections.per.ip.overrides": "10.0.0.1:5, localhost" }, '"localhost" is not ADDRESS:COUNT'],
   [{ "max.connections.per.ip.overrides": "10.0.0.1:-5" }, "is not ADDRESS:COUNT"],

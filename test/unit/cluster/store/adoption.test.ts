@@ -176,7 +176,7 @@ describe("--adopt", () => {
     disk.removeTree(METADATA);
     for (const name of disk.list(DATA_DIR)) if (!/-\d+$/.test(name)) disk.remove(`${DATA_DIR}/${name}`);
     const before = disk.list(DATA_DIR);
-    await expect(openStore({ disk })).rejects.toThrow("no meta.properties: restore it from a backup, or make topics");
+    await expect(openStore({ disk })).rejects.toThrow("no meta.properties: restore it from a backup, or recreate the topics");
     expect(disk.list(DATA_DIR)).toEqual(before);
     const store = await adopting(disk).opened;
     expect(valuesOf(store.partitions.find("orders", 0)!)).toEqual(["a", "b"]);

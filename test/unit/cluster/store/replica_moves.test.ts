@@ -204,7 +204,7 @@ test("a disk that fails at any step, on either side, loses no record", async () 
       const again = await openOn(left).catch((error: Error) => error.message);
       if (typeof again === "string") {
         // It came between the two last names, and more was written: whoever looks can tell which is newer.
-        expect(again).toStartWith("t-0 lies in /a and in /b: ");
+        expect(again).toStartWith("t-0 is in /a and in /b: ");
         ends.add("told");
         continue;
       }

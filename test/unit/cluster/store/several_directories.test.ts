@@ -163,7 +163,7 @@ describe("refusals leave everything as it was", () => {
   test("a partition that lies in two directories", async () => {
     const disks = await filled(2);
     disks[1]!.makeDirectory("/b/t-0");
-    expect(await refusal(openOn(disks))).toBe("t-0 lies in /a and in /b: move the older of the two directories elsewhere");
+    expect(await refusal(openOn(disks))).toBe("t-0 is in /a and in /b: move the older of the two directories elsewhere");
     disks[1]!.removeTree("/b/t-0");
     const store = await openOn(disks);
     expect(store.lastStop).toBe("clean");
@@ -277,7 +277,7 @@ describe("a disk that fails", () => {
     ill.plan = () => "EIO";
     const logger = new RecordingLogger();
     const without = await openOn([first, ill, third], DIRS, logger);
-    expect(logger.lines.filter((line) => line.includes("is left out"))).toEqual([expect.stringContaining('"dir":"/b"')]);
+    expect(logger.lines.filter((line) => line.includes("is offline"))).toEqual([expect.stringContaining('"dir":"/b"')]);
     expect(without.problems.list(10).problems).toContainEqual(
       expect.objectContaining({ kind: "disk_failed", path: "/b", reason: expect.stringContaining("could not open") }),
     );

@@ -27,11 +27,11 @@ test("groups whose members fall silent together are a few lines", async () => {
   }
   await until(() => {
     clock.leap(60_000);
-    return lines.some((line) => line.includes("left out"));
+    return lines.some((line) => line.includes("suppressed"));
   }, "the rest is told");
   const told = lines.filter((line) => line.includes("members are removed"));
   expect(told.length).toBeLessThan(GROUPS / 4);
-  const counted = told.map((line) => Number(/left out count=(\d+)/.exec(line)?.[1] ?? 1));
+  const counted = told.map((line) => Number(/suppressed count=(\d+)/.exec(line)?.[1] ?? 1));
   expect(counted.reduce((sum, count) => sum + count, 0)).toBe(GROUPS);
   client.close();
   await running.stop();

@@ -182,7 +182,7 @@ describe("markers", () => {
     await settle();
     expect(await statesIn(world)).toEqual({ id: "CompleteCommit" });
     expect(committedValues(dataPartition(world, 1))).toEqual(["b"]);
-    expect(world.logger.lines.join()).toContain("passed over");
+    expect(world.logger.lines.join()).toContain("skipped");
   });
 
   test("a partition that cannot be written has its marker after the next start", async () => {
