@@ -9,7 +9,7 @@ import type { MetadataRecord } from "./records.ts";
 export type PlaceOf = (topic: string, partition: number, named: Uuid | undefined) => Uuid;
 
 /**
- * Records of new partitions, planned for a node with several directories, with the one that each goes to.
+ * Records of new partitions, each with the directory of this node that it goes to.
  * `image`: the metadata before them.
  */
 export function placeReplicas(
