@@ -15,7 +15,7 @@ import type { ProduceLane } from "../../engine/cli/bench/produce_lane.ts";
 import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
-import { connectLoad } from "../../engine/cli/bench/load_socket.ts";
+import { connectLoad } from "../../engine/io/bun/load_socket.ts";
 import { crc32c } from "../../native/crc32c.ts";
 import { processCpuSeconds } from "./machine.ts";
 import { generatorCommand, measureWith } from "./generator.ts";

@@ -10,7 +10,7 @@ import { CompressionError } from "../core/model/compression.ts";
 import type { Codecs } from "../core/model/compression.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { DiskFault, KafkaError, UsageError } from "../core/model/errors.ts";
-import { startsLegacy, upgradedRun } from "../core/model/legacy_upgrade.ts";
+import { startsLegacy, upgradedRun } from "../io/codecs/legacy_upgrade.ts";
 import type { Offset } from "../core/model/offsets.ts";
 import * as batch from "../core/model/record_batch.ts";
 import { RecordsError } from "../core/model/records.ts";

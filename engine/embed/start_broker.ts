@@ -1,7 +1,7 @@
 import type { BrokerAddress } from "../server/kafka/broker.ts";
 import { chosenListener, partAdvertised } from "../core/config/chosen_listener.ts";
 import { UsageError } from "../core/model/errors.ts";
-import { systemPlatform } from "../io/bun/system_platform.ts";
+import { systemPlatform } from "../io/runtime/system_platform.ts";
 import { SILENT_LOGGER } from "../io/logger.ts";
 import { startNode } from "../node/start_node.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore } from "./machine.ts";

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SystemClock } from "../../engine/io/clock.ts";
-import { Jwks } from "../../engine/io/bun/jwks.ts";
-import type { JwksOptions } from "../../engine/io/bun/jwks.ts";
+import { Jwks } from "../../engine/io/runtime/jwks.ts";
+import type { JwksOptions } from "../../engine/io/runtime/jwks.ts";
 import { readTlsSettings } from "../../engine/core/config/tls_settings.ts";
 
 export function keysAt(url: URL, options: Partial<JwksOptions> = {}): Jwks {

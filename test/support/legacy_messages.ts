@@ -1,5 +1,5 @@
 /** Messages of formats 0 and 1, as producers and brokers before Kafka 0.11 wrote them. */
-import { crc32 } from "../../engine/core/base/crc32.ts";
+import { crc32 } from "../../engine/io/crypto/crc32.ts";
 import { writeInt32, writeInt64 } from "../../engine/core/base/int64.ts";
 import { Codec } from "../../engine/core/model/compression.ts";
 import { codecs } from "./log_harness.ts";

@@ -21,7 +21,7 @@ import { createLogEnvironment } from "../../engine/storage/segment/log_environme
 import type { LogEnvironment } from "../../engine/storage/segment/log_environment.ts";
 import { isOutOfRange } from "../../engine/storage/segment/read_plan.ts";
 import { Codec } from "../../engine/core/model/compression.ts";
-import { upgradedMessage } from "../../engine/core/model/legacy_upgrade.ts";
+import { upgradedMessage } from "../../engine/io/codecs/legacy_upgrade.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
 import type { LogConfig } from "../../engine/core/config/log_config.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";

@@ -3,7 +3,7 @@ import { VarintCursor } from "../../core/base/varint.ts";
 import { finish } from "../../storage/log/clean_batch.ts";
 import { endTransactionMarker } from "../../storage/segment/control_record.ts";
 import { UNPACKED_BYTES_MAX, packedRecordsOf, recordsOfBatch } from "../../core/model/batch_run.ts";
-import { describeLegacy } from "../../core/model/legacy_message.ts";
+import { describeLegacy } from "../../io/codecs/legacy_message.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import * as format from "../../core/model/record_batch.ts";
 import { readRecords } from "../../core/model/records.ts";

@@ -13,7 +13,7 @@ import { compareText, countText, leadsOf, sliceText } from "./report_compare.ts"
 import type { Side, StartOptions } from "./started_broker.ts";
 import { parseDurationMs } from "../shell/units.ts";
 import { SystemProcessHost } from "./process_host.ts";
-import { connectLoad } from "./load_socket.ts";
+import { connectLoad } from "../../io/bun/load_socket.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";

@@ -7,7 +7,7 @@ import type { ClientSecurity } from "../../cluster/client/client_security.ts";
 import { SystemClock } from "../../io/clock.ts";
 import type { Clock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
-import { connectLoad } from "./load_socket.ts";
+import { connectLoad } from "../../io/bun/load_socket.ts";
 import { machineConditions } from "./machine_conditions.ts";
 import { SystemMachineWatch } from "./machine_watch.ts";
 import { SystemRandom } from "../../io/random.ts";

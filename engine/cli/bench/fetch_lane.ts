@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { readInt32, writeInt32 } from "../../core/base/int64.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { LoadSocket, LoadSocketEvents } from "./load_socket.ts";
+import type { LoadSocket, LoadSocketEvents } from "../../io/bun/load_socket.ts";
 import { LEADER_EPOCH_AT } from "../../core/model/record_batch.ts";
 import type { EncodedBatch } from "./batch.ts";
 import { DueQueue } from "./due_queue.ts";

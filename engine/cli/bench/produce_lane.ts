@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { readInt16, readInt32, readInt64, writeInt32 } from "../../core/base/int64.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { LoadSocket, LoadSocketEvents } from "./load_socket.ts";
+import type { LoadSocket, LoadSocketEvents } from "../../io/bun/load_socket.ts";
 import type { EncodedBatch } from "./batch.ts";
 import { DueQueue } from "./due_queue.ts";
 import type { EndToEnd } from "./end_to_end.ts";

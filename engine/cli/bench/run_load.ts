@@ -1,6 +1,6 @@
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { ConnectLoad } from "./load_socket.ts";
+import type { ConnectLoad } from "../../io/bun/load_socket.ts";
 import type { MachineUsage, MachineWatch, ProcessUsage } from "./machine_watch.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";

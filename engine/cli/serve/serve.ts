@@ -12,7 +12,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
-import { systemPlatform } from "../../io/bun/system_platform.ts";
+import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Platform } from "../../io/platform.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";

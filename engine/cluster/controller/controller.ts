@@ -3,7 +3,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
-import { tryTls } from "../../io/bun/tls_trial.ts";
+import { tryTls } from "../../io/runtime/tls.ts";
 import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { attempt } from "../metadata/plan.ts";

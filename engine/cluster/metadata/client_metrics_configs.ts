@@ -1,4 +1,4 @@
-import { crc32 } from "../../core/base/crc32.ts";
+import { crc32 } from "../../io/crypto/crc32.ts";
 import { compileRegex } from "../../io/linear_regex.ts";
 import {
   CLIENT_METRICS_CONFIGS, matchRefusal, pushIntervalRefusal,

@@ -1,6 +1,6 @@
 import { batchesIn } from "../../core/model/batch_run.ts";
 import type { BatchSpan } from "../../core/model/batch_run.ts";
-import { legacyBytesOf } from "../../core/model/legacy_message.ts";
+import { legacyBytesOf } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import {

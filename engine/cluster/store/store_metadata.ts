@@ -1,6 +1,6 @@
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
-import { tryTls } from "../../io/bun/tls_trial.ts";
+import { tryTls } from "../../io/runtime/tls.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { CommitListener, MetadataLog } from "../metadata/metadata_log.ts";
 import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";

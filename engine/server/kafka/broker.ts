@@ -5,7 +5,7 @@ import type { Logger } from "../../io/logger.ts";
 import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Net } from "../../io/net.ts";
 import type { Random } from "../../io/random.ts";
-import { tryTls } from "../../io/bun/tls_trial.ts";
+import { tryTls } from "../../io/runtime/tls.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { UsageError, describeError } from "../../core/model/errors.ts";

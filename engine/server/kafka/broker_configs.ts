@@ -1,4 +1,4 @@
-import { tryTls } from "../../io/bun/tls_trial.ts";
+import { tryTls } from "../../io/runtime/tls.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import {
   resourceKey, planAlterConfigs, planIncrementalAlterConfigs,

@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import { Jwks } from "../../io/bun/jwks.ts";
+import { Jwks } from "../../io/runtime/jwks.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Socket } from "../../io/net.ts";
 import { SCRAM_HASHES, SCRAM_NUMBERS } from "../../io/crypto/scram_keys.ts";

@@ -3,7 +3,7 @@ import { refuseError } from "../../cluster/client/coordinators.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { AbortedProducers } from "../../core/model/aborted_producers.ts";
 import { batchesIn, packedRecordsOf } from "../../core/model/batch_run.ts";
-import { startsLegacy, upgradedRun } from "../../core/model/legacy_upgrade.ts";
+import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import { ATTRIBUTES_AT, baseOffsetOf, crcOf, nextOffsetOf } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { Crc32c, StoredRecord } from "../../core/model/records.ts";

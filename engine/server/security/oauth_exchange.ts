@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import type { Jwks } from "../../io/bun/jwks.ts";
+import type { Jwks } from "../../io/runtime/jwks.ts";
 import { judgeClaims, parseJwt } from "../../core/model/jwt.ts";
 import type { JwtRules, TokenHolder } from "../../core/model/jwt.ts";
 import type { SaslExchange, SaslStep } from "./sasl_exchange.ts";

@@ -5,8 +5,8 @@ import { Codec, CompressionError, codecName } from "../../core/model/compression
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { legacyBytesOf } from "../../core/model/legacy_message.ts";
-import { upgradedRun } from "../../core/model/legacy_upgrade.ts";
+import { legacyBytesOf } from "../../io/codecs/legacy_message.ts";
+import { upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";

@@ -1,7 +1,7 @@
 import { CompressionError } from "../../core/model/compression.ts";
 import type { Codec, Codecs } from "../../core/model/compression.ts";
 import { codecName } from "../../core/model/compression.ts";
-import { LEGACY_BYTES_MIN } from "../../core/model/legacy_message.ts";
+import { LEGACY_BYTES_MIN } from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { writeInt16, writeInt32 } from "../../core/base/int64.ts";
 import type { Native } from "../../../native/native.ts";

@@ -11,8 +11,8 @@ import {
   packedLegacyOf,
   readLegacy,
   readWrapped,
-} from "../../core/model/legacy_message.ts";
-import type { LegacyRecord } from "../../core/model/legacy_message.ts";
+} from "../../io/codecs/legacy_message.ts";
+import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { BATCH_HEADER_BYTES, CODEC_MASK, baseOffsetOf } from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { FileWindow } from "./check_window.ts";

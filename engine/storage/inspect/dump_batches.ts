@@ -3,7 +3,7 @@ import { readInt16 } from "../../core/base/int64.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { CompressionError, codecName } from "../../core/model/compression.ts";
 import type { Codec, Codecs } from "../../core/model/compression.ts";
-import { LEGACY_BYTES_MIN, legacyBytesOf } from "../../core/model/legacy_message.ts";
+import { LEGACY_BYTES_MIN, legacyBytesOf } from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";

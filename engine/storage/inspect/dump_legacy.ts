@@ -8,8 +8,8 @@ import {
   packedLegacyOf,
   readLegacy,
   readWrapped,
-} from "../../core/model/legacy_message.ts";
-import type { LegacyRecord } from "../../core/model/legacy_message.ts";
+} from "../../io/codecs/legacy_message.ts";
+import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { CODEC_MASK, TIMESTAMP_TYPE_BIT, baseOffsetOf, magicOf } from "../../core/model/record_batch.ts";
 
 /** The line of a message of format 0 or 1, which fills `bytes`. */

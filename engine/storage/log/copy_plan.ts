@@ -7,7 +7,7 @@ import {
   legacyAttributesOf,
   legacyBytesOf,
   legacyTimestampOf,
-} from "../../core/model/legacy_message.ts";
+} from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";

@@ -3,7 +3,7 @@ import { SCAN_BAD_CRC, SCAN_FULL, SCAN_OK, SCAN_PARTIAL, scanReasonText } from "
 import type { Native } from "../../../native/native.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
-import { legacyBytesOf } from "../../core/model/legacy_message.ts";
+import { legacyBytesOf } from "../../io/codecs/legacy_message.ts";
 import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
 import { scanStored } from "./run_scan.ts";
 

@@ -13,7 +13,7 @@ import {
   legacyAttributesOf,
   legacyBytesOf,
   legacyTimestampOf,
-} from "../../core/model/legacy_message.ts";
+} from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { packedLegacyOf, readLegacy, readWrapped } from "../../core/model/legacy_message.ts";
-import type { LegacyRecord } from "../../core/model/legacy_message.ts";
+import { packedLegacyOf, readLegacy, readWrapped } from "../../io/codecs/legacy_message.ts";
+import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {

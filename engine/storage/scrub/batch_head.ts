@@ -4,7 +4,7 @@ import {
   legacyBytesOf,
   legacyTimestampOf,
   looksLegacy,
-} from "../../core/model/legacy_message.ts";
+} from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";

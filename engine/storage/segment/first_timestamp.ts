@@ -1,5 +1,5 @@
 import type { DiskFile } from "../../io/disk.ts";
-import { legacyBytesOf, legacyTimestampOf } from "../../core/model/legacy_message.ts";
+import { legacyBytesOf, legacyTimestampOf } from "../../io/codecs/legacy_message.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { TimestampMs } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES, maxTimestampOf } from "../../core/model/record_batch.ts";

@@ -3,7 +3,7 @@ import type { DiskFile } from "../../io/disk.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {
   LEGACY_BYTES_MIN, describeLegacy, legacyBytesOf, looksLegacy,
-} from "../../core/model/legacy_message.ts";
+} from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { Bookmarks } from "./bookmarks.ts";
 import { ColdRead } from "./cold_read.ts";

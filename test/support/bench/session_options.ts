@@ -1,7 +1,7 @@
 import type { SessionOptions } from "../../../engine/cli/bench/bench_session.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
-import { connectLoad } from "../../../engine/cli/bench/load_socket.ts";
+import { connectLoad } from "../../../engine/io/bun/load_socket.ts";
 import { SystemMachineWatch } from "../../../engine/cli/bench/machine_watch.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { crc32c } from "../../../native/crc32c.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Client } from "../../../engine/cluster/client/client.ts";
 import { openLog } from "../../../engine/embed/index.ts";
 import { UNPACKED_BYTES_MAX, batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.ts";
-import { upgradedRun } from "../../../engine/core/model/legacy_upgrade.ts";
+import { upgradedRun } from "../../../engine/io/codecs/legacy_upgrade.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";

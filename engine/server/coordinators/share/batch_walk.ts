@@ -1,5 +1,5 @@
 import type { FileRange } from "../../../storage/segment/read_plan.ts";
-import { LEGACY_BYTES_MIN, describeLegacy, legacyBytesOf } from "../../../core/model/legacy_message.ts";
+import { LEGACY_BYTES_MIN, describeLegacy, legacyBytesOf } from "../../../io/codecs/legacy_message.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import type { OffsetRange } from "./in_flight.ts";

@@ -5,7 +5,7 @@ import type { OldLog } from "../../../support/old_log.ts";
 import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { UNPACKED_BYTES_MAX, batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
-import { upgradedRun } from "../../../../engine/core/model/legacy_upgrade.ts";
+import { upgradedRun } from "../../../../engine/io/codecs/legacy_upgrade.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import {
   LOG_DIR, NOW, appended, codecs, crc32c, makeBatch, openLog, readBytes, simulatedDisk, verifyAfterEach,

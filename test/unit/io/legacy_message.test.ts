@@ -1,12 +1,12 @@
 /** Single pieces of the formats before 2: wrappers that old clients wrote in their own ways. */
 import { describe, expect, test } from "bun:test";
-import { crc32 } from "../../../../engine/core/base/crc32.ts";
-import { writeInt64 } from "../../../../engine/core/base/int64.ts";
-import { Codec } from "../../../../engine/core/model/compression.ts";
-import { withRightChecksum } from "../../../../engine/core/model/legacy_lz4.ts";
-import { legacyBytesOf, looksLegacy, packedLegacyOf, readWrapped } from "../../../../engine/core/model/legacy_message.ts";
-import { oldMessage, oldWrapper } from "../../../support/legacy_messages.ts";
-import { codecs, makeBatch } from "../../../support/log_harness.ts";
+import { crc32 } from "../../../engine/io/crypto/crc32.ts";
+import { writeInt64 } from "../../../engine/core/base/int64.ts";
+import { Codec } from "../../../engine/core/model/compression.ts";
+import { withRightChecksum } from "../../../engine/io/codecs/legacy_lz4.ts";
+import { legacyBytesOf, looksLegacy, packedLegacyOf, readWrapped } from "../../../engine/io/codecs/legacy_message.ts";
+import { oldMessage, oldWrapper } from "../../support/legacy_messages.ts";
+import { codecs, makeBatch } from "../../support/log_harness.ts";
 
 test("CRC-32 of a part", () => {
   expect(crc32(new TextEncoder().encode("-123456789-"), 1, 10)).toBe(0xcbf4_3926);

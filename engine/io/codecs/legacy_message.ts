@@ -1,11 +1,11 @@
-import { crc32 } from "../base/crc32.ts";
-import { readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from "../base/int64.ts";
-import { Codec, codecName } from "./compression.ts";
-import { NO_TIMESTAMP } from "./offsets.ts";
-import type { Offset, TimestampMs } from "./offsets.ts";
+import { crc32 } from "../crypto/crc32.ts";
+import { readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import { Codec, codecName } from "../../core/model/compression.ts";
+import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { withRightChecksum } from "./legacy_lz4.ts";
-import * as batch from "./record_batch.ts";
-import { RecordsError } from "./records.ts";
+import * as batch from "../../core/model/record_batch.ts";
+import { RecordsError } from "../../core/model/records.ts";
 
 /**
  * Messages of formats 0 and 1 (magic 0 and 1), as Kafka stored them before 0.11. Never written, but read.

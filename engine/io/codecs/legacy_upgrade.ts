@@ -1,7 +1,7 @@
-import { assert } from "../base/assert.ts";
-import { writeInt32, writeInt64 } from "../base/int64.ts";
-import { sizeOfVarint, sizeOfVarlong, writeVarint, writeVarlong } from "../base/varint.ts";
-import type { Codecs } from "./compression.ts";
+import { assert } from "../../core/base/assert.ts";
+import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import { sizeOfVarint, sizeOfVarlong, writeVarint, writeVarlong } from "../../core/base/varint.ts";
+import type { Codecs } from "../../core/model/compression.ts";
 import {
   LEGACY_BYTES_MIN,
   isLegacyMessage,
@@ -12,9 +12,9 @@ import {
   readWrapped,
 } from "./legacy_message.ts";
 import type { LegacyRecord } from "./legacy_message.ts";
-import * as batch from "./record_batch.ts";
-import { RecordsError, sealBatch } from "./records.ts";
-import type { Crc32c, RecordsRegion } from "./records.ts";
+import * as batch from "../../core/model/record_batch.ts";
+import { RecordsError, sealBatch } from "../../core/model/records.ts";
+import type { Crc32c, RecordsRegion } from "../../core/model/records.ts";
 
 /**
  * Messages of formats 0 and 1 as batches of format 2, without compression, producer and leader epoch: for

@@ -4,9 +4,9 @@ import { NativeCodecs } from "../codecs/compression.ts";
 import type { Platform } from "../platform.ts";
 import { SystemRandom } from "../random.ts";
 import { systemDisk } from "../system/disk_system.ts";
-import type * as DirectDialers from "./direct_dialer.ts";
-import { SystemNet } from "./net_system.ts";
-import type * as Tcp from "./tcp.ts";
+import type * as DirectDialers from "../bun/direct_dialer.ts";
+import { SystemNet } from "../bun/net_system.ts";
+import type * as Tcp from "../bun/tcp.ts";
 
 /** This machine, under Bun. A single node connects to nobody, and never loads the dialers. */
 export function systemPlatform(clock = new SystemClock()): Platform {
@@ -21,9 +21,9 @@ export function systemPlatform(clock = new SystemClock()): Platform {
     diskOf: () => systemDisk({ readOnly: false }),
     netOf: () => new SystemNet(native()),
     dialerOf(role) {
-      if (role === "controller") return (require("./tcp.ts") as typeof Tcp).SYSTEM_DIALER;
+      if (role === "controller") return (require("../bun/tcp.ts") as typeof Tcp).SYSTEM_DIALER;
       // Followers receive large fetch responses past the runtime.
-      return new (require("./direct_dialer.ts") as typeof DirectDialers).DirectDialer(native());
+      return new (require("../bun/direct_dialer.ts") as typeof DirectDialers).DirectDialer(native());
     },
   };
 }

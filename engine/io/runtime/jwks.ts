@@ -2,7 +2,7 @@ import type * as Crypto from "node:crypto";
 import type { Jwt } from "../../core/model/jwt.ts";
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import type { Clock } from "../clock.ts";
-import { askProvider } from "./identity_provider.ts";
+import { askProvider } from "../bun/identity_provider.ts";
 
 /** The shortest pause between two requests for an unknown key: anybody may name one. */
 const LOOK_MS_MIN = 1_000;
