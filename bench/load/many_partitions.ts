@@ -1,13 +1,13 @@
 /** Requests over thousands of partitions, for partitions_scenario.ts: make them, write one record to each. */
 import { Client } from "../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
-import { systemDisk } from "../../engine/io/system/disk_system.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE } from "../../engine/core/model/record_batch.ts";
 import { encodeRecords, sealBatch } from "../../engine/core/model/records.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { loadNative } from "../../native/native.ts";
 
 const PARTITIONS_PER_TOPIC = 100;
 /** Kafka takes ten thousand records of metadata in one operation; topics are records, too. */
@@ -140,7 +140,7 @@ export async function countLedPartitions(client: Client): Promise<number> {
 
 /** A batch of one record. */
 export function oneRecord(valueBytes: number): Uint8Array {
-  const { native } = systemDisk({ readOnly: true });
+  const native = loadNative();
   const value = new Uint8Array(valueBytes).fill(0x61);
   const region = encodeRecords([{ value }], new SystemClock().wallMs());
   return sealBatch(region, {

@@ -15,7 +15,8 @@ import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import { SystemRandom } from "../../engine/io/random.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
-import { Store } from "../../engine/cluster/store/store.ts";
+import type { Store } from "../../engine/cluster/store/store.ts";
+import { openSharedStore } from "../../engine/embed/shared_store.ts";
 
 const TOPIC = "orders";
 const MANY = 64;
@@ -31,7 +32,7 @@ const shared = {
 
 async function open(dir: string, flushMode: string) {
   const { config } = parseBrokerConfig(new Map([["flush.mode", flushMode], ["offsets.topic.num.partitions", "1"]]));
-  const store = await Store.open({ dir, config: config!, ...shared });
+  const store = await openSharedStore({ dir, config: config!, ...shared });
   const groups = new GroupCoordinator({ store, ...shared });
   groups.start();
   await groups.ensureTopic();

@@ -5,7 +5,13 @@ const BUN_MIN = "1.4.0";
 
 /** Throws UsageError, rather than have an older Bun fail somewhere on the way. */
 export function requireBun(version: string): void {
-  if (Bun.semver.order(version, BUN_MIN) >= 0) return;
+  if (rankOf(version) >= rankOf(BUN_MIN)) return;
   const advice = "run `bun upgrade`, or start this program with `npx bun FILE`";
   throw new UsageError(`millrace needs Bun ${BUN_MIN} or newer, this is ${version}: ${advice}`);
+}
+
+/** A prerelease ranks below its release. */
+function rankOf(version: string): number {
+  const [major = 0, minor = 0, patch = 0] = version.split(".").map((part) => parseInt(part, 10));
+  return ((major * 1_000 + minor) * 1_000 + patch) * 2 - (version.includes("-") ? 1 : 0);
 }

@@ -15,7 +15,7 @@ interface Engine {
   readonly brokers: BrokersOfLoads;
 }
 
-requireBun(Bun.version);
+requireBun(process.versions.bun);
 
 const PLACE = Symbol.for(`millrace ${version}`);
 const shared = globalThis as { [PLACE]?: Engine };

@@ -15,9 +15,10 @@ import type { BrokerConfig } from "../core/config/broker_config.ts";
 import type { Codecs } from "../core/model/compression.ts";
 import { DataDirectoryError, UsageError } from "../core/model/errors.ts";
 import type { FlushMode } from "../core/config/log_config.ts";
-import { Store } from "../cluster/store/store.ts";
+import type { Store } from "../cluster/store/store.ts";
 import { configTexts } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
+import { openSharedStore } from "./shared_store.ts";
 
 /** What `openLog` and `startBroker` have in common. */
 export interface DirectoryOptions {
@@ -101,7 +102,7 @@ export async function openStore(
   config: BrokerConfig,
   machine: Machine,
 ): Promise<Store> {
-  const store = await Store.open({ dir: options.dir, config, ...machine }).catch((error: unknown) => {
+  const store = await openSharedStore({ dir: options.dir, config, ...machine }).catch((error: unknown) => {
     throw isHeldHere(options.dir, error) ? heldHere(options.dir, error) : error;
   });
   for (const name of [...Object.keys(options.properties ?? {}), "flush.mode"]) {

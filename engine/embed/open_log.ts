@@ -11,6 +11,7 @@ import type { TakeField } from "../core/model/records.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { ReadOnlyPartition } from "../cluster/store/read_only_partition.ts";
 import type { Store } from "../cluster/store/store.ts";
+import { scans } from "../io/scans.ts";
 import { EmbeddedLog } from "./embedded_log.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
 import type { DirectoryOptions } from "./machine.ts";
@@ -72,7 +73,7 @@ export async function openLog(options: OpenLogOptions): Promise<EmbeddedLog> {
     const topic = await existingTopic(store, options, index, configs);
     await applyConfigs(store, topic, configs);
     const partition = servedPartition(store, topic, index);
-    const { native } = store.disk;
+    const native = scans();
     const { crc32c } = native;
     const copy: TakeField = (bytes, start, end) => native.copyOf(bytes, start, end);
     const release = () => store.close();
@@ -92,8 +93,8 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const disk = systemDisk({ readOnly: true });
   if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
   const source = ReadOnlyPartition.open({ ...machine, disk, dir, topic, index });
-  const { crc32c } = disk.native;
-  const copy: TakeField = (bytes, start, end) => disk.native.copyOf(bytes, start, end);
+  const { crc32c } = scans();
+  const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
   const release = async () => source.close();
   return new EmbeddedLog({ ...machine, source, partition: null, store: null, crc32c, copy, release });
 }

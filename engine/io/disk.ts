@@ -1,5 +1,4 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
-import type { Native } from "../../native/native.ts";
 import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
@@ -22,8 +21,8 @@ import type { PendingSyncs } from "./pending_syncs.ts";
  * Concurrency: everything is synchronous, except what returns a Promise. Errors: DiskFault only.
  */
 export interface Disk {
-  /** For io/net: sendfile and its kind. */
-  readonly native: Native;
+  /** False: `isResident` and `readCached` cannot tell what is cached. */
+  readonly knowsPageCache: boolean;
   /** How long the syncs of its files took. Absent: it has no device. */
   readonly syncTimes?: Durations;
   /** Its asynchronous fsyncs that have not returned. */

@@ -1,6 +1,7 @@
 /** A node as its owner sees it, whatever its roles are. */
 import type { ClusterMember } from "../cluster/member/cluster_member.ts";
-import type { Store, StoreOptions } from "../cluster/store/store.ts";
+import type { Store } from "../cluster/store/store.ts";
+import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Broker, BrokerOptions } from "../server/kafka/broker.ts";

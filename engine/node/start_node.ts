@@ -1,5 +1,6 @@
 import { makeDirectories } from "../cluster/store/held_directories.ts";
-import { Store } from "../cluster/store/store.ts";
+import type { Store } from "../cluster/store/store.ts";
+import { openAlone } from "../cluster/store/store_opening.ts";
 import { clusterRole } from "../core/config/member_config.ts";
 import type { Platform } from "../io/platform.ts";
 import { Broker } from "../server/kafka/broker.ts";
@@ -22,7 +23,7 @@ export async function startNode(platform: Platform, options: NodeOptions): Promi
   const role = options.openStore === undefined ? clusterRole(options.config) : "alone";
   if (role === "controller") return clusterRoles().startController(platform, options);
   const membership = role === "alone" ? null : await clusterRoles().join(platform, options);
-  const store = membership?.store ?? await (options.openStore?.() ?? openAlone(platform, options));
+  const store = membership?.store ?? await (options.openStore?.() ?? openOwnStore(platform, options));
   try {
     options.events?.storeOpened?.(store);
     const { clock, codecs, random } = platform;
@@ -35,10 +36,10 @@ export async function startNode(platform: Platform, options: NodeOptions): Promi
   }
 }
 
-function openAlone(platform: Platform, options: NodeOptions): Promise<Store> {
+function openOwnStore(platform: Platform, options: NodeOptions): Promise<Store> {
   const parts = storeOptionsOf(platform, options);
   makeDirectories(parts.disk, parts.dir);
-  return Store.open({ ...parts, dir: parts.disk.realPath(parts.dir) });
+  return openAlone({ ...parts, dir: parts.disk.realPath(parts.dir) });
 }
 
 function brokerNode(broker: Broker, membership: Membership | null, { events }: NodeOptions): Node {

@@ -1,10 +1,9 @@
-import type { StoreOptions } from "../cluster/store/store.ts";
-import type { Disk } from "../io/disk.ts";
+import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import type { Platform } from "../io/platform.ts";
 import type { NodeOptions } from "./node.ts";
 
 /** What a node's data directories are opened with. */
-export function storeOptionsOf(platform: Platform, options: NodeOptions): StoreOptions & { disk: Disk } {
+export function storeOptionsOf(platform: Platform, options: NodeOptions): StoreOptions {
   const { clock, codecs, random } = platform;
   const { adopt, config, dirs: [dir, ...more], logger } = options;
   const others = more.map((other) => ({ dir: other, disk: platform.diskOf(other) }));

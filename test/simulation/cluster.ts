@@ -19,9 +19,9 @@ import { Broker } from "../../engine/server/kafka/broker.ts";
 import { ClusterMember } from "../../engine/cluster/member/cluster_member.ts";
 import type { ControllerLink, MemberSettings } from "../../engine/cluster/member/cluster_member.ts";
 import { withDynamicConfigs } from "../../engine/cluster/store/served_topics.ts";
-import { Store } from "../../engine/cluster/store/store.ts";
+import { openMember } from "../../engine/cluster/store/store_opening.ts";
 import { numberedId } from "../support/images.ts";
-import { NOW, native } from "../support/log_harness.ts";
+import { NOW } from "../support/log_harness.ts";
 import { METADATA_SETTINGS } from "../support/store_harness.ts";
 import { Machine } from "./machine.ts";
 import type { Cluster, MachineOptions, Way } from "./machine.ts";
@@ -73,7 +73,7 @@ export class SimulatedCluster implements Cluster {
   constructor(world: World, options: ClusterOptions) {
     this.world = world;
     const clock = new SimulatedClock(world.time, NOW);
-    const disk = new SimulatedDisk({ native });
+    const disk = new SimulatedDisk();
     disk.makeDirectory(DATA_DIR);
     const logger = options.logger?.(CONTROLLER) ?? SILENT_LOGGER;
     const random = world.random(CONTROLLER);
@@ -214,7 +214,7 @@ export class ClusterNode extends Machine {
     const { disk } = this;
     const others = this.secondDisk === null ? [] : [{ dir: SECOND_DIR, disk: this.secondDisk }];
     const options = { ...parts, dir: DATA_DIR, config: this.#config, disk, others, clusterId: CLUSTER_ID };
-    const store = await Store.openMember(options, (joining) => member.join(joining));
+    const store = await openMember(options, (joining) => member.join(joining));
     if (!isAlive()) return; // killed meanwhile
     this.store = store;
     this.watch.opened(store);

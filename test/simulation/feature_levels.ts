@@ -4,6 +4,7 @@ import { BOOTSTRAP_FILE } from "../../engine/cluster/metadata/format.ts";
 import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
 import { encodeSnapshot } from "../../engine/cluster/metadata/snapshot.ts";
 import type { LeaderEpoch, TimestampMs } from "../../engine/core/model/offsets.ts";
+import { loadNative } from "../../native/native.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 
 /** Of Apache Kafka 3.3, 3.5, 3.6, 3.7 before and with directory ids, 3.8 and 3.9: none has another feature. */
@@ -16,5 +17,5 @@ export function bootstrapWith(disk: SimulatedDisk, metadataVersion: number): voi
     records: [featureLevelRecord("metadata.version", metadataVersion)],
     controls: [], epoch: 0 as LeaderEpoch, lastContainedLogTimestamp: 0 as TimestampMs,
   };
-  disk.replaceFile(`${DATA_DIR}/${BOOTSTRAP_FILE}`, encodeSnapshot(content, NOW, (...range) => disk.native.crc32c(...range)));
+  disk.replaceFile(`${DATA_DIR}/${BOOTSTRAP_FILE}`, encodeSnapshot(content, NOW, loadNative().crc32c));
 }

@@ -15,7 +15,7 @@ import type { ClusterMember } from "../../engine/cluster/member/cluster_member.t
 import type { Store } from "../../engine/cluster/store/store.ts";
 import type { Dialer } from "../../engine/io/tcp_stream.ts";
 import type { Chance } from "../support/chance.ts";
-import { DATA_DIR, NOW, native } from "../support/log_harness.ts";
+import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { NodeWatch } from "./node_watch.ts";
 import { SimulatedCodecs } from "./world.ts";
 import type { SeededRandom, World } from "./world.ts";
@@ -154,7 +154,7 @@ export abstract class Machine {
   }
 
   protected newDisk(): SimulatedDisk {
-    return new SimulatedDisk({ native, whileSyncing: () => this.#syncing() });
+    return new SimulatedDisk({ whileSyncing: () => this.#syncing() });
   }
 
   protected begin(): Life {

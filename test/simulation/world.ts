@@ -18,7 +18,7 @@ import type { Store } from "../../engine/cluster/store/store.ts";
 import type { Node } from "../../engine/node/node.ts";
 import { startNode } from "../../engine/node/start_node.ts";
 import { Chance } from "../support/chance.ts";
-import { NOW, native } from "../support/log_harness.ts";
+import { NOW } from "../support/log_harness.ts";
 
 export const PORT = 9092;
 const DATA_DIR = "/data";
@@ -87,7 +87,7 @@ export class World {
 /** A machine with a disk, on which a broker runs or not. */
 export class SimulatedNode {
   readonly name: string;
-  disk = new SimulatedDisk({ native });
+  disk = new SimulatedDisk();
   store: Store | null = null;
   broker: Broker | null = null;
   readonly #world: World;

@@ -15,7 +15,7 @@ import { FileSyncer } from "../../engine/storage/segment/syncer.ts";
 import { formatMetaProperties } from "../../engine/storage/directory/meta_properties.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
 import type { LogConfig } from "../../engine/core/config/log_config.ts";
-import { NOW, codecs, native } from "./log_harness.ts";
+import { NOW, codecs } from "./log_harness.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 export const DATA = "/data";
@@ -29,7 +29,7 @@ export function topicIdOf(topic: string): Uuid {
 }
 
 export function formattedDisk(): SimulatedDisk {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   disk.install(`${DATA}/meta.properties`, formatMetaProperties(META, 0));
   return disk;
 }

@@ -8,7 +8,6 @@ import {
   formatOffsetCheckpoint,
   parseOffsetCheckpoint,
 } from "../../engine/storage/log/checkpoint_file.ts";
-import { loadNative } from "../../native/native.ts";
 import { unpackGolden } from "./golden.ts";
 import type { GoldenName } from "./golden.ts";
 
@@ -52,7 +51,7 @@ export function keepDirectories(files: Files, directories: readonly string[]): F
 }
 
 export function diskOf(files: Files, dir = "/data"): SimulatedDisk {
-  const disk = new SimulatedDisk({ native: loadNative() });
+  const disk = new SimulatedDisk();
   for (const [path, bytes] of files) disk.install(`${dir}/${path}`, bytes);
   return disk;
 }

@@ -46,7 +46,7 @@ export const crc32c = (bytes: Uint8Array, start: number, end: number) =>
   native.crc32c(bytes, start, end);
 
 export function simulatedDisk(): SimulatedDisk {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   disk.makeDirectory(DATA_DIR);
   disk.settle();
   return disk;

@@ -12,7 +12,8 @@ import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { AppendStart } from "../../engine/cluster/store/adoption.ts";
 import type { DirectoryPlace } from "../../engine/cluster/store/several_directories.ts";
-import { Store } from "../../engine/cluster/store/store.ts";
+import type { Store } from "../../engine/cluster/store/store.ts";
+import { openAlone } from "../../engine/cluster/store/store_opening.ts";
 import { numberedId } from "./images.ts";
 import { DATA_DIR, NOW, codecs, makeBatch, readValues } from "./log_harness.ts";
 import { ManualClock } from "./manual_clock.ts";
@@ -93,7 +94,7 @@ export interface StoreOpening {
 export function openStore(opening: StoreOpening): Promise<Store> {
   const { config, problems } = parseBrokerConfig(new Map(Object.entries(opening.properties ?? {})));
   if (config === null) throw new Error(problems.join("\n"));
-  return Store.open({
+  return openAlone({
     dir: opening.dir ?? DATA_DIR,
     config,
     clock: opening.clock ?? new TickingClock(NOW),

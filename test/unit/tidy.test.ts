@@ -27,6 +27,7 @@ const LAYERS = [
 const KEPT_APART: readonly (readonly [layer: RegExp, from: RegExp])[] = [
   [/^(?!native|io|storage|cli)/, /^native/],
   [/^(?!io\/simulated)/, /^io\/simulated/],
+  [/^(?!io\/(bun|runtime)|cli)/, /^io\/bun/],
   [/^cluster\/client/, /^storage/],
   [/^cluster\/controller/, /^cluster\/(client|quorum)/],
   [/^server\/net/, /^(cluster|core\/wire\/api\/)/],
@@ -53,6 +54,7 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
   { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|server\/page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
   { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
+  { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|cli\/package)|native)\//, instead: "engine/io/runtime, or native/builtins.ts" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },
   { token: /\bexport default\b/, allowed: /^$/, instead: "a named export" },
   { token: /\bexport \*/, allowed: /^$/, instead: "exports by name: no barrels" },

@@ -2,6 +2,7 @@
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { refuseError } from "../../cluster/client/coordinators.ts";
 import { describeQuorum, mayPass } from "../../cluster/client/described_quorum.ts";
+import { isSameData } from "../../core/base/same_data.ts";
 import { SystemClock, pause } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -79,7 +80,7 @@ async function moveOn(cluster: Cluster, removal: Removal): Promise<number> {
   // A broker hears of a finished move after the controller: old and new replicas together are no factor.
   await pause(LOOK_MS);
   const now = new Map((await allPartitions(cluster)).map((each) => [keyOf(each), each.replicas]));
-  const wanted = before.filter((each) => Bun.deepEquals(now.get(keyOf(each)), each.replicas)).map((each) => {
+  const wanted = before.filter((each) => isSameData(now.get(keyOf(each)), each.replicas)).map((each) => {
     const { removingReplicas, replicas } = moving.get(keyOf(each)) ?? { ...each, removingReplicas: [-1] };
     return { ...each, replicas: replicas.filter((id) => !removingReplicas.includes(id)) };
   });

@@ -8,6 +8,7 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { scans } from "../../io/scans.ts";
 import type { Flags, Terminal } from "../shell/command.ts";
 import { namedDirectories } from "../data/data_directories.ts";
 import { Progress } from "../shell/progress.ts";
@@ -38,7 +39,7 @@ export async function withBackups<Result>(
       clock,
       random: new SystemRandom(),
       codecs: new NativeCodecs(),
-      crc32c: disk.native.crc32c,
+      crc32c: scans().crc32c,
       onProgress(step, done, total) {
         if (!bars.has(step)) bars.set(step, new Progress(step, terminal, clock));
         bars.get(step)!.update(done, total, "bytes");

@@ -6,6 +6,7 @@ import {
   CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName,
 } from "../../storage/segment/segment_names.ts";
 import { BATCH_HEADER_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
+import { scans } from "../../io/scans.ts";
 import { bytesOf, endOfLog } from "./manifest.ts";
 import type { SavedSegment } from "./manifest.ts";
 import type { Repository } from "./repository.ts";
@@ -115,7 +116,7 @@ export class SegmentCopier {
     let [end, lastBatchAt, endOffset] = [0, 0, 0];
     let result: number = SCAN_FULL;
     while (result === SCAN_FULL && end < bytes.length) {
-      result = scanStored(this.#disk.native, bytes.subarray(end), bytes.length - end, scan);
+      result = scanStored(scans(), bytes.subarray(end), bytes.length - end, scan);
       if (scan.count === 0) break;
       lastBatchAt = end + scan.position[scan.count - 1]!;
       endOffset = scan.lastOffset[scan.count - 1]! + 1;

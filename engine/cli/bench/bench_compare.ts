@@ -15,11 +15,11 @@ import { parseDurationMs } from "../shell/units.ts";
 import { SystemProcessHost } from "./process_host.ts";
 import { connectLoad } from "../../io/bun/load_socket.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { isOneFile } from "../../io/bun/programs.ts";
 import { kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
 import type { Flag, Flags, Terminal } from "../shell/command.ts";
 import { securityOf } from "../shell/connection_flags.ts";
-import { isOneFile } from "../../io/system/version.ts";
 
 export const COMPARE_FLAGS: Record<string, Flag> = {
   "load": { kind: "text", value: "LOAD", help: "compare: load to run (default produce)" },

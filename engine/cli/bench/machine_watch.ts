@@ -51,7 +51,7 @@ export class SystemMachineWatch implements MachineWatch {
       processors: processors.length,
       memoryBytes: totalmem(),
       system: `${process.platform} ${readText("/proc/sys/kernel/osrelease").trim()} ${process.arch}`,
-      runtime: `Bun ${Bun.version}`,
+      runtime: `Bun ${process.versions.bun}`,
     };
   }
 

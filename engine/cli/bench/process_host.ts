@@ -2,6 +2,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, wr
 import { createServer } from "node:net";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { isInPath, spawnProgram } from "../../io/bun/programs.ts";
+import type { Program } from "../../io/bun/programs.ts";
 import { OutputFile } from "../../io/system/output_file.ts";
 
 /** A program that runs beside this one. */
@@ -43,7 +45,7 @@ export class SystemProcessHost implements ProcessHost {
   readonly runtime = process.execPath;
   readonly isLinux = process.platform === "linux";
   readonly #directories = new Set<string>();
-  readonly #running = new Set<Bun.Subprocess>();
+  readonly #running = new Set<Program>();
 
   start(command: readonly string[]): ChildProgram {
     const printed = new OutputFile();
@@ -71,7 +73,7 @@ export class SystemProcessHost implements ProcessHost {
   }
 
   has(program: string): boolean {
-    return Bun.which(program) !== null;
+    return isInPath(program);
   }
 
   list(path: string): string[] {
@@ -123,10 +125,10 @@ export class SystemProcessHost implements ProcessHost {
   }
 }
 
-function spawnInto(printed: OutputFile, command: readonly string[]): Bun.Subprocess {
+function spawnInto(printed: OutputFile, command: readonly string[]): Program {
   const { descriptor } = printed;
   try {
-    return Bun.spawn([...command], { stdin: "ignore", stdout: descriptor, stderr: descriptor });
+    return spawnProgram(command, descriptor, descriptor);
   } catch (error) {
     printed.close(); // there is no such program
     throw error;

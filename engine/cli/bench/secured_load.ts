@@ -2,7 +2,7 @@ import { Client } from "../../cluster/client/client.ts";
 import type { ClientSecurity } from "../../cluster/client/client_security.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ConnectLoad, LoadSocket, LoadSocketEvents } from "../../io/bun/load_socket.ts";
-import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
+import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpEvents, TcpStream } from "../../io/tcp_stream.ts";
 
 /**

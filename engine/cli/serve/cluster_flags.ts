@@ -5,6 +5,7 @@ import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
 import { isLoopback } from "../../core/config/listener.ts";
 import { isMember, parseAddress, quorumPlace } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
+import { isSameData } from "../../core/base/same_data.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
 import {
   directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat,
@@ -64,7 +65,7 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   checkPorts(net, member);
   checkControllerLogin(member);
   if (before === null) takePlace(dirs, { clusterId: null, nodeId });
-  if (!Bun.deepEquals(seat, before)) writeSeat(dirs[0], seat);
+  if (!isSameData(seat, before)) writeSeat(dirs[0], seat);
   return properties;
 }
 

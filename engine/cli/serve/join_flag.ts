@@ -19,6 +19,7 @@ import {
   brokerRegistrationRequest, brokerRegistrationResponse,
 } from "../../core/wire/api/62_broker_registration.ts";
 import { hasFixedVoters } from "../../cluster/client/described_quorum.ts";
+import { isSameData } from "../../core/base/same_data.ts";
 import { JoinTarget } from "./join_target.ts";
 import type { FoundCluster } from "./join_target.ts";
 import {
@@ -59,7 +60,7 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const { nodeId, seat } = meta === null
     ? await target.patiently(patienceOf(config), logger, () => enter(start, target, draft))
     : { nodeId: meta.nodeId!, seat: await comeBack(start, target, draft, remembered) };
-  if (!Bun.deepEquals(seat, remembered)) writeSeat(dirs[0], seat);
+  if (!isSameData(seat, remembered)) writeSeat(dirs[0], seat);
   takePlace(dirs, { clusterId: null, nodeId });
   return seatProperties(config, nodeId, seat);
 }

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { nativeFailures } from "../../../native/native.ts";
+import { loadNative, nativeFailures } from "../../../native/native.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import { GatheringLogger } from "../../io/gathering_logger.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -49,10 +49,11 @@ export function isUnused(dir: string): boolean {
 
 /** What was found at the start, and from then on what changes. */
 export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnused: boolean): void {
-  const { clusterId, disk: { native }, image, nodeId } = store;
+  const { clusterId, image, nodeId } = store;
+  const native = loadNative();
   logger.info("millrace starts", {
     version: releaseVersion(),
-    bun: Bun.version,
+    bun: process.versions.bun,
     platform: `${process.platform}-${process.arch}`,
     dir: store.directories.map((place) => place.dir).join(","),
     lastStop: wasUnused ? "none" : store.lastStop,

@@ -1,8 +1,8 @@
 /** What a node prints on standard output when it is in service. Scripts wait for "millrace ready". */
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
+import { isInPath, isOneFile } from "../../io/bun/programs.ts";
 import { isAnyHost } from "../../io/net.ts";
-import { isOneFile } from "../../io/system/version.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import { securedSettings } from "../shell/secure_folder.ts";
@@ -19,7 +19,7 @@ export function readyLines(broker: Broker, config: BrokerConfig, dir: string): s
   const promise = mode === "os"
     ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
     : "acknowledged records survive a crash and a power cut";
-  const launched = Bun.which("npx") === null ? "bun run millrace" : "npx millrace";
+  const launched = isInPath("npx") ? "npx millrace" : "bun run millrace";
   const program = isOneFile() ? process.argv0 : launched;
   const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
   const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";

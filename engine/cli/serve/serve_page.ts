@@ -1,4 +1,5 @@
 /** The port of the page. All else of it is loaded when the first browser comes. */
+import { isSameData } from "../../core/base/same_data.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import { serveHttp } from "../../server/net/http.ts";
 import type { HttpRequest } from "../../server/net/http.ts";
@@ -127,7 +128,7 @@ function entranceNow({ gates, store }: Broker, host: string): Entrance {
 function isSameEntrance(one: Entrance, other: Entrance): boolean {
   const keyless = ({ tls, ...rest }: Entrance) =>
     [rest, tls && { ...tls, keystore: null, keyPassword: null }];
-  return Bun.deepEquals(keyless(one), keyless(other));
+  return isSameData(keyless(one), keyless(other));
 }
 
 /** The listener's own certificate, whichever that is at the moment. */

@@ -4,6 +4,7 @@ import type { TestBrokerOptions, TestTopics } from "../../embed/testing/api.ts";
 import { controlApi, jsonObject } from "../../embed/testing/control_api.ts";
 import { testBroker } from "../../embed/testing/test_broker.ts";
 import { HOST } from "../../embed/testing/test_nodes.ts";
+import { serveFetch } from "../../io/bun/web.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { Signals } from "../shell/signals.ts";
 import { millisecondsOf, typedTime } from "../shell/time_flag.ts";
@@ -60,7 +61,7 @@ function optionsOf(flags: Flags, terminal: Terminal): TestBrokerOptions {
 
 function listen(port: number, fetch: (request: Request) => Promise<Response>) {
   try {
-    return Bun.serve({ hostname: HOST, port, fetch, maxRequestBodySize: BODY_BYTES_MAX, idleTimeout: 0 });
+    return serveFetch({ hostname: HOST, port, fetch, maxRequestBodySize: BODY_BYTES_MAX });
   } catch (error) {
     throw new UsageError(`--control-port ${port} is not available: choose another`, { cause: error });
   }

@@ -1,6 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Clock } from "../../io/clock.ts";
-import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
@@ -27,6 +26,7 @@ import { RESPONSE_HEAP_BYTES_MAX } from "./client_limits.ts";
 import { logIn } from "./sasl_login.ts";
 import type { Credentials } from "./sasl_login.ts";
 import { Writer } from "../../core/wire/writer.ts";
+import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 
 /** A request and the response that belongs to it, as declared in wire/api. */

@@ -1,5 +1,3 @@
-import type * as TlsContexts from "../../io/bun/tls_context.ts";
-import type * as TlsDialers from "../../io/bun/tls_dialer.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { parseJaas } from "../../core/config/jaas.ts";
 import {
@@ -7,6 +5,7 @@ import {
 } from "../../core/config/listener_security.ts";
 import { readTlsSettings } from "../../core/config/tls_settings.ts";
 import type { SettingText } from "../../core/config/tls_settings.ts";
+import { openTlsIdentity, tlsDialer } from "../../io/runtime/tls.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
 import type { Credentials } from "./sasl_login.ts";
 import { tokenSource } from "./token_source.ts";
@@ -38,9 +37,7 @@ function encryptedDialer(textOf: SettingText): Dialer {
   const settings = readTlsSettings(textOf, problems);
   if (problems.length > 0) throw new UsageError(problems.join("; "));
   const checksHost = (textOf("ssl.endpoint.identification.algorithm") ?? "https").trim() !== "";
-  const { TlsIdentity } = require("../../io/bun/tls_context.ts") as typeof TlsContexts;
-  const { tlsDialer } = require("../../io/bun/tls_dialer.ts") as typeof TlsDialers;
-  return tlsDialer(new TlsIdentity(settings), checksHost);
+  return tlsDialer(openTlsIdentity(settings), checksHost);
 }
 
 function readCredentials(textOf: SettingText): Credentials {

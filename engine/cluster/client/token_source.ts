@@ -1,7 +1,7 @@
-import type * as IdentityProviders from "../../io/bun/identity_provider.ts";
 import { readTlsSettings } from "../../core/config/tls_settings.ts";
 import type { SettingText } from "../../core/config/tls_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { askProvider, readFileAt } from "../../io/runtime/web.ts";
 
 /** Gives a token of now: an identity provider makes one for whoever has the secret of a client. */
 export type TokenSource = () => Promise<string>;
@@ -19,7 +19,7 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   }
   const url = new URL(text);
   if (url.protocol === "file:") {
-    return () => told(url.pathname, async () => (await Bun.file(url).text()).trim());
+    return () => told(url.pathname, async () => (await readFileAt(url)).trim());
   }
   const credential = "sasl.oauthbearer.client.credentials.client";
   const id = textOf(`${credential}.id`) ?? options.get("clientId");
@@ -34,7 +34,6 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   const tls = readTlsSettings((name) => options.get(name) ?? null, problems);
   if (problems.length > 0) throw new UsageError(`sasl.jaas.config: ${problems.join("; ")}`);
   return () => told(url.origin, async () => {
-    const { askProvider } = require("../../io/bun/identity_provider.ts") as typeof IdentityProviders;
     const body = await askProvider(url, { tls, form: { authorization, fields } });
     const { access_token: token } = JSON.parse(body) as { access_token?: unknown };
     if (typeof token !== "string") throw new Error("the response has no access_token");

@@ -77,7 +77,7 @@ export function cordonDirectories(
   cordoned: readonly Uuid[],
 ): readonly MetadataRecord[] {
   const version = brokerRegistrationChangeVersion(metadataVersion);
-  if (version < CORDONS_SINCE || Bun.deepEquals(new Set(before), new Set(cordoned))) return [];
+  if (version < CORDONS_SINCE || new Set(before).symmetricDifference(new Set(cordoned)).size === 0) return [];
   const same = { brokerId, brokerEpoch, fenced: 0, inControlledShutdown: 0, logDirs: [] };
   return [{ kind: "brokerRegistrationChange", version, value: { ...same, cordonedLogDirs: [...cordoned] } }];
 }

@@ -1,3 +1,4 @@
+import { isSameData } from "../../core/base/same_data.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { METADATA_VERSION_FEATURE } from "../metadata/image.ts";
@@ -98,7 +99,7 @@ export function registerBroker(
 
 function isAsKnown(known: BrokerImage, registration: BrokerRegistration): boolean {
   const told = ["endpoints", "features", "rack", "logDirs"] as const;
-  return told.every((name) => Bun.deepEquals(known[name], registration[name]));
+  return told.every((name) => isSameData(known[name], registration[name]));
 }
 
 function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegistration): void {

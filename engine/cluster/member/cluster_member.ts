@@ -22,7 +22,7 @@ import { Peers } from "../store/peers.ts";
 import { ReplicaRoles } from "../store/replica_roles.ts";
 import type { ServedNode } from "../store/served_topics.ts";
 import { SelfFencing } from "../store/standing_back.ts";
-import type { Joined, Joining } from "../store/store.ts";
+import type { Joined, Joining } from "../store/store_parts.ts";
 
 /** The controller, as a broker reaches it. Everything rejects with KafkaError. */
 export interface ControllerLink {
@@ -118,7 +118,7 @@ export class ClusterMember {
     return this.#isFenced;
   }
 
-  /** For Store.openMember. */
+  /** For openMember. */
   async join({ directories, directory, directoryId, previousEpoch }: Joining): Promise<Joined> {
     const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
     const incarnationId = random.uuid();

@@ -16,6 +16,7 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
+import { scans } from "../../io/scans.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
 import { QuorumLeader } from "../quorum/quorum_leader.ts";
@@ -30,12 +31,12 @@ import { FollowedMetadata } from "../store/followed_metadata.ts";
 import { RemoteController } from "../store/remote_controller.ts";
 import type { BrokerDirectories } from "../store/several_directories.ts";
 import { withDynamicConfigs } from "../store/served_topics.ts";
-import { Store } from "../store/store.ts";
-import type { Joined, Joining, StoreOptions } from "../store/store.ts";
+import type { Store } from "../store/store.ts";
+import { openMember } from "../store/store_opening.ts";
+import type { Joined, Joining, StoreOptions } from "../store/store_parts.ts";
 import { metadataLogSettings, registeredEndpoints } from "../store/store_settings.ts";
 
 export interface JoinOptions extends StoreOptions {
-  readonly disk: Disk;
   readonly dialer: Dialer;
   /** What others know this machine by, for listeners without a host. */
   readonly hostName: string;
@@ -67,7 +68,7 @@ export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
   const connection = new ClusterConnection(options, clusterId);
   const mayEnd = keepProcessAlive(); // also while nobody answers
   try {
-    const store = await Store.openMember({ ...options, clusterId }, (joining) => connection.join(joining));
+    const store = await openMember({ ...options, clusterId }, (joining) => connection.join(joining));
     return { store, member: connection.member!, failed: connection.failed };
   } catch (error) {
     await connection.abandon();
@@ -116,7 +117,7 @@ class ClusterConnection {
     return this.#source!.failed;
   }
 
-  /** For Store.openMember, which lets the directory go when this rejects: nobody may write there then. */
+  /** For openMember, which lets the directory go when this rejects: nobody may write there then. */
   async join(joining: Joining): Promise<Joined> {
     try {
       return await this.#join(joining);
@@ -220,7 +221,8 @@ class ClusterConnection {
   }
 
   async #rebuild(offset: number): Promise<MetadataImage> {
-    const { config, disk: { native } } = this.#options;
+    const { config } = this.#options;
+    const native = scans();
     const { address, epoch: leaderEpoch, whyUnknown } = this.#leader;
     if (address === null) throw new ConnectionLost(whyUnknown);
     const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");

@@ -4,13 +4,14 @@ import { encodeControlBatch, stampRaftBatch } from "../metadata/raft_batch.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { quorumPlace } from "../../core/config/member_config.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
 import { BallotBox } from "../quorum/ballot_box.ts";
 import { NOBODY } from "../quorum/election.ts";
 import { FollowedLog } from "../quorum/followed_log.ts";
 import { KRAFT_VERSIONS, fixedVoters, voterControls, voterOf, votersOf } from "../quorum/voter_set.ts";
 import { holdAll } from "../store/held_directories.ts";
+import type { StoreOptions } from "../store/store_parts.ts";
 import { clusterIdOf } from "./join_cluster.ts";
-import type { StoreOptions } from "../store/store.ts";
 import { openIdentity } from "../store/store_start.ts";
 import { metadataLogSettings } from "../store/store_settings.ts";
 
@@ -51,7 +52,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     // Above all that the others may have begun and told nobody here of.
     const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;
     const alone = { ...self, key: { id: nodeId, directoryId }, versions: KRAFT_VERSIONS };
-    const { crc32c } = disk.native;
+    const { crc32c } = scans();
     const batch = encodeControlBatch(voterControls({ version: 1, voters: [alone] }), clock.wallMs(), crc32c);
     log.append(stampRaftBatch(batch, log.endOffset, epoch as LeaderEpoch));
     await log.flush();

@@ -1,5 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
+import { scans } from "../../io/scans.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../../storage/segment/segment_names.ts";
 import { RaftBatchError, readRaftBatches } from "./raft_batch.ts";
 
@@ -8,7 +9,7 @@ import { RaftBatchError, readRaftBatches } from "./raft_batch.ts";
  * it can be read to its end. A write that a power cut interrupted looks no different from later damage.
  */
 export function topicsBeforeDamage(disk: Disk, metadataDir: string): ReadonlySet<Uuid> | null {
-  const { crc32c } = disk.native;
+  const { crc32c } = scans();
   const topicIds = new Set<Uuid>();
   const isLog = (name: string) => name.endsWith(LOG_SUFFIX) && parseSegmentFileName(name) !== null;
   for (const name of disk.list(metadataDir).filter(isLog)) {

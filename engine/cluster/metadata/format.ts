@@ -13,6 +13,7 @@ import {
   parseMetaProperties,
 } from "../../storage/directory/meta_properties.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
 import { METADATA_VERSION_FEATURE } from "./image.ts";
 import { featureLevelRecord } from "./image_records.ts";
 import {
@@ -61,7 +62,7 @@ export interface FormatOptions {
 export function formatDirectory(options: FormatOptions): MetaProperties {
   const { clock, dir, disk, random, records = [] } = options;
   const nowMs = clock.wallMs();
-  disk.replaceFile(`${dir}/${BOOTSTRAP_FILE}`, bootstrapFile(disk, nowMs, [...defaultRecords(), ...records]));
+  disk.replaceFile(`${dir}/${BOOTSTRAP_FILE}`, bootstrapFile(nowMs, [...defaultRecords(), ...records]));
   const { controls = [] } = options;
   if (controls.length > 0) storeVoters(disk, dir, controls, nowMs);
   const cleanerPath = `${dir}/${CLEANER_FILE}`;
@@ -109,17 +110,17 @@ export function firstRecords(disk: Disk, dir: string): MetadataRecord[] {
   const bytes = disk.readAll(`${dir}/${BOOTSTRAP_FILE}`);
   // Kafka, too, takes a missing file for the latest metadata.version and nothing else.
   if (bytes === null) return defaultRecords();
-  return bootstrapRecords(bytes, disk.native.crc32c);
+  return bootstrapRecords(bytes, scans().crc32c);
 }
 
-function bootstrapFile(disk: Disk, nowMs: TimestampMs, records: MetadataRecord[]): Uint8Array {
+function bootstrapFile(nowMs: TimestampMs, records: MetadataRecord[]): Uint8Array {
   const content = {
     records,
     controls: [],
     epoch: 0 as LeaderEpoch,
     lastContainedLogTimestamp: 0 as TimestampMs,
   };
-  return encodeSnapshot(content, nowMs, disk.native.crc32c);
+  return encodeSnapshot(content, nowMs, scans().crc32c);
 }
 
 function defaultRecords(): MetadataRecord[] {
@@ -140,7 +141,7 @@ function storeVoters(disk: Disk, dir: string, controls: readonly ControlRecord[]
   disk.syncDirectory(dir);
   const epoch = 0 as LeaderEpoch;
   const content = { records: [], controls, epoch, lastContainedLogTimestamp: 0 as TimestampMs };
-  const bytes = encodeSnapshot(content, nowMs, disk.native.crc32c);
+  const bytes = encodeSnapshot(content, nowMs, scans().crc32c);
   disk.replaceFile(`${metadataDir}/${snapshotFileName({ endOffset: 0 as Offset, epoch })}`, bytes);
 }
 

@@ -11,6 +11,7 @@ import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { kRaftVersionRecord, votersRecord } from "../../core/wire/records/control_records.ts";
+import { scans } from "../../io/scans.ts";
 import type { MetadataImage } from "./image.ts";
 import type { ImageDelta } from "./image_delta.ts";
 import { LedMetadata } from "./led_metadata.ts";
@@ -116,10 +117,9 @@ export class MetadataLog {
     loaded: LoadedMetadata,
     before: QuorumState | null,
   ) {
-    const { disk } = options.environment;
     this.#options = options;
     this.#log = log;
-    this.#crc32c = disk.native.crc32c;
+    this.#crc32c = scans().crc32c;
     this.#controls = loaded.controls;
     this.#image = loaded.image;
     this.#isInTransaction = loaded.isInTransaction;

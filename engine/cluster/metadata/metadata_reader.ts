@@ -4,6 +4,7 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
+import { scans } from "../../io/scans.ts";
 import type { MetadataImage } from "./image.ts";
 import { EMPTY_IMAGE } from "./image.ts";
 import { MetadataReplay } from "./metadata_replay.ts";
@@ -47,7 +48,7 @@ export function loadMetadata(
   metadataDir: string,
   endOffset: Offset | null,
 ): LoadedMetadata {
-  const { crc32c } = disk.native;
+  const { crc32c } = scans();
   const found = findSnapshot(disk, metadataDir);
   const replay = new MetadataReplay(found.snapshot);
   const snapshotEndOffset = replay.endOffset;
@@ -84,7 +85,7 @@ export interface FoundSnapshot extends Pick<LoadedMetadata, "snapshots" | "rests
 
 /** Reads the newest snapshot that is whole, without changing anything. Throws DataDirectoryError. */
 export function findSnapshot(disk: Disk, metadataDir: string): FoundSnapshot {
-  const { crc32c } = disk.native;
+  const { crc32c } = scans();
   const names = disk.exists(metadataDir) ? disk.list(metadataDir) : [];
   const files = names.map(parseSnapshotName).filter((file) => file !== null);
   const snapshots = files.filter((file) => !file.isRest)

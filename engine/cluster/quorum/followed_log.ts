@@ -30,6 +30,7 @@ import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/erro
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, attributesOf, lastOffsetOf, leaderEpochOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
+import { scans } from "../../io/scans.ts";
 import { cutOffset } from "./log_agreement.ts";
 
 export interface FollowedLogOptions {
@@ -101,7 +102,7 @@ export class FollowedLog {
     this.#options = options;
     this.#listener = listener;
     this.#dir = `${options.dir}/${METADATA_LOG_DIRECTORY}`;
-    this.#crc32c = disk.native.crc32c;
+    this.#crc32c = scans().crc32c;
     const { snapshot, ...files } = findSnapshot(disk, this.#dir);
     for (const note of files.notes) options.logger.warn("metadata snapshot skipped", { note });
     this.#replay = new MetadataReplay(snapshot);

@@ -1,3 +1,4 @@
+import { isSameData } from "../../core/base/same_data.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -76,7 +77,7 @@ export class Introducing {
     const known = voterOf(set, self.id);
     if (set.version === 0) return known === undefined || this.#isKnown ? "nothing" : "update";
     if (known !== undefined && isSameReplica(known.key, self)) {
-      const isRight = known.listeners.some((each) => Bun.deepEquals(each, listener));
+      const isRight = known.listeners.some((each) => isSameData(each, listener));
       return isRight ? "nothing" : "update";
     }
     if (!joinsAlone) return "nothing";

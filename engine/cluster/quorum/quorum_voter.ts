@@ -9,6 +9,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import type { ControlRecord } from "../metadata/raft_batch.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
+import { scans } from "../../io/scans.ts";
 import { BallotBox } from "./ballot_box.ts";
 import { Campaign } from "./campaign.ts";
 import { isUpToDate } from "./log_agreement.ts";
@@ -131,7 +132,7 @@ export class QuorumVoter implements MetadataQuorum {
   constructor(options: VoterOptions) {
     const { connect, directoryId, dir, environment: { disk }, nodeId, voters } = options;
     this.#options = options;
-    this.#crc32c = disk.native.crc32c;
+    this.#crc32c = scans().crc32c;
     this.#failure.promise.catch(() => {}); // it is logged, whether or not somebody waits
     this.#ballots = new BallotBox(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
     this.#log = new FollowedLog(

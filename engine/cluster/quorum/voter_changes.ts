@@ -1,3 +1,4 @@
+import { isSameData } from "../../core/base/same_data.ts";
 import type { Client } from "../client/client.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -77,7 +78,7 @@ export class VoterChanges {
     if (known === undefined || !isVoter(voters, voter.key)) {
       throw new KafkaError(ErrorCode.VOTER_NOT_FOUND, `node ${voter.key.id} is not a voter`);
     }
-    if (Bun.deepEquals(known, voter)) return;
+    if (isSameData(known, voter)) return;
     this.#requireQuiet(leading);
     await leading.changeVoters(withVoter(voters, voter));
   }

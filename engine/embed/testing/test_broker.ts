@@ -9,6 +9,7 @@ import { PORT_MAX } from "../../core/config/listener.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Store } from "../../cluster/store/store.ts";
+import { scans } from "../../io/scans.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, ReadRecord, RecordsOptions } from "./api.ts";
 import type { TestBroker, TestBrokerOptions, TestClock, TestRecord, TestTopics } from "./api.ts";
 import { elect } from "./elect.ts";
@@ -33,7 +34,7 @@ const LOOKS_MAX = 60_000;
  * UsageError for options that cannot be.
  */
 export async function testBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
-  requireBun(Bun.version);
+  requireBun(process.versions.bun);
   requireKnown(options, OPTIONS);
   const { brokers = 1, port = 0, topics = {} } = options;
   requireWhole("brokers", brokers, 1, BROKERS_MAX);
@@ -193,7 +194,7 @@ class Kit implements TestBroker {
   }
 
   async #append(topic: string, records: readonly PlacedRecord[]): Promise<void> {
-    const { native } = this.#stores[0]!.disk;
+    const native = scans();
     const { crc32c } = native;
     await Promise.all(records.map(async (record) => {
       const partition = this.#led(topic, record.partition);

@@ -6,15 +6,15 @@ import type { Machine } from "../machine.ts";
 import type { ConfigValues } from "../options.ts";
 import { SystemClock, TIMER_MS_MAX } from "../../io/clock.ts";
 import { scratchDirectory, scratchDisk } from "../../io/system/disk_scratch.ts";
-import { systemDisk } from "../../io/system/disk_system.ts";
 import type { LeapingClock } from "../../io/leaping_clock.ts";
 import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Listener } from "../../io/net.ts";
-import { SystemNet } from "../../io/bun/net_system.ts";
-import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
 import { formatDirectory } from "../../cluster/metadata/format.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import type { Net } from "../../io/net.ts";
 import type { Platform } from "../../io/platform.ts";
+import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
+import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Node } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import type { SlowSyncs } from "./slow_syncs.ts";
@@ -145,6 +145,6 @@ export class TestNodes {
   }
 }
 
-function newNet(): SystemNet {
-  return new SystemNet(systemDisk({ readOnly: true }).native);
+function newNet(): Net {
+  return systemPlatform().netOf("broker");
 }

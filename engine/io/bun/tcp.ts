@@ -1,5 +1,5 @@
 import { dial } from "./dial.ts";
-import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
+import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 
 /** Rejects with the system's error (code ECONNREFUSED ...) when nobody answers. */
 export function connectTcp(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
@@ -22,8 +22,6 @@ async function connectAddress(address: string, port: number, events: TcpEvents):
   });
   return stream;
 }
-
-export const SYSTEM_DIALER: Dialer = { connect: connectTcp };
 
 type BunSocket = Bun.Socket<undefined>;
 

@@ -1,4 +1,5 @@
 import type * as Zlib from "node:zlib";
+import { xxHash32 } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
 import { readInt32, writeInt32 } from "../../core/base/int64.ts";
 import { VarintCursor } from "../../core/base/varint.ts";
@@ -38,7 +39,7 @@ export class NativeCodecs implements Codecs {
         case Codec.zstd: return unzstdNow(bytes, outputBytesMax);
         case Codec.lz4: {
           const output = new OutputPieces(outputBytesMax);
-          const frame = parseLz4Frame(bytes, xxh32);
+          const frame = parseLz4Frame(bytes, xxHash32);
           for (const block of frame.blocks) {
             const room = output.room(frame.blockBytesMax);
             try {
@@ -92,7 +93,7 @@ export class NativeCodecs implements Codecs {
           return await called((done) => zlib().zstdDecompress(bytes, inPieces(outputBytesMax), done));
         case Codec.lz4: {
           const output = new OutputPieces(outputBytesMax);
-          const frame = parseLz4Frame(bytes, xxh32);
+          const frame = parseLz4Frame(bytes, xxHash32);
           for (const block of frame.blocks) {
             const room = output.room(frame.blockBytesMax);
             try {
@@ -129,7 +130,7 @@ export class NativeCodecs implements Codecs {
         case Codec.zstd:
           return await inflateInPieces(zlib().createZstdDecompress, bytes, checkZstdFrames(bytes), take);
         case Codec.lz4: {
-          const { blocks, blockBytesMax } = parseLz4Frame(bytes, xxh32);
+          const { blocks, blockBytesMax } = parseLz4Frame(bytes, xxHash32);
           for (const block of blocks) {
             const goesOn = take(block.stored
               ? bytes.subarray(block.start, block.end)
@@ -247,10 +248,6 @@ function snappyLength(block: Uint8Array): number {
 }
 
 // --- lz4 -------------------------------------------------------------------------------------------
-
-function xxh32(bytes: Uint8Array): number {
-  return Bun.hash.xxHash32(bytes, 0);
-}
 
 /** Whether a block unpacks to more than it had room for: damage, unless the cap left it less than its due. */
 function isForRoom(error: unknown): boolean {

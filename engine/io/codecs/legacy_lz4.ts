@@ -1,3 +1,5 @@
+import { xxHash32 } from "../../../native/builtins.ts";
+
 /**
  * Java producers of message format 0 took the checksum of an LZ4 frame's header over its magic, too. Kafka
  * has not looked at it in that format since; readers of LZ4 do.
@@ -11,7 +13,7 @@ const CONTENT_SIZE = 0x08;
 export function withRightChecksum(frame: Uint8Array): Uint8Array {
   const checksumAt = (frame[FLAGS_AT]! & CONTENT_SIZE) !== 0 ? 14 : 6;
   if (checksumAt >= frame.length) return frame;
-  const right = (Bun.hash.xxHash32(frame.subarray(FLAGS_AT, checksumAt), 0) >>> 8) & 0xff;
+  const right = (xxHash32(frame.subarray(FLAGS_AT, checksumAt)) >>> 8) & 0xff;
   if (frame[checksumAt] === right) return frame;
   const mended = frame.slice();
   mended[checksumAt] = right;

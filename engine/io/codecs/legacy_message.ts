@@ -1,5 +1,7 @@
 import { crc32 } from "../crypto/crc32.ts";
-import { readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
+import {
+  readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64,
+} from "../../core/base/int64.ts";
 import { Codec, codecName } from "../../core/model/compression.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";

@@ -1,3 +1,4 @@
+import { xxHash32 } from "../../../native/builtins.ts";
 import { BLOCK_BYTES_MAX, BLOCK_LZ4, BLOCK_SNAPPY, BLOCK_STORED } from "../../../native/unpack.ts";
 import type { FindBlocks, PackedBlocks } from "../../../native/unpack.ts";
 import { readInt32 } from "../../core/base/int64.ts";
@@ -11,7 +12,7 @@ export function blocksOf(codec: Codec): FindBlocks {
 }
 
 function findLz4Blocks(bytes: Uint8Array, blocks: PackedBlocks): void {
-  const frame = parseLz4Frame(bytes, (part) => Bun.hash.xxHash32(part, 0));
+  const frame = parseLz4Frame(bytes, xxHash32);
   for (const { start, end, stored } of frame.blocks) {
     blocks.add(start, end, stored ? BLOCK_STORED : BLOCK_LZ4, frame.blockBytesMax);
   }

@@ -1,3 +1,4 @@
+import { gunzipUnbounded, unzstdUnbounded } from "../../../native/builtins.ts";
 import { zlib } from "../late_packages.ts";
 import { checkZstdFrames } from "./zstd_frames.ts";
 
@@ -16,7 +17,7 @@ export function gunzipNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array
   const isFast = believesSizes && bytes.length <= BELIEVED_BYTES_MAX && size <= outputBytesMax;
   if (isFast && !hasSecondMember(bytes)) {
     try {
-      const unpacked = Bun.gunzipSync(bytes as Uint8Array<ArrayBuffer>, { library: "libdeflate" });
+      const unpacked = gunzipUnbounded(bytes);
       if (unpacked.length === size) return unpacked;
     } catch {
       // Damaged, or larger than it says: told apart below.
@@ -34,7 +35,7 @@ export function gunzipNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array
 
 export function unzstdNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array {
   if (checkZstdFrames(bytes) <= outputBytesMax) {
-    return Bun.zstdDecompressSync(bytes as Uint8Array<ArrayBuffer>);
+    return unzstdUnbounded(bytes);
   }
   return zlib().zstdDecompressSync(bytes, { maxOutputLength: outputBytesMax });
 }

@@ -1,13 +1,13 @@
+import { digest } from "../../../native/builtins.ts";
+
 export type HashName = "sha256" | "sha512";
 
-// Bun's own: loading node:crypto would take a tenth of the processor time of every start.
-
 export function hash(name: HashName, bytes: Uint8Array): Uint8Array {
-  return new Bun.CryptoHasher(name).update(bytes).digest();
+  return digest(name, bytes);
 }
 
 export function hmac(name: HashName, key: Uint8Array, message: string | Uint8Array): Uint8Array {
-  return new Bun.CryptoHasher(name, key).update(message).digest();
+  return digest(name, message, key);
 }
 
 /** Bytes that nobody can guess. */

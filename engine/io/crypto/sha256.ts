@@ -1,4 +1,6 @@
+import { digest } from "../../../native/builtins.ts";
+
 /** In hex, as `sha256sum` prints it. */
 export function sha256(content: Uint8Array | string): string {
-  return Bun.CryptoHasher.hash("sha256", content, "hex");
+  return digest("sha256", content).toString("hex");
 }

@@ -2,7 +2,7 @@ import type * as Crypto from "node:crypto";
 import type { Jwt } from "../../core/model/jwt.ts";
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import type { Clock } from "../clock.ts";
-import { askProvider } from "../bun/identity_provider.ts";
+import { askProvider, readFileAt } from "./web.ts";
 
 /** The shortest pause between two requests for an unknown key: anybody may name one. */
 const LOOK_MS_MIN = 1_000;
@@ -99,7 +99,7 @@ export class Jwks {
     const isFile = url.protocol === "file:";
     let problem: string | null = null;
     try {
-      this.#keys = keysOf(isFile ? await Bun.file(url).text() : await askProvider(url, { tls }), isFile);
+      this.#keys = keysOf(isFile ? await readFileAt(url) : await askProvider(url, { tls }), isFile);
       if (this.#keys.length === 0) problem = "are empty: without a signing key no client can authenticate";
     } catch (error) {
       problem = `cannot be read: ${(error as Error).message}`;

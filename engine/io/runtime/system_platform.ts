@@ -1,4 +1,5 @@
 import type * as Os from "node:os";
+import { loadNative } from "../../../native/native.ts";
 import { SystemClock } from "../clock.ts";
 import { NativeCodecs } from "../codecs/compression.ts";
 import type { Platform } from "../platform.ts";
@@ -6,11 +7,10 @@ import { SystemRandom } from "../random.ts";
 import { systemDisk } from "../system/disk_system.ts";
 import type * as DirectDialers from "../bun/direct_dialer.ts";
 import { SystemNet } from "../bun/net_system.ts";
-import type * as Tcp from "../bun/tcp.ts";
+import type * as Dialers from "./dialer.ts";
 
 /** This machine, under Bun. A single node connects to nobody, and never loads the dialers. */
 export function systemPlatform(clock = new SystemClock()): Platform {
-  const native = () => systemDisk({ readOnly: true }).native;
   return {
     clock,
     random: new SystemRandom(),
@@ -19,11 +19,11 @@ export function systemPlatform(clock = new SystemClock()): Platform {
       return (require("node:os") as typeof Os).hostname();
     },
     diskOf: () => systemDisk({ readOnly: false }),
-    netOf: () => new SystemNet(native()),
+    netOf: () => new SystemNet(loadNative()),
     dialerOf(role) {
-      if (role === "controller") return (require("../bun/tcp.ts") as typeof Tcp).SYSTEM_DIALER;
+      if (role === "controller") return (require("./dialer.ts") as typeof Dialers).SYSTEM_DIALER;
       // Followers receive large fetch responses past the runtime.
-      return new (require("../bun/direct_dialer.ts") as typeof DirectDialers).DirectDialer(native());
+      return new (require("../bun/direct_dialer.ts") as typeof DirectDialers).DirectDialer(loadNative());
     },
   };
 }

@@ -1,14 +1,38 @@
-import { UsageError } from "../../core/model/errors.ts";
+/** The runtime's TLS. A node without TLS never loads it. */
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
+import { UsageError } from "../../core/model/errors.ts";
 import type * as TlsContexts from "../bun/tls_context.ts";
+import type * as TlsDialers from "../bun/tls_dialer.ts";
+import type { Dialer } from "../tcp_stream.ts";
 
-/** Why a listener could not use these settings now, or null. TLS is not loaded before the first call. */
+export type TlsIdentity = TlsContexts.TlsIdentity;
+type IdentityOptions = TlsContexts.TlsIdentityOptions;
+
+/** Reads the key store and the trust store. Throws UsageError. */
+export function openTlsIdentity(settings: TlsSettings, options?: IdentityOptions): TlsIdentity {
+  return new (require("../bun/tls_context.ts") as typeof TlsContexts).TlsIdentity(settings, options);
+}
+
+/** `checksHost`: the server's certificate must name the host that was dialed. */
+export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
+  return dialers().tlsDialer(identity, checksHost);
+}
+
+/** For a node that connects to its own listener. */
+export function ownTlsDialer(identity: TlsIdentity): Dialer {
+  return dialers().ownTlsDialer(identity);
+}
+
+/** Why a listener could not use these settings now, or null. */
 export function tryTls(settings: TlsSettings): string | null {
-  const { TlsIdentity } = require("../bun/tls_context.ts") as typeof TlsContexts;
   try {
-    return new TlsIdentity(settings, { checksPeers: false }).problem;
+    return openTlsIdentity(settings, { checksPeers: false }).problem;
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     return error.message;
   }
+}
+
+function dialers(): typeof TlsDialers {
+  return require("../bun/tls_dialer.ts") as typeof TlsDialers;
 }

@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Cancel } from "../clock.ts";
@@ -47,6 +46,7 @@ import { PendingSyncs } from "../pending_syncs.ts";
 export class SimulatedDisk implements Disk, SimulatedHost {
   /** Of one process: a machine that starts another on this disk replaces it. */
   pendingSyncs = new PendingSyncs();
+  readonly knowsPageCache = true;
   readonly #options: SimulatedDiskOptions;
   readonly #latch: FaultLatch = new FaultLatch(false);
   #root = new SimulatedDirectory();
@@ -74,12 +74,8 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   /** Descriptors that somebody has borrowed and not given back. */
   borrowed = 0;
 
-  constructor(options: SimulatedDiskOptions) {
+  constructor(options: SimulatedDiskOptions = {}) {
     this.#options = options;
-  }
-
-  get native(): Native {
-    return this.#options.native;
   }
 
   get fault(): DiskFault | null {
@@ -585,8 +581,6 @@ export class SimulatedDisk implements Disk, SimulatedHost {
 }
 
 export interface SimulatedDiskOptions {
-  /** For CRC and scans; no call with a descriptor reaches it. */
-  readonly native: Native;
   /** The wall clock that stamps files; without it they say 0. */
   readonly wallMs?: () => number;
   /** Resolves when the device is done with a sync that begins now; null, and without it: at once. */

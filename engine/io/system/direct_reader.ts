@@ -1,5 +1,5 @@
-import { ptr } from "bun:ffi";
 import * as fs from "node:fs";
+import { alignedBytes } from "../../../native/builtins.ts";
 import { FADVISE_DONTNEED, FADVISE_RANDOM } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
 import { DiskFault } from "../../core/model/errors.ts";
@@ -29,7 +29,7 @@ export class NodeDirectReader implements DirectReader {
   async read(position: number, length: number): Promise<Uint8Array> {
     const start = position - position % DIRECT_BLOCK_BYTES;
     const size = Math.ceil((position + length - start) / DIRECT_BLOCK_BYTES) * DIRECT_BLOCK_BYTES;
-    if (this.#buffer.length < size) this.#buffer = alignedBytes(size);
+    if (this.#buffer.length < size) this.#buffer = alignedBytes(size, DIRECT_BLOCK_BYTES);
     try {
       const count = await this.#readBlocks(start, size);
       return this.#buffer.subarray(position - start, Math.min(count, position - start + length));
@@ -62,10 +62,4 @@ export class NodeDirectReader implements DirectReader {
     if (mustDrop) this.#native.fadvise(fd, start, size, FADVISE_DONTNEED);
     return count;
   }
-}
-
-function alignedBytes(size: number): Uint8Array {
-  const memory = new ArrayBuffer(size + DIRECT_BLOCK_BYTES);
-  const skip = DIRECT_BLOCK_BYTES - Number(ptr(memory)) % DIRECT_BLOCK_BYTES;
-  return new Uint8Array(memory, skip, size);
 }

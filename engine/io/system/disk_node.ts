@@ -25,7 +25,8 @@ export interface NodeDiskOptions {
 
 /** The disk of this machine: data through the native shim, names through node:fs. See Disk. */
 export class NodeDisk implements Disk {
-  readonly native: Native;
+  readonly knowsPageCache: boolean;
+  readonly #native: Native;
   readonly #descriptors: DescriptorPool;
   readonly #readOnly: boolean;
   readonly #latch: FaultLatch;
@@ -40,7 +41,8 @@ export class NodeDisk implements Disk {
   #mayBeSpread = false;
 
   constructor(options: NodeDiskOptions) {
-    this.native = options.native;
+    this.#native = options.native;
+    this.knowsPageCache = options.native.build !== "off";
     this.#descriptors = options.descriptors;
     this.#readOnly = options.readOnly;
     this.#latch = new FaultLatch(options.readOnly);
@@ -150,7 +152,7 @@ export class NodeDisk implements Disk {
     this.#latch.guard(SYNC_STAGE, dir);
     const fd = this.#openDirectory(dir);
     try {
-      const result = this.native.fsync(fd);
+      const result = this.#native.fsync(fd);
       if (result < 0) this.#latch.failCode(SYNC_STAGE, dir, errnoName(result));
     } finally {
       fs.closeSync(fd);
@@ -178,7 +180,7 @@ export class NodeDisk implements Disk {
     const path = this.#lock?.path ?? "";
     this.#latch.guard(SYNC_STAGE, path);
     const fd = this.#tellingDescriptor();
-    const sync = fd === null ? -1 : this.native.beginSyncfs(fd);
+    const sync = fd === null ? -1 : this.#native.beginSyncfs(fd);
     if (sync < 0) return false;
     const { writes } = this.#fileContext;
     const covered = writes.last;
@@ -197,7 +199,7 @@ export class NodeDisk implements Disk {
     this.#latch.guard(SYNC_STAGE, this.#lock?.path ?? "");
     const fd = this.#tellingDescriptor();
     if (fd === null || this.#fileSystemSyncs.size > 0) return false;
-    const result = this.native.syncfs(fd);
+    const result = this.#native.syncfs(fd);
     if (result < 0 && result !== -ENOSYS) this.#hasLostPages = true;
     if (result === 0) this.#fileContext.writes.synced = this.#fileContext.writes.last;
     return result === 0;
@@ -211,7 +213,7 @@ export class NodeDisk implements Disk {
 
   async #fileSystemSynced(sync: number): Promise<void> {
     let result: number;
-    while ((result = this.native.endSyncfs(sync)) === -EAGAIN) await pause(SYNC_LOOK_MS);
+    while ((result = this.#native.endSyncfs(sync)) === -EAGAIN) await pause(SYNC_LOOK_MS);
     if (result !== 0) this.#hasLostPages = true;
   }
 
@@ -232,7 +234,7 @@ export class NodeDisk implements Disk {
     const fd = this.#createTemporary(temporary);
     try {
       this.#fill(fd, temporary, bytes);
-      const result = this.native.fsync(fd);
+      const result = this.#native.fsync(fd);
       if (result < 0) this.#latch.failCode(SYNC_STAGE, temporary, errnoName(result));
     } catch (error) {
       removeQuietly(temporary);
@@ -293,7 +295,7 @@ export class NodeDisk implements Disk {
   }
 
   directReader(path: string): DirectReader {
-    return new NodeDirectReader(this.native, path);
+    return new NodeDirectReader(this.#native, path);
   }
 
   lock(path: string): DiskLock | null {
@@ -305,11 +307,11 @@ export class NodeDisk implements Disk {
         ),
       );
       try {
-        if (!this.#latch.run("lock", path, () => this.native.lockFile(fd))) {
+        if (!this.#latch.run("lock", path, () => this.#native.lockFile(fd))) {
           fs.closeSync(fd);
           return null;
         }
-        if (isSameFile(fd, path)) return (this.#lock = new NodeDiskLock(this.native, fd, path));
+        if (isSameFile(fd, path)) return (this.#lock = new NodeDiskLock(this.#native, fd, path));
       } catch (error) {
         fs.closeSync(fd);
         throw error;
@@ -345,7 +347,7 @@ export class NodeDisk implements Disk {
   }
 
   #fill(fd: number, path: string, bytes: Uint8Array): void {
-    writeWhole(this.native, this.#latch, { fd, path, pieces: [bytes], position: 0 });
+    writeWhole(this.#native, this.#latch, { fd, path, pieces: [bytes], position: 0 });
   }
 }
 

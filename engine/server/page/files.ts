@@ -1,3 +1,5 @@
+import { sha256 } from "../../io/crypto/sha256.ts";
+import { bundleScript } from "../../io/runtime/web.ts";
 import type { HttpAnswer, HttpRequest } from "../net/http.ts";
 import { FILES, SCRIPTS } from "./browser_sources.mjs";
 import { Refusal } from "./refusal.ts";
@@ -19,7 +21,7 @@ export class PageFiles {
     if (file === undefined || (method !== "GET" && method !== "HEAD")) {
       throw new Refusal("missing", "there is no such page");
     }
-    const tag = `"${Bun.hash(file.text).toString(36)}"`;
+    const tag = `"${sha256(file.text).slice(0, 16)}"`;
     const about = { "Content-Type": `${file.type}; charset=utf-8`, "Cache-Control": "no-cache", ETag: tag };
     return headers.get("if-none-match") === tag
       ? { status: "304 Not Modified", headers: about, body: "" }
@@ -27,9 +29,7 @@ export class PageFiles {
   }
 }
 
-async function buildScript(): Promise<string> {
+function buildScript(): Promise<string> {
   const sources = Object.entries(SCRIPTS).map(([name, text]) => [`${FOLDER}/${name}.ts`, text] as const);
-  const files = Object.fromEntries(sources);
-  const { outputs } = await Bun.build({ entrypoints: [`${FOLDER}/main.ts`], files, minify: true });
-  return outputs[0].text();
+  return bundleScript(`${FOLDER}/main.ts`, Object.fromEntries(sources));
 }

@@ -3,10 +3,9 @@ import { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Credentials } from "../../cluster/client/sasl_login.ts";
 import { isAnyHost } from "../../io/net.ts";
-import { SYSTEM_DIALER } from "../../io/bun/tcp.ts";
-import { TlsIdentity } from "../../io/bun/tls_context.ts";
-import { ownTlsDialer, tlsDialer } from "../../io/bun/tls_dialer.ts";
+import { openTlsIdentity, ownTlsDialer, tlsDialer } from "../../io/runtime/tls.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
+import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 import type { Entrance } from "./entrance.ts";
 
@@ -86,7 +85,7 @@ export class Link {
     // Without the key of this node: with it, the user would be taken for a broker.
     const settings = tls && { ...tls, keystore: null };
     // With a trust store that cannot be loaded, this node is still reached.
-    const identity = settings && new TlsIdentity(settings, { fallback: { ...settings, truststore: null } });
+    const identity = settings && openTlsIdentity(settings, { fallback: { ...settings, truststore: null } });
     const checksHost = config.effectiveText("ssl.endpoint.identification.algorithm") !== "";
     const toSelf = identity === null ? SYSTEM_DIALER : ownTlsDialer(identity);
     const toOthers = identity === null ? SYSTEM_DIALER : tlsDialer(identity, checksHost);

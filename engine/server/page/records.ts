@@ -9,6 +9,7 @@ import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { Crc32c, StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/turn.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import { scans } from "../../io/scans.ts";
 import type { Ask, WholeMessage } from "./browser/api.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./visit.ts";
@@ -36,7 +37,7 @@ export interface FetchedBatch {
 }
 
 export function crc32cOf({ broker }: Visit): Crc32c {
-  return broker.store.disk.native.crc32c;
+  return scans().crc32c;
 }
 
 /** One fetch, which never waits. None: the log has nothing from that offset on. */

@@ -1,7 +1,8 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { TlsListening } from "../../io/net.ts";
-import { TlsIdentity } from "../../io/bun/tls_context.ts";
+import { openTlsIdentity } from "../../io/runtime/tls.ts";
+import type { TlsIdentity } from "../../io/runtime/tls.ts";
 import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
 import type { Problem } from "../../core/model/problem.ts";
 
@@ -37,7 +38,7 @@ export class ListenerTls implements TlsListening {
     this.#options = options;
     const { clientAuth, settings } = (this.#rules = rulesNow());
     const checksPeers = clientAuth !== "none";
-    this.#identity = new TlsIdentity(settings, { checksPeers, fallback: started.settings });
+    this.#identity = openTlsIdentity(settings, { checksPeers, fallback: started.settings });
     this.#identity.onChanged = (problem) => {
       if (problem === null) logger.info("new connections use the changed certificate", { listener });
       else logger.warn(`the changed certificate is not used: ${problem}`, { listener });

@@ -4,6 +4,7 @@ import { Codec } from "../../core/model/compression.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
+import { scans } from "../../io/scans.ts";
 import { EXACT_TIMESTAMP_MAX, KeptRecords, emptiedBatch } from "../log/clean_batch.ts";
 import { groupSegments } from "./clean_groups.ts";
 import { OffsetMap } from "./clean_offset_map.ts";
@@ -97,7 +98,7 @@ class LogCleaning {
   constructor(task: CleaningTask) {
     this.#task = task;
     const { environment, log, pace, range, settings } = task;
-    const { native } = environment.disk;
+    const native = scans();
     this.#bufferBytes = Math.max(BUFFER_BYTES_MIN, Math.floor(settings.ioBufferBytes / 2));
     this.#reader = new CleanReader({
       native,

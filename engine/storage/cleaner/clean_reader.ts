@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import { readInt16 } from "../../core/base/int64.ts";
 import { VarintCursor } from "../../core/base/varint.ts";
 import { Codec, CompressionError, codecName } from "../../core/model/compression.ts";
@@ -10,6 +9,7 @@ import { upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";
+import type { Scans } from "../../io/scans.ts";
 import type { CleaningPace } from "../log/clean_pace.ts";
 import type { ControlKind } from "./clean_transactions.ts";
 import { CONTROL_ABORT, CONTROL_COMMIT } from "../segment/control_record.ts";
@@ -32,7 +32,7 @@ const UPGRADED_BYTES_MAX = 32 * 1024;
 export class BatchTooLarge extends Error {}
 
 export interface CleanReaderOptions {
-  readonly native: Native;
+  readonly native: Scans;
   readonly codecs: Codecs;
   readonly pace: CleaningPace;
   /** Read at a time; a larger batch makes the buffer grow to its size. */

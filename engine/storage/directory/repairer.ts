@@ -1,3 +1,4 @@
+import { isSameData } from "../../core/base/same_data.ts";
 import type { Logger } from "../../io/logger.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { CleaningAborted, CleaningBudget, CleaningPace } from "../log/clean_pace.ts";
@@ -75,7 +76,7 @@ export class Repairer {
 
   /** Has the segment verified soon. */
   suspect(place: LogPlace): void {
-    if (!this.#suspects.some((each) => Bun.deepEquals(each, place))) this.#suspects.push(place);
+    if (!this.#suspects.some((each) => isSameData(each, place))) this.#suspects.push(place);
     this.wake();
   }
 

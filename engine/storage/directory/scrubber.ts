@@ -2,6 +2,7 @@ import type { Logger } from "../../io/logger.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import { scans } from "../../io/scans.ts";
 import type { LogCleaner } from "../cleaner/log_cleaner.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
@@ -267,7 +268,7 @@ export class Scrubber {
     };
     const reader = new SegmentReader(disk, target);
     try {
-      const ranges = await scanSegment(disk.native, target, async (position, length) => {
+      const ranges = await scanSegment(scans(), target, async (position, length) => {
         owedBytes += length;
         await pay();
         this.#readBytes += length;

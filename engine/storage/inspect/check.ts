@@ -3,6 +3,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
 import {
   checkMetadataExtras,
   checkSnapshotFile,
@@ -189,7 +190,7 @@ class DirectoryChecker {
   }
 
   #snapshotCheck(path: string, epoch: number) {
-    const tools = { native: this.#disk.native, codecs: this.#options.codecs };
+    const tools = { native: scans(), codecs: this.#options.codecs };
     return { disk: this.#disk, path, epoch, tools, report: this.#report };
   }
 
@@ -213,7 +214,7 @@ class DirectoryChecker {
     const extent = checkPartitionFiles({
       disk: this.#disk,
       dir: path,
-      tools: { native: this.#disk.native, codecs: this.#options.codecs },
+      tools: { native: scans(), codecs: this.#options.codecs },
       report: this.#report,
       isClean: this.#isClean,
       recoveryPoint: checkpoints.recoveryPoints.get(topic, partition) ?? (0 as Offset),
@@ -234,7 +235,7 @@ class DirectoryChecker {
     const extent = checkPartitionFiles({
       disk: this.#disk,
       dir: path,
-      tools: { native: this.#disk.native, codecs: this.#options.codecs },
+      tools: { native: scans(), codecs: this.#options.codecs },
       report: this.#report,
       isClean: this.#isClean,
       // Recovered in full at every start: nothing in it is promised by a checkpoint.

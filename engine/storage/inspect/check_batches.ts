@@ -4,7 +4,6 @@ import { codecName } from "../../core/model/compression.ts";
 import { LEGACY_BYTES_MIN } from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { writeInt16, writeInt32 } from "../../core/base/int64.ts";
-import type { Native } from "../../../native/native.ts";
 import {
   BatchScan,
   SCAN_BAD_COUNT,
@@ -12,6 +11,7 @@ import {
   SCAN_RECORDS,
   scanReasonText,
 } from "../../../native/scan.ts";
+import type { Scans } from "../../io/scans.ts";
 import { legacyContentReason, legacyFrameReason, mayBeLegacy } from "./check_legacy.ts";
 import { FileWindow } from "./check_window.ts";
 
@@ -34,7 +34,7 @@ export interface Damage {
 }
 
 export interface BatchTools {
-  readonly native: Native;
+  readonly native: Scans;
   readonly codecs: Codecs;
 }
 
@@ -77,7 +77,7 @@ export function frameReason(
   window: FileWindow,
   position: number,
   to: number,
-  native: Native,
+  native: Scans,
 ): string | null {
   const left = to - position;
   if (left < LEGACY_BYTES_MIN) return `${left} bytes are too few for a batch`;
@@ -96,7 +96,7 @@ export function frameReason(
 }
 
 /** Where the next whole batch with a right CRC starts at or after `from`; `to` when there is none. */
-function nextBatch(window: FileWindow, from: number, to: number, native: Native): number {
+function nextBatch(window: FileWindow, from: number, to: number, native: Scans): number {
   for (let at = from; at + batch.BATCH_HEADER_BYTES <= to; at++) {
     if (!window.load(at, batch.BATCH_HEADER_BYTES)) return to;
     const isLegacy = batch.magicOf(window.bytes, window.at) < batch.MAGIC_V2;

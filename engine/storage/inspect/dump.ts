@@ -1,6 +1,7 @@
 import { readInt32, readInt64 } from "../../core/base/int64.ts";
 import type { Disk } from "../../io/disk.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { scans } from "../../io/scans.ts";
 import { parseOffsetCheckpoint } from "../log/checkpoint_file.ts";
 import { dumpBatches } from "./dump_batches.ts";
 import type { BatchDumpOptions } from "./dump_batches.ts";
@@ -88,7 +89,7 @@ function* dumpLog(
   yield head;
   const file = disk.file(path);
   try {
-    yield* dumpBatches(file, file.size(), disk.native, options);
+    yield* dumpBatches(file, file.size(), scans(), options);
   } finally {
     file.close();
   }
@@ -126,7 +127,7 @@ function* dumpTxnIndex(disk: Disk, path: string): Generator<string, void, undefi
 }
 
 function* dumpProducers(disk: Disk, path: string): Generator<string, void, undefined> {
-  const { crc32c } = disk.native;
+  const { crc32c } = scans();
   const snapshot = parseProducerSnapshot(disk.readAll(path)!, crc32c);
   if (!snapshot.ok) {
     yield `Damaged in bytes [${snapshot.start}, ${snapshot.end}): ${snapshot.reason}`;

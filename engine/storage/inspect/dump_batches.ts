@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import { readInt16 } from "../../core/base/int64.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { CompressionError, codecName } from "../../core/model/compression.ts";
@@ -17,6 +16,7 @@ import {
   votersRecord,
 } from "../../core/wire/records/control_records.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
+import type { Scans } from "../../io/scans.ts";
 import { FileWindow } from "./check_window.ts";
 import { legacyLine, legacyRecords } from "./dump_legacy.ts";
 
@@ -47,7 +47,7 @@ const SEQUENCES = 2 ** 31;
 export function* dumpBatches(
   file: DiskFile,
   size: number,
-  native: Native,
+  native: Scans,
   options: BatchDumpOptions,
 ): Generator<string, void, undefined> {
   const window = new FileWindow(file, size);
@@ -76,7 +76,7 @@ export function* dumpBatches(
   if (position < size) yield `Found ${size - position} invalid bytes at the end of ${nameOf(file.path)}`;
 }
 
-function batchLine(bytes: Uint8Array, position: number, native: Native): string {
+function batchLine(bytes: Uint8Array, position: number, native: Scans): string {
   const attributes = batch.attributesOf(bytes, 0);
   const baseSequence = batch.baseSequenceOf(bytes, 0);
   const delta = batch.lastOffsetDeltaOf(bytes, 0);

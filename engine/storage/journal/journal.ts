@@ -3,6 +3,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { scans } from "../../io/scans.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
 import { FileSyncer } from "../segment/syncer.ts";
 import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer } from "../segment/syncer.ts";
@@ -113,7 +114,7 @@ export class Journal implements Syncer {
   #sharingSinceMs = 0;
 
   constructor(options: JournalOptions) {
-    const { native } = options.disk;
+    const native = scans();
     this.#options = options;
     this.#settings = { ...JOURNAL_DEFAULTS, ...options.settings };
     const { entryBytesMax, fileBytes } = this.#settings;

@@ -1,5 +1,6 @@
 import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
+import { scans } from "../../io/scans.ts";
 import { JOURNAL_DIRECTORY, parsePartitionDirectory } from "../log/directory_names.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../log/partition_metadata.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
@@ -58,13 +59,11 @@ export function isJournalAhead(disk: Disk, dir: string): boolean {
 
 /** Reads the blocks of one use of a journal file, up to the first that is not whole or not of that use. */
 class JournalReader {
-  readonly #disk: Disk;
   readonly #file: DiskFile;
   #bytes = new Uint8Array(PAGE_BYTES);
   readonly #first: Block | null;
 
   constructor(disk: Disk, path: string) {
-    this.#disk = disk;
     this.#file = disk.file(path);
     this.#first = this.#read(0);
   }
@@ -94,13 +93,12 @@ class JournalReader {
     if (length === null) return null;
     if (length > this.#bytes.length) this.#bytes = new Uint8Array(pagesUpTo(length));
     if (length > PAGE_BYTES || length > count) this.#file.read(this.#bytes, 0, length, position);
-    const { native } = this.#disk;
+    const native = scans();
     return readBlock(this.#bytes, native.crc32c);
   }
 }
 
 class Replay {
-  readonly #disk: Disk;
   readonly #dir: string;
   /** By path and topic id; null: gone. */
   readonly #files = new Map<string, DiskFile | null>();
@@ -110,7 +108,6 @@ class Replay {
   #skippedEntries = 0;
 
   constructor(disk: Disk, dir: string) {
-    this.#disk = disk;
     this.#dir = dir;
   }
 

@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import { BatchScan, SCAN_DENSE, SCAN_OK } from "../../../native/scan.ts";
 import { INT64_MAX, writeInt16, writeInt32 } from "../../core/base/int64.ts";
 import { Codec, parseCodec } from "../../core/model/compression.ts";
@@ -15,6 +14,7 @@ import {
   LOG_OVERHEAD_BYTES,
   attributesOf,
 } from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 import { refuseByHeader, refuseClientHeader } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { totalBytes } from "../segment/pieces.ts";
@@ -78,7 +78,7 @@ export function prepareNow(
   records: readonly Uint8Array[],
   preparation: "inspect" | "recompress",
   rules: AppendRules,
-  native: Native,
+  native: Scans,
   codecs: Codecs,
 ): Prepared | null {
   if (preparation === "recompress" || totalBytes(records) > PACKED_NOW_BYTES_MAX) return null;
@@ -94,7 +94,7 @@ export async function prepareBatch(
   records: readonly Uint8Array[],
   preparation: "inspect" | "recompress",
   rules: AppendRules,
-  native: Native,
+  native: Scans,
   codecs: Codecs,
 ): Promise<Prepared> {
   const inspection = beginInspection(records, rules, native, codecs);
@@ -113,7 +113,7 @@ export async function prepareBatch(
 function beginInspection(
   batch: readonly Uint8Array[],
   rules: AppendRules,
-  native: Native,
+  native: Scans,
   codecs: Codecs,
 ): Inspection | null {
   const scan = new BatchScan();

@@ -1,6 +1,5 @@
 import { SCAN_OK } from "../../../native/scan.ts";
 import type { BatchScan } from "../../../native/scan.ts";
-import type { Native } from "../../../native/native.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import {
   isLegacyMessage,
@@ -11,6 +10,7 @@ import {
 import { NO_EPOCH, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { refusal, refuseScan } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal } from "./append_plan.ts";
@@ -21,7 +21,7 @@ import { joined, totalBytes } from "../segment/pieces.ts";
  * limits do not apply: the leader accepted the batch under those of its time.
  */
 export function planCopy(
-  native: Native,
+  native: Scans,
   records: readonly Uint8Array[],
   scan: BatchScan,
   logEndOffset: Offset,

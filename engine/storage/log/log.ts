@@ -18,6 +18,7 @@ import {
   stampBatch,
 } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
+import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
@@ -320,8 +321,8 @@ export class Log {
   prepareNow(records: readonly Uint8Array[], isOwn = false): Prepared | null {
     const preparation = preparationOf(this.#config, records[0]!, isOwn);
     if (preparation === "none") return { ok: true, records };
-    const { codecs, disk } = this.#environment;
-    return prepareNow(records, preparation, this.#clientRules(), disk.native, codecs);
+    const { codecs } = this.#environment;
+    return prepareNow(records, preparation, this.#clientRules(), scans(), codecs);
   }
 
   /** Any batch, off the loop unless it is small; packs anew, too. */
@@ -329,8 +330,8 @@ export class Log {
     const prepared = this.prepareNow(records, isOwn);
     if (prepared !== null) return prepared;
     const preparation = preparationOf(this.#config, records[0]!, isOwn) as "inspect" | "recompress";
-    const { codecs, disk } = this.#environment;
-    return prepareBatch(records, preparation, this.#clientRules(), disk.native, codecs);
+    const { codecs } = this.#environment;
+    return prepareBatch(records, preparation, this.#clientRules(), scans(), codecs);
   }
 
   #clientRules(): AppendRules {
@@ -354,7 +355,8 @@ export class Log {
 
   /** The end of a transaction: refused when its coordinator or its producer's epoch was replaced. */
   appendMarker(end: TransactionEnd, leaderEpoch: LeaderEpoch): AppendResult {
-    const { clock, disk: { native } } = this.#environment;
+    const { clock } = this.#environment;
+    const native = scans();
     const { crc32c } = native;
     const batch = encodeMarker(end, clock.wallMs(), crc32c);
     return this.#appendChecked([batch], leaderEpoch, "coordinator", null, end.transactionVersion);
@@ -380,13 +382,13 @@ export class Log {
   ): AppendResult {
     const unavailable = this.#refuseNow(source);
     if (unavailable !== null) return this.#refuse(unavailable);
-    const { clock, disk, scan } = this.#environment;
+    const { clock, scan } = this.#environment;
     const head = records[0]!;
     const batchBytes = totalBytes(records);
     const rules = { config: this.#config, source, nowMs: clock.wallMs() };
     const early = refuseByHeader(head, batchBytes, rules);
     if (early !== null) return this.#refuse(early);
-    const reason = disk.native.scanBatch(records, scan);
+    const reason = scans().scanBatch(records, scan);
     const plan = planAppend(reason, scan, head[MAGIC_AT] ?? -1, batchBytes, rules);
     if (!plan.ok) return this.#refuse(blameEveryRecord(plan, records, rules));
     let marker: EndTransactionMarker | null = null;
@@ -416,9 +418,9 @@ export class Log {
   appendAsFollower(records: readonly Uint8Array[]): AppendResult {
     const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
     if (unavailable !== null) return this.#refuse(unavailable);
-    const { disk, scan } = this.#environment;
+    const { scan } = this.#environment;
     const batchBytes = totalBytes(records);
-    const plan = planCopy(disk.native, records, scan, this.logEndOffset);
+    const plan = planCopy(scans(), records, scan, this.logEndOffset);
     if (!plan.ok) return this.#refuse(plan);
     const lastOffset = scan.baseOffset + scan.lastOffsetDelta;
     if (scan.baseOffset < this.logEndOffset && (lastOffset < this.logEndOffset || this.sizeBytes > 0)) {
@@ -527,7 +529,7 @@ export class Log {
     writeInt16(head, ATTRIBUTES_AT, plan.attributes);
     writeInt64(head, MAX_TIMESTAMP_AT, plan.maxTimestamp);
     const covered = [head.subarray(ATTRIBUTES_AT), ...records.slice(1)];
-    writeInt32(head, CRC_AT, this.#environment.disk.native.crc32cPieces(covered));
+    writeInt32(head, CRC_AT, scans().crc32cPieces(covered));
   }
 
   /** The batch in the scan result is accepted: it goes to the tail. */

@@ -1,10 +1,10 @@
 import type { RunScan } from "../../../native/scan.ts";
 import { SCAN_BAD_CRC, SCAN_FULL, SCAN_OK, SCAN_PARTIAL, scanReasonText } from "../../../native/scan.ts";
-import type { Native } from "../../../native/native.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { legacyBytesOf } from "../../io/codecs/legacy_message.ts";
 import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 import { scanStored } from "./run_scan.ts";
 
 /** Read at a time; a larger batch makes the buffer grow to its size. */
@@ -38,7 +38,7 @@ export type BatchVisitor = (
  * record to it (run_scan.ts).
  */
 export function scanLog(
-  native: Native,
+  native: Scans,
   file: DiskFile,
   scan: RunScan,
   from: number,

@@ -4,6 +4,7 @@ import type { Disk } from "../../io/disk.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
 import { LOG_START_FILE, parseOffsetCheckpoint } from "./checkpoint_file.ts";
 import { partitionDirectoryName } from "./directory_names.ts";
 import { ForeignSegment, LastIndex } from "../segment/foreign_segment.ts";
@@ -204,7 +205,6 @@ export class ReadOnlyLog {
 
   /** Takes in the whole batches that follow the known ones. */
   #extendTail(tail: ForeignSegment): void {
-    const { disk } = this.#options;
     const fileBytes = tail.file.size();
     // Cut below what was read: the writer took a failed write back, or recovered.
     if (fileBytes < tail.readableBytes) tail.extend(0, tail.baseOffset);
@@ -220,7 +220,7 @@ export class ReadOnlyLog {
     while (position < fileBytes) {
       const wanted = Math.min(this.#chunk.length, fileBytes - position);
       const count = tail.file.read(this.#chunk, 0, wanted, position);
-      const result = scanStored(disk.native, this.#chunk, count, this.#scan);
+      const result = scanStored(scans(), this.#chunk, count, this.#scan);
       for (let row = 0; row < this.#scan.count; row++) {
         if (this.#scan.baseOffset[row]! < end) return;
         end = (this.#scan.lastOffset[row]! + 1) as Offset;

@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import { RecordWalk } from "../../../native/record_walk.ts";
 import { SCAN_BAD_OFFSET_DELTA, SCAN_OK, scanReasonText } from "../../../native/scan.ts";
 import type { BatchScan } from "../../../native/scan.ts";
@@ -11,6 +10,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import {
   ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT,
 } from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
@@ -24,7 +24,7 @@ export interface Inspection {
   readonly batch: readonly Uint8Array[];
   readonly scan: BatchScan;
   readonly rules: AppendRules;
-  readonly native: Native;
+  readonly native: Scans;
   readonly codecs: Codecs;
 }
 

@@ -4,6 +4,7 @@ import { decide } from "../../core/base/decision_table.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { scans } from "../../io/scans.ts";
 import { ActiveSegment } from "../segment/active_segment.ts";
 import type { SegmentSettings } from "../segment/active_segment.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "./epoch_checkpoint.ts";
@@ -141,7 +142,7 @@ class LogRecovery {
       disk,
       options.dir,
       this.#listing.snapshotOffsets,
-      disk.native.crc32c,
+      scans().crc32c,
       hasPeers,
     );
     this.#rememberedUpTo = options.isRemembered && !options.cleanStop ? this.#snapshots.newestWhole() : null;

@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import {
   RunScan,
   SCAN_BAD_CRC,
@@ -15,13 +14,14 @@ import {
   legacyTimestampOf,
 } from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 
 /**
- * As Native.scanRun, for a log that may hold messages of formats 0 and 1 as well. Stops where the format
+ * As Scans.scanRun, for a log that may hold messages of formats 0 and 1 as well. Stops where the format
  * changes: whoever asks goes on from there. A message is a row of one record, without producer and leader
  * epoch; of a wrapper the last offset stands for the first one, too.
  */
-export function scanStored(native: Native, bytes: Uint8Array, end: number, scan: RunScan): number {
+export function scanStored(native: Scans, bytes: Uint8Array, end: number, scan: RunScan): number {
   if (legacyBytesOf(bytes, 0, end) > 0) return scanLegacy(bytes, end, scan);
   const result = native.scanRun(bytes, 0, end, scan);
   if (result === SCAN_OK || result === SCAN_FULL || scan.count === 0) return result;

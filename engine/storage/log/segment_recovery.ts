@@ -2,6 +2,7 @@ import type { RunScan } from "../../../native/scan.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, MAGIC_V2, magicOf } from "../../core/model/record_batch.ts";
+import { scans } from "../../io/scans.ts";
 import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import type { SegmentSettings } from "../segment/active_segment.ts";
 import { endTransactionMarker } from "../segment/control_record.ts";
@@ -78,7 +79,7 @@ export function startRebuild(
  * the valid part is still there, and is cut by `assumeWritten` once later segments are gone.
  */
 export function rebuildSegment(context: RebuildContext, segment: ActiveSegment): RebuildOutcome {
-  const { environment, producers, epochs, mender } = context;
+  const { producers, epochs, mender } = context;
   const { files } = segment;
   const batch = new RowBatch();
   let isDense = true;
@@ -107,7 +108,7 @@ export function rebuildSegment(context: RebuildContext, segment: ActiveSegment):
     return null;
   };
   const from = segment.sizeBytes;
-  const outcome = scanLog(environment.disk.native, files.log, context.scan, from, visit);
+  const outcome = scanLog(scans(), files.log, context.scan, from, visit);
   return { outcome, isDense };
 }
 

@@ -1,4 +1,3 @@
-import type { Native } from "../../../native/native.ts";
 import {
   isLegacyMessage,
   legacyBytesOf,
@@ -8,6 +7,7 @@ import {
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
 
 /** What the header of a batch, or of a message of format 0 or 1, claims. */
@@ -46,7 +46,7 @@ function legacyHeadAt(bytes: Uint8Array, at: number): BatchHead | null {
 }
 
 /** `bytes` hold the whole batch from `at` on. */
-export function hasValidChecksum(native: Native, bytes: Uint8Array, at: number, head: BatchHead): boolean {
+export function hasValidChecksum(native: Scans, bytes: Uint8Array, at: number, head: BatchHead): boolean {
   const end = at + head.sizeBytes;
   if (head.isLegacy) return isLegacyMessage(bytes, at, end);
   return native.crc32c(bytes, at + batch.ATTRIBUTES_AT, end) === batch.crcOf(bytes, at);

@@ -1,5 +1,5 @@
-import type { Native } from "../../../native/native.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import type { Scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
 import { agreesWithEpochs, hasValidChecksum, headAt } from "./batch_head.ts";
 import type { BatchHead } from "./batch_head.ts";
@@ -19,7 +19,7 @@ export interface CopiedBatch {
 }
 
 export interface CopyRequest {
-  readonly native: Native;
+  readonly native: Scans;
   readonly log: Log;
   readonly from: Offset;
   readonly to: Offset;

@@ -1,6 +1,7 @@
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, crcOf } from "../../core/model/record_batch.ts";
+import { scans } from "../../io/scans.ts";
 import type { CleaningPace } from "../log/clean_pace.ts";
 import type { Log } from "../log/log.ts";
 import { headAt } from "./batch_head.ts";
@@ -32,14 +33,14 @@ const PATCH_BYTES_MAX = 32 * 1024 * 1024;
  * differently. Rejects with NoGoodCopy, CleaningAborted or a DiskFault.
  */
 export async function patchRange(task: PatchTask): Promise<boolean> {
-  const { disk, file, guard, log, pace, range } = task;
+  const { file, guard, log, pace, range } = task;
   const sizeBytes = range.endPosition - range.position;
   if (range.isUnreadable || sizeBytes > PATCH_BYTES_MAX) return false;
   const damaged = await pace.during(readDamaged(task));
   const patch = new Uint8Array(sizeBytes);
   let filled = 0;
   const from = Math.max(range.from, log.logStartOffset) as Offset;
-  const request = { ...task, native: disk.native, from, to: range.to, knowsLength: true };
+  const request = { ...task, native: scans(), from, to: range.to, knowsLength: true };
   for await (const run of copyBatches(request)) {
     for (const { bytes } of run) {
       if (filled + bytes.length > sizeBytes || isAnotherBatch(damaged.subarray(filled), bytes)) return false;

@@ -2,6 +2,7 @@ import type { DiskFile } from "../../io/disk.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT, attributesOf, producerIdOf } from "../../core/model/record_batch.ts";
+import { scans } from "../../io/scans.ts";
 import { CleanedOutput } from "../cleaner/clean_output.ts";
 import { CleaningAborted } from "../log/clean_pace.ts";
 import type { CleaningPace } from "../log/clean_pace.ts";
@@ -123,10 +124,10 @@ function copyTransactionIndex(old: SealedSegment, output: CleanedOutput): void {
 }
 
 async function* batchesOf(task: RecopyTask, segment: SealedSegment): AsyncGenerator<readonly CopiedBatch[]> {
-  const { environment, fallbacks, isCompacted, log, primary } = task;
+  const { fallbacks, isCompacted, log, primary } = task;
   const runs = copyBatches({
     log, primary,
-    native: environment.disk.native,
+    native: scans(),
     from: Math.max(segment.baseOffset, log.logStartOffset) as Offset,
     to: segment.nextOffset,
     isCompacted,

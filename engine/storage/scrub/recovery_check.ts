@@ -2,6 +2,7 @@ import type { Disk } from "../../io/disk.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
 import type { DamagedRange } from "../log/damage.ts";
 import { isCurrent } from "./scrub_targets.ts";
@@ -26,7 +27,7 @@ export async function damageInRecovery(
   const reader = new SegmentReader(disk, target);
   try {
     const tail = { ...target, sizeBytes: target.sizeBytes - start };
-    return await scanSegment(disk.native, tail, async (position, length) => {
+    return await scanSegment(scans(), tail, async (position, length) => {
       if (isCurrent(target)) return reader.read(start + position, length);
       throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log changed before its truncation");
     });

@@ -12,8 +12,7 @@ export class SegmentReader {
   #buffer: Uint8Array = new Uint8Array(0);
 
   constructor(disk: Disk, target: ScrubTarget) {
-    // The portable build cannot tell what is cached.
-    this.#cached = target.isActive && disk.native.build !== "off" ? target.file : null;
+    this.#cached = target.isActive && disk.knowsPageCache ? target.file : null;
     this.#direct = disk.directReader(target.path);
   }
 

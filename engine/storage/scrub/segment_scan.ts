@@ -1,8 +1,8 @@
-import type { Native } from "../../../native/native.ts";
 import { DIRECT_BLOCK_BYTES } from "../../io/disk.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
+import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
 import { hasValidChecksum, headAt } from "./batch_head.ts";
 import type { BatchHead } from "./batch_head.ts";
@@ -35,7 +35,7 @@ const BAD_BLOCK_CODES: ReadonlySet<string> = new Set(["EIO", "EBADMSG", "ENODATA
  * range covers no more than what is lost. Rejects as `read` does, except for bad blocks, which are damage.
  */
 export function scanSegment(
-  native: Native,
+  native: Scans,
   target: ScanTarget,
   read: ReadBytes,
 ): Promise<readonly DamagedRange[]> {
@@ -43,7 +43,7 @@ export function scanSegment(
 }
 
 class SegmentScan {
-  readonly #native: Native;
+  readonly #native: Scans;
   readonly #sizeBytes: number;
   readonly #read: ReadBytes;
   readonly #tracker: DamageTracker;
@@ -53,7 +53,7 @@ class SegmentScan {
   #carefulUntil = 0;
   #hasBadBlock = false;
 
-  constructor(native: Native, { baseOffset, endOffset, epochs, sizeBytes }: ScanTarget, read: ReadBytes) {
+  constructor(native: Scans, { baseOffset, endOffset, epochs, sizeBytes }: ScanTarget, read: ReadBytes) {
     this.#native = native;
     this.#sizeBytes = sizeBytes;
     this.#read = read;

@@ -14,7 +14,7 @@ import { Codec } from "../../../engine/core/model/compression.ts";
 import { TRANSACTIONAL_BIT } from "../../../engine/core/model/record_batch.ts";
 import { sealBatch } from "../../../engine/core/model/records.ts";
 import type { RecordsRegion } from "../../../engine/core/model/records.ts";
-import { Store } from "../../../engine/cluster/store/store.ts";
+import { openSharedStore } from "../../../engine/embed/shared_store.ts";
 import { makeBatch, marker } from "../../support/log_harness.ts";
 import { append, batchOf, codecs, codeOf, native, newFolder, removeFolders, text, values } from "./folders.ts";
 
@@ -391,7 +391,7 @@ describe("batches that are unpacked off the loop", () => {
     const batch = sealBatch(region, { ...fields, ...producer }, native.crc32c.bind(native));
     expect(await codeOf(log.appendBatch(batch.slice()))).toBe("INVALID_RECORD");
     const disposed = { clock: new SystemClock(), random: new SystemRandom(), codecs, logger: SILENT_LOGGER };
-    const store = await Store.open({ dir, config: BrokerConfig.defaults(), ...disposed });
+    const store = await openSharedStore({ dir, config: BrokerConfig.defaults(), ...disposed });
     const stored = store.partitions.find("t", 0)!.append([batch], "client"); // whose head is believed
     if (stored.ok) await stored.settled;
     const reader = log.read();
@@ -411,7 +411,7 @@ describe("isolation", () => {
     const dir = newFolder();
     await using log = await openLog({ dir, topic: "t", flush: "os" });
     const disposed = { clock: new SystemClock(), random: new SystemRandom(), codecs, logger: SILENT_LOGGER };
-    const store = await Store.open({ dir, config: BrokerConfig.defaults(), ...disposed });
+    const store = await openSharedStore({ dir, config: BrokerConfig.defaults(), ...disposed });
     const partition = store.partitions.find("t", 0)!;
     const write = async (bytes: Uint8Array, source: AppendSource): Promise<void> => {
       const result = partition.append([bytes], source);

@@ -1,8 +1,8 @@
 /** Long answers come whole, whatever way their bytes took; everything else as it came. */
 import { describe, expect, test } from "bun:test";
 import { DirectDialer, FrameReceiver } from "../../../engine/io/bun/direct_dialer.ts";
-import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { seededRandom } from "../../../engine/cli/bench/statistics.ts";
+import { loadNative } from "../../../native/native.ts";
 
 const LONG = 100_000;
 
@@ -96,7 +96,7 @@ test("a connection brings what was sent, and its end", async () => {
   try {
     const received: Uint8Array[] = [];
     const ended = Promise.withResolvers<Error | null>();
-    await new DirectDialer(systemDisk({ readOnly: true }).native).connect("127.0.0.1", server.port, {
+    await new DirectDialer(loadNative()).connect("127.0.0.1", server.port, {
       onData: (bytes) => received.push(bytes),
       onEnd: ended.resolve,
     });

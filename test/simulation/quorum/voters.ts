@@ -26,7 +26,7 @@ import { Writer } from "../../../engine/core/wire/writer.ts";
 import type { Dialer } from "../../../engine/io/tcp_stream.ts";
 import { SimulatedCodecs, World } from "../world.ts";
 import { numberedId } from "../../support/images.ts";
-import { DATA_DIR, NOW, native } from "../../support/log_harness.ts";
+import { DATA_DIR, NOW } from "../../support/log_harness.ts";
 import { METADATA_SETTINGS } from "../../support/store_harness.ts";
 
 export const CLUSTER_ID = "quorum-of-the-test";
@@ -117,7 +117,7 @@ export class VoterNode {
       // Who dies meanwhile does not hear of it.
       return new Promise<void>((resolve) => clock.after(chance.below(syncMsMax), resolve));
     };
-    this.disk = new SimulatedDisk({ native, whileSyncing });
+    this.disk = new SimulatedDisk({ whileSyncing });
     this.disk.makeDirectory(DATA_DIR);
     this.disk.settle();
   }

@@ -15,10 +15,10 @@ import { DataDirectoryError } from "../../../engine/core/model/errors.ts";
 import { ClusterMember } from "../../../engine/cluster/member/cluster_member.ts";
 import { FollowedMetadata } from "../../../engine/cluster/store/followed_metadata.ts";
 import type { BrokerDirectories } from "../../../engine/cluster/store/several_directories.ts";
-import { Store } from "../../../engine/cluster/store/store.ts";
+import { openMember } from "../../../engine/cluster/store/store_opening.ts";
 import { MEMBER_SETTINGS } from "../cluster.ts";
 import { NODE_ID, bootstrapped, numberedId, replayed } from "../../support/images.ts";
-import { NOW, codecs, microtasks, native } from "../../support/log_harness.ts";
+import { NOW, codecs, microtasks } from "../../support/log_harness.ts";
 import { CountingRandom, TickingClock, append } from "../../support/store_harness.ts";
 
 const CLUSTER_ID = "c";
@@ -59,7 +59,7 @@ function broker(disks: readonly SimulatedDisk[]) {
   });
   const [first, ...others] = disks.map((disk, at) => ({ dir: `/${"abc"[at]}`, disk }));
   let directories: BrokerDirectories | null = null;
-  const opened = Store.openMember({
+  const opened = openMember({
     ...first!, others, clock, random, codecs, clusterId: CLUSTER_ID, logger: SILENT_LOGGER,
     config: BrokerConfig.defaults().withStatic("node.id", String(NODE_ID)),
   }, (joining) => {
@@ -72,7 +72,7 @@ function broker(disks: readonly SimulatedDisk[]) {
 function formatted(count: number): SimulatedDisk[] {
   const [clock, random] = [new TickingClock(NOW), new CountingRandom(100)];
   return Array.from({ length: count }, (_, at) => {
-    const disk = new SimulatedDisk({ native });
+    const disk = new SimulatedDisk();
     const dir = `/${"abc"[at]}`;
     disk.makeDirectory(dir);
     formatDirectory({ disk, clock, random, dir, nodeId: NODE_ID, clusterId: CLUSTER_ID });
@@ -116,7 +116,7 @@ test("all are registered, replicas are spread, and a failed disk is told without
 
 test("a directory that is not formatted may be a disk that is not mounted", async () => {
   const [first] = formatted(1);
-  const error = await broker([first!, new SimulatedDisk({ native })]).opened.catch((reason: unknown) => reason);
+  const error = await broker([first!, new SimulatedDisk()]).opened.catch((reason: unknown) => reason);
   expect(error).toBeInstanceOf(DataDirectoryError);
   expect((error as Error).message).toStartWith("/b is not formatted: mount its disk");
 });

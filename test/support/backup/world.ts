@@ -13,10 +13,11 @@ import type { ConfigValues } from "../../../engine/embed/options.ts";
 import { scratchDisk } from "../../../engine/io/system/disk_scratch.ts";
 import { SystemNet } from "../../../engine/io/bun/net_system.ts";
 import { endOfTick } from "../../../engine/io/turn.ts";
-import { Store } from "../../../engine/cluster/store/store.ts";
+import { openAlone } from "../../../engine/cluster/store/store_opening.ts";
 import type { TestTopics } from "../../../engine/embed/testing/api.ts";
 import { wantedTopics } from "../../../engine/embed/testing/literals.ts";
 import { recordsIn } from "../../../engine/embed/testing/read_records.ts";
+import { loadNative } from "../../../native/native.ts";
 import { batchOf } from "../broker/harness.ts";
 
 /** Gives paths that nothing has, and removes them after the tests of the file. */
@@ -56,8 +57,8 @@ export async function startNode(dirs: string | string[], topics: TestTopics = {}
     "listeners": "PLAINTEXT://127.0.0.1:0", "log.retention.ms": -1, "offsets.topic.num.partitions": 2,
     "transaction.state.log.num.partitions": 2, "share.coordinator.state.topic.num.partitions": 1, ...properties,
   });
-  const store = await Store.open({ ...machine, ...first!, others, config });
-  const broker = Broker.start(store, { ...machine, net: new SystemNet(store.disk.native) });
+  const store = await openAlone({ ...machine, ...first!, others, config });
+  const broker = Broker.start(store, { ...machine, net: new SystemNet(loadNative()) });
   const create = (wanted: TestTopics) => store.createTopics(wantedTopics(wanted, 1), { validateOnly: false });
   await create(topics);
   const partition = (topic: string, index = 0) => store.partitions.find(topic, index)!;

@@ -17,7 +17,9 @@ import { Codec } from "../../../engine/core/model/compression.ts";
 import type { TimestampMs } from "../../../engine/core/model/offsets.ts";
 import { encodeRecords, sealBatch } from "../../../engine/core/model/records.ts";
 import type { BatchFields, RecordInput } from "../../../engine/core/model/records.ts";
-import { Store } from "../../../engine/cluster/store/store.ts";
+import type { Store } from "../../../engine/cluster/store/store.ts";
+import { openAlone } from "../../../engine/cluster/store/store_opening.ts";
+import { openSharedStore } from "../../../engine/embed/shared_store.ts";
 import { loadNative } from "../../../native/native.ts";
 
 export const native = loadNative();
@@ -60,7 +62,7 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
     logger: options.logger ?? SILENT_LOGGER,
   };
   const { disk } = options;
-  const store = await Store.open({ dir, config, ...(disk === undefined ? {} : { disk }), ...shared });
+  const store = await (disk === undefined ? openSharedStore({ dir, config, ...shared }) : openAlone({ dir, config, disk, ...shared }));
   const net = new SystemNet(disk === undefined ? native : portable);
   let broker: Broker;
   try {

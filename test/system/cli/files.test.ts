@@ -9,7 +9,7 @@ import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
-import { Store } from "../../../engine/cluster/store/store.ts";
+import { openSharedStore } from "../../../engine/embed/shared_store.ts";
 import { batchOf, codecs } from "../../support/broker/harness.ts";
 import { append, createTopics, topic } from "../../support/store_harness.ts";
 import { MAIN, millrace, printed } from "../../support/cli/harness.ts";
@@ -149,7 +149,7 @@ describe("several data directories", () => {
     const { config } = parseBrokerConfig(new Map([["log.dirs", dirs.join(",")]]));
     const [first, second] = dirs.map((dir) => ({ dir, disk: systemDisk({ readOnly: false }) }));
     const shared = { clock: new SystemClock(), random: new SystemRandom(), codecs, logger: SILENT_LOGGER };
-    const store = await Store.open({ dir: first!.dir, others: [second!], config: config!, ...shared });
+    const store = await openSharedStore({ dir: first!.dir, others: [second!], config: config!, ...shared });
     await createTopics(store, topic("t", 4));
     for (const index of [0, 1, 2, 3]) await append(store.partitions.find("t", index)!, "value");
     await store.close();

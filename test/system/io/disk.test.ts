@@ -55,7 +55,7 @@ function nodeDisk(build: NativeBuild | undefined): DiskUnderTest {
 diskContract("the best native build", () => nodeDisk(undefined));
 diskContract("the portable build", () => nodeDisk("off"));
 diskContract("simulated", () => {
-  const disk = new SimulatedDisk({ native: loadNative("off") });
+  const disk = new SimulatedDisk();
   disk.makeDirectory("/data");
   return {
     disk,

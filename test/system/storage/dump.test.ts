@@ -13,7 +13,6 @@ import { dumpFile } from "../../../engine/storage/inspect/dump.ts";
 import type { DumpOptions } from "../../../engine/storage/inspect/dump.ts";
 import { encodeProducerSnapshot } from "../../../engine/storage/producers/producer_snapshot.ts";
 import type { Offset, TimestampMs } from "../../../engine/core/model/offsets.ts";
-import { loadNative } from "../../../native/native.ts";
 import { goldenFiles } from "../../support/golden_disk.ts";
 import { crc32c, makeBatch } from "../../support/log_harness.ts";
 
@@ -23,7 +22,7 @@ setDefaultTimeout(180_000);
 const PLAIN: DumpOptions = { codecs: new NativeCodecs(), deepIteration: false, printData: false };
 const DATA: DumpOptions = { ...PLAIN, printData: true };
 
-const disk = new SimulatedDisk({ native: loadNative() });
+const disk = new SimulatedDisk();
 for (const name of ["clean", "transactions", "snapshotted", "upgraded"] as const) {
   for (const [path, bytes] of goldenFiles(name)) disk.install(`/${name}/${path}`, bytes);
 }

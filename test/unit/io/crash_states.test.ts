@@ -3,7 +3,6 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
 import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
-import { loadNative } from "../../../native/native.ts";
 import { crashVariants, enumerateCrashes, enumerateFaults } from "../../support/crash_states.ts";
 
 // A machine that is busy with other tests takes its time.
@@ -53,7 +52,7 @@ function verify(found: readonly number[], acknowledged: readonly number[]): void
 }
 
 function makeDisk(): SimulatedDisk {
-  const disk = new SimulatedDisk({ native: loadNative("off") });
+  const disk = new SimulatedDisk();
   disk.makeDirectory("/d");
   disk.settle();
   return disk;

@@ -5,14 +5,12 @@ import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { PowerCut } from "../../../engine/io/simulated/disk_simulated_point.ts";
 import type { CrashChoice } from "../../../engine/io/simulated/disk_simulated_tree.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
-import { loadNative } from "../../../native/native.ts";
 
-const native = loadNative("off");
 const NOTHING: CrashChoice = {};
 const ALL: CrashChoice = { sector: () => true, size: () => true, name: () => true };
 
 function freshDisk(): SimulatedDisk {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   disk.makeDirectory("/d");
   disk.settle();
   return disk;

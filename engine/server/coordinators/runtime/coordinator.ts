@@ -10,6 +10,7 @@ import type { Problem } from "../../../core/model/problem.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { Store } from "../../../cluster/store/store.ts";
+import { scans } from "../../../io/scans.ts";
 import type { InternalTopic } from "./internal_topic.ts";
 import { partitionOfKey } from "./key_partition.ts";
 import { PartitionShard } from "./partition_shard.ts";
@@ -80,7 +81,7 @@ export class Coordinator<S extends StateMachine> {
 
   constructor(options: CoordinatorOptions<S>) {
     this.#options = options;
-    const { native } = options.store.disk;
+    const native = scans();
     this.#crc32c = native.crc32c;
   }
 

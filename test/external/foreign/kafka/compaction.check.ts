@@ -12,7 +12,7 @@ import { SystemRandom } from "../../../../engine/io/random.ts";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
 import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
-import { Store } from "../../../../engine/cluster/store/store.ts";
+import { openSharedStore } from "../../../../engine/embed/shared_store.ts";
 import { append, codecs, makeBatch, marker } from "../../../support/log_harness.ts";
 import { differences, readEverything } from "../../../support/programs/everything.ts";
 import { Millrace, problemsIn } from "../../../support/programs/millrace.ts";
@@ -122,7 +122,7 @@ function batchesOf(script: Script): readonly (readonly [Uint8Array, "client" | "
 /** Writes each list into its partition of the topic, which is made if need be. Nothing is compacted meanwhile. */
 async function writeTopic(dir: string, lists: readonly ReturnType<typeof batchesOf>[]): Promise<void> {
   const { config } = parseBrokerConfig(new Map([["log.cleaner.enable", "false"]]));
-  const store = await Store.open({
+  const store = await openSharedStore({
     dir, config: config!, clock: new SystemClock(), random: new SystemRandom(), codecs, logger: SILENT_LOGGER,
   });
   if (store.partitions.find(TOPIC, 0) === undefined) {

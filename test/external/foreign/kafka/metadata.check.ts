@@ -11,7 +11,8 @@ import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
 import { ownTopicConfigs } from "../../../../engine/cluster/metadata/topic_configs.ts";
 import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
-import { Store } from "../../../../engine/cluster/store/store.ts";
+import type { Store } from "../../../../engine/cluster/store/store.ts";
+import { openSharedStore } from "../../../../engine/embed/shared_store.ts";
 import { codecs } from "../../../support/log_harness.ts";
 import { append, createTopics, topic, valuesOf } from "../../../support/store_harness.ts";
 import { Program } from "../../../support/programs/process.ts";
@@ -40,7 +41,7 @@ afterAll(() => {
 function open(dir: string): Promise<Store> {
   const random = new SystemRandom();
   const config = BrokerConfig.defaults();
-  return Store.open({ dir, config, clock: new SystemClock(), random, codecs, logger: SILENT_LOGGER });
+  return openSharedStore({ dir, config, clock: new SystemClock(), random, codecs, logger: SILENT_LOGGER });
 }
 
 const snapshotCount = (dir: string) =>

@@ -9,7 +9,8 @@ import { SystemRandom } from "../../../../engine/io/random.ts";
 import { recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import type { Partition } from "../../../../engine/storage/partition/partition.ts";
-import { Store } from "../../../../engine/cluster/store/store.ts";
+import type { Store } from "../../../../engine/cluster/store/store.ts";
+import { openSharedStore } from "../../../../engine/embed/shared_store.ts";
 import type { GoldenName } from "../../../support/golden.ts";
 import { unpackGolden } from "../../../support/golden.ts";
 import { codecs, readBatches } from "../../../support/log_harness.ts";
@@ -21,7 +22,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 function open(dir: string): Promise<Store> {
   const { config } = parseBrokerConfig(new Map());
   const random = new SystemRandom();
-  return Store.open({ dir, config: config!, clock: new SystemClock(), random, codecs, logger: SILENT_LOGGER });
+  return openSharedStore({ dir, config: config!, clock: new SystemClock(), random, codecs, logger: SILENT_LOGGER });
 }
 
 /** "offset key payload" of every record from the log start on, in order. */

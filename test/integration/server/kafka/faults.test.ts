@@ -8,7 +8,7 @@ import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { describeLogDirsRequest, describeLogDirsResponse } from "../../../../engine/core/wire/api/35_describe_log_dirs.ts";
 import { CONNECTION_REQUEST_BYTES_MAX } from "../../../../engine/server/net/broker_limits.ts";
-import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
+import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 
 const DIR = "/data";
@@ -18,7 +18,7 @@ let disk: SimulatedDisk;
 let client: Client;
 
 async function start(flushMode: "os" | "commit"): Promise<void> {
-  disk = new SimulatedDisk({ native });
+  disk = new SimulatedDisk();
   running = await startTestBroker({ disk, dir: DIR, properties: { "flush.mode": flushMode } });
   client = await running.connect();
   await running.store.createTopics([

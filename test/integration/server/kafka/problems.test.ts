@@ -21,7 +21,7 @@ import { describeProducersRequest, describeProducersResponse } from "../../../..
 import { commit, findGroup } from "../../../support/group/wire_groups.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { RecordingLogger } from "../../../support/store_harness.ts";
-import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
+import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
 
 const DIR = "/data";
@@ -41,7 +41,7 @@ const problemsOf = ({ details }: Health) => details["problems"] as readonly Told
 
 /** A disk on which topic `t` has a record. */
 async function filledDisk(): Promise<SimulatedDisk> {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   const first = await startTestBroker({ dir: DIR, disk });
   const topic = { name: "t", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
   await first.store.createTopics([topic], { validateOnly: false });
@@ -82,7 +82,7 @@ async function codesOf(client: Client): Promise<Record<string, number>> {
 }
 
 test("a node without problems lists none", async () => {
-  const running = await start({ disk: new SimulatedDisk({ native }) });
+  const running = await start({ disk: new SimulatedDisk() });
   expect(running.broker.health()).toMatchObject({ ok: true, details: { problemCount: 0, problems: [] } });
 });
 
@@ -157,7 +157,7 @@ describe("the page lists", () => {
   test("a limit for which new connections wait", async () => {
     const clock = new LeapingClock();
     const running = await start({
-      disk: new SimulatedDisk({ native }), clock, properties: { "max.connections": "1" },
+      disk: new SimulatedDisk(), clock, properties: { "max.connections": "1" },
     });
     const client = await running.connect();
     const waiting = running.connect();
@@ -173,7 +173,7 @@ describe("the page lists", () => {
   });
 
   test("a disk that is nearly full", async () => {
-    const disk = new SimulatedDisk({ native });
+    const disk = new SimulatedDisk();
     disk.capacityBytes = 200 * 1024 * 1024;
     const clock = new LeapingClock();
     const running = await start({ disk, clock });

@@ -12,7 +12,7 @@ import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../eng
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
 import { seriesOf } from "../../../support/scrape.ts";
 import type { Series } from "../../../support/scrape.ts";
-import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
+import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
 
 const TRAFFIC = "kafka_server_brokertopicmetrics";
@@ -113,7 +113,7 @@ test("syncs that partitions share", async () => {
 });
 
 test("a read of what is not in the page cache", async () => {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   await start({ disk });
   await produce();
   await fetchFrom(0);

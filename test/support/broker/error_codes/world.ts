@@ -5,7 +5,7 @@ import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { ErrorCode, errorName } from "../../../../engine/core/model/error_code.ts";
 import type { Fields, Message } from "../../../../engine/core/wire/schema.ts";
-import { batchOf, native, startTestBroker } from "../harness.ts";
+import { batchOf, startTestBroker } from "../harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../harness.ts";
 import type { CodeName } from "./expected.ts";
 
@@ -105,7 +105,7 @@ export async function elsewhere(
 
 /** Runs `work` on a broker whose disk has failed. */
 export async function onFailingDisk(work: (world: World) => Promise<Value>): Promise<Value> {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   return elsewhere({ disk, dir: "/data", properties: { "flush.mode": "commit" } }, async (world) => {
     const produce = (value: string) => {
       const topicData = [{ name: "plain", partitionData: [{ index: 0, records: batchOf([value]) }] }];

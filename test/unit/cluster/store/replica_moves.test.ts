@@ -7,12 +7,12 @@ import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import type { Partition } from "../../../../engine/storage/partition/partition.ts";
 import { directoryOf } from "../../../../engine/cluster/store/replica_moves.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
-import { NOW, codecs, makeBatch, microtasks, native } from "../../../support/log_harness.ts";
+import { NOW, codecs, makeBatch, microtasks } from "../../../support/log_harness.ts";
 import { TickingClock, afterKill, append, createTopics, openStore, topic, valuesOf } from "../../../support/store_harness.ts";
 
 type Disks = readonly [SimulatedDisk, SimulatedDisk];
 
-const newDisks = (): Disks => [new SimulatedDisk({ native }), new SimulatedDisk({ native })];
+const newDisks = (): Disks => [new SimulatedDisk(), new SimulatedDisk()];
 
 let starts = 0;
 const openOn = ([disk, other]: Disks): Promise<Store> =>

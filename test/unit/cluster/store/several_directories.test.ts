@@ -8,7 +8,7 @@ import { formatFurther } from "../../../../engine/cluster/metadata/format.ts";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { DataDirectoryError, DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
-import { NOW, native } from "../../../support/log_harness.ts";
+import { NOW } from "../../../support/log_harness.ts";
 import {
   CountingRandom,
   RecordingLogger,
@@ -24,7 +24,7 @@ import {
 
 const DIRS = ["/a", "/b", "/c"];
 
-const newDisks = (count: number) => Array.from({ length: count }, () => new SimulatedDisk({ native }));
+const newDisks = (count: number) => Array.from({ length: count }, () => new SimulatedDisk());
 
 /** Directory `/a` on the first disk, and so on. Ids are drawn anew each time. */
 let starts = 0;
@@ -184,7 +184,7 @@ describe("refusals leave everything as it was", () => {
 
   test("an empty directory where a disk with partitions was", async () => {
     const disks = await filled(2);
-    const text = await refusal(openOn([disks[0]!, new SimulatedDisk({ native })]));
+    const text = await refusal(openOn([disks[0]!, new SimulatedDisk()]));
     expect(text).toStartWith("/b is empty, and the directory with directory.id=");
     const store = await openOn(disks);
     expectFilled(store, "t");
@@ -193,7 +193,7 @@ describe("refusals leave everything as it was", () => {
 
   test("a directory of another cluster", async () => {
     const [one] = await filled(1);
-    const copy = new SimulatedDisk({ native });
+    const copy = new SimulatedDisk();
     const store = await openOn([copy], ["/b"]);
     await store.close();
     expect(await refusal(openOn([one!, copy]))).toStartWith("the metadata log is in /b, not in /a");
@@ -212,7 +212,7 @@ describe("a disk that fails", () => {
     const places = placesOf(store, "t");
     const { clusterId } = store;
     await store.close();
-    const fresh = new SimulatedDisk({ native });
+    const fresh = new SimulatedDisk();
     fresh.makeDirectory("/b");
     const clock = new TickingClock(NOW);
     formatFurther({ disk: fresh, clock, random: new CountingRandom(77_000), dir: "/b", nodeId: 1, clusterId });

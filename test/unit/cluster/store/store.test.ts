@@ -9,7 +9,7 @@ import { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts
 import { createPartitions, deleteTopics, describeConfigs, incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
-import { DATA_DIR, microtasks, native, simulatedDisk } from "../../../support/log_harness.ts";
+import { DATA_DIR, microtasks, simulatedDisk } from "../../../support/log_harness.ts";
 import {
   TickingClock,
   afterKill,
@@ -43,7 +43,7 @@ const remove = (store: Store, name: string) => deleteTopics(store, [{ name, topi
 
 describe("formatting", () => {
   test("makes a directory of Kafka's out of nothing", async () => {
-    const disk = new SimulatedDisk({ native });
+    const disk = new SimulatedDisk();
     const store = await openStore({ disk, dir: "/var/lib/millrace" });
     expect(store.nodeId).toBe(1);
     expect([...store.image.features]).toEqual([

@@ -24,7 +24,6 @@ import {
   codecs,
   makeBatch,
   microtasks,
-  native,
   noRandom,
   outcomeOf,
   readValues,
@@ -78,7 +77,7 @@ function smallJournal(disk: SimulatedDisk, fileBytesMax = 8192): Journal {
 
 describe("a file of the journal is not made void", () => {
   test("beside a settling that a fault elsewhere left behind", async () => {
-    const disk = new SimulatedDisk({ native });
+    const disk = new SimulatedDisk();
     const journal = smallJournal(disk);
     const [failing, slow, other] = ["failing", "slow", "other"].map((name) => new Tail(disk, name));
     await Promise.all([failing!.append(journal), slow!.append(journal)]);
@@ -135,7 +134,7 @@ describe("a file of the journal is not made void", () => {
 });
 
 test("nobody waits for logs that are slow to catch up, until the other file has grown as far as it may", async () => {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   const journal = smallJournal(disk, 16_384);
   const [slow, other] = ["slow", "other"].map((name) => new Tail(disk, name));
   const late = Promise.withResolvers<void>();
@@ -176,7 +175,7 @@ test("offsets do not start over when all that the journal had of a log has expir
 });
 
 test("a block that failed is not replayed once the journal was retired", async () => {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   const journal = smallJournal(disk);
   const tail = new Tail(disk, "t");
   let writes = 0;
@@ -191,7 +190,7 @@ test("a block that failed is not replayed once the journal was retired", async (
 });
 
 test("what is left of a journal that could not be made is gone after a clean stop: Kafka would not start", async () => {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   const journal = smallJournal(disk);
   const tail = new Tail(disk, "t");
   disk.plan = ({ path }) => (path === `${JOURNAL}/1` ? "ENOSPC" : "go");
@@ -202,7 +201,7 @@ test("what is left of a journal that could not be made is gone after a clean sto
 });
 
 test("a replay writes what it finds, too: pages whose write-back failed are clean, and read as if they were stored", async () => {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   const tail = new Tail(disk, "t");
   await tail.append(smallJournal(disk));
   const killed = disk.kill();

@@ -6,7 +6,6 @@ import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
 import type { Cancel } from "../../../../../engine/io/clock.ts";
 import { SystemClock } from "../../../../../engine/io/clock.ts";
 import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
-import { native } from "../../../../support/broker/harness.ts";
 import { World, elsewhere } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value } from "../../../../support/broker/error_codes/world.ts";
 import type { CodeName } from "../../../../support/broker/error_codes/expected.ts";
@@ -183,7 +182,7 @@ const OF_BOTH = "TxnOffsetCommit";
 
 /** A directory with records in the topics of all coordinators, cleanly closed. */
 async function filledDisk(): Promise<SimulatedDisk> {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   await elsewhere({ disk, dir: "/data", properties: PROPERTIES }, async (world) => {
     for (const keyType of [0, 1])
       await world.ask("FindCoordinator", { keyType, coordinatorKeys: [GROUP] });
@@ -262,7 +261,7 @@ export const COORDINATOR_CASES: readonly ErrorCase[] = [
     api: "FindCoordinator",
     code: "COORDINATOR_NOT_AVAILABLE",
     answer: () => {
-      const disk = new SimulatedDisk({ native });
+      const disk = new SimulatedDisk();
       return elsewhere({ disk, dir: "/data" }, async (world) => {
         disk.plan = ({ kind }) => (kind === "sync" ? "EIO" : "go");
         return world.ask("FindCoordinator", { keyType: 0, coordinatorKeys: [GROUP] });

@@ -2,7 +2,7 @@
 import { uuidFromBytes } from "../../../../../engine/core/base/uuid.ts";
 import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
 import { Codec } from "../../../../../engine/core/model/compression.ts";
-import { batchOf, native } from "../../../../support/broker/harness.ts";
+import { batchOf } from "../../../../support/broker/harness.ts";
 import { elsewhere, onFailingDisk } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";
 
@@ -67,7 +67,7 @@ async function producerWithOneBatch(world: World): Promise<number> {
 
 /** A broker after an unclean stop in mode os, which raised the leader epoch of "plain". */
 async function afterUncleanStop(work: (world: World) => Promise<Value>): Promise<Value> {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   let killed = disk;
   await elsewhere({ disk, dir: "/data" }, async (world) => {
     const answer = await produce(world, batchOf(["x"]));
@@ -79,7 +79,7 @@ async function afterUncleanStop(work: (world: World) => Promise<Value>): Promise
 
 /** Reads that meet a damaged file. */
 async function withUnreadableLog(work: (world: World) => Promise<Value>): Promise<Value> {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   return elsewhere({ disk, dir: "/data" }, async (world) => {
     await produce(world, batchOf(["x"]));
     disk.planRead = (path) => (path.endsWith(".log") ? "EIO" : null);

@@ -1,6 +1,6 @@
 /** Error codes of transactions: their coordinator, markers, and what produces and commits within them. */
 import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
-import { batchOf, native } from "../../../../support/broker/harness.ts";
+import { batchOf } from "../../../../support/broker/harness.ts";
 import { elsewhere, onFailingDisk } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";
 
@@ -160,7 +160,7 @@ async function groupOfOne(world: World): Promise<string> {
 
 /** While EndTxn of `one` waits for the disk. */
 async function whileEnding(work: (world: World, one: Producer) => Promise<Value>): Promise<Value> {
-  const disk = new SimulatedDisk({ native });
+  const disk = new SimulatedDisk();
   const properties = {
     "flush.mode": "commit",
     // Else requests wait for the end, as long as Kafka's brokers do among themselves.

@@ -1,0 +1,139 @@
+/** The two ways to open a node's data directories: as a single node, and as a broker of a cluster. */
+import type { Uuid } from "../../core/base/uuid.ts";
+import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
+import { MetadataLog } from "../metadata/metadata_log.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { holdAll, makeDirectories } from "./held_directories.ts";
+import { refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
+import { checkServable, openIdentity, startRecords } from "./store_start.ts";
+import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
+import { CrashNotes } from "./crash_notes.ts";
+import {
+  identifyDirectories,
+  missingDirectories,
+  refuseMisplaced,
+  refuseNew,
+} from "./several_directories.ts";
+import type { BrokerDirectories } from "./several_directories.ts";
+import { Store } from "./store.ts";
+import { OwnMetadata } from "./store_metadata.ts";
+import type { Joined, Joining, StoreOptions } from "./store_parts.ts";
+import { metadataLogSettings } from "./store_settings.ts";
+
+/**
+ * Opens a data directory, which is made and formatted when there is none. Throws DataDirectoryError
+ * with one line that says what to do, UsageError, or DiskFault.
+ */
+export async function openAlone(options: StoreOptions): Promise<Store> {
+  const { adopt, clock, config, dir, disk, logger, random } = options;
+  makeDirectories(disk, dir);
+  let store: Store | null = null;
+  const nodeId = config.isSet("node.id") ? config.nodeId : null;
+  const expected = { clusterId: null, nodeId, mayAdopt: adopt !== undefined };
+  refuseMisplaced(dir, options.others ?? []);
+  if (adopt === undefined && disk.isWritable(dir)) refuseLost(dir, topicsWithoutMetadata(disk, dir));
+  const held = { ...options, expected, configNow: () => store?.config ?? config };
+  if (adopt !== undefined && (options.others ?? []).length > 0) {
+    throw new UsageError("--adopt works with one data directory: leave it out, or name one in log.dirs");
+  }
+  const { directory, environment, first, others, places } = holdAll(held);
+  let metadata: MetadataLog | null = null;
+  let missing: readonly Uuid[] = [];
+  let isUnchanged = true;
+  try {
+    const identity = openIdentity({ directory: first, config, disk, clock, random });
+    metadata = MetadataLog.open({
+      environment,
+      logger,
+      dir,
+      nodeId: identity.nodeId,
+      // Whoever adopts goes on behind damage: recovery cuts it off.
+      cleanStop: (config.isMetadataApart ? directory : first).wasCleanlyClosed && adopt === undefined,
+      settings: metadataLogSettings(config),
+      check: (image) => {
+        const directoryId = config.isMetadataApart ? null : identity.directoryId; // not registered then
+        checkServable(dir, image, { ...identity, directoryId }, places.length > 1);
+        missing = missingDirectories(image, identity, others);
+        if (adopt === undefined) refuseDamage(disk, directory, image);
+      },
+    });
+    directory.recall(metadata.epoch - 1);
+    const directories = identifyDirectories(directory, others, identity, missing, options);
+    const records = startRecords({
+      metadata,
+      directory,
+      config: identity.config,
+      disk,
+      incarnationId: random.uuid(),
+      directories,
+    });
+    isUnchanged = false;
+    metadata.lead();
+    const start = records(metadata.nextOffset);
+    if (adopt === undefined) await metadata.append(start);
+    else await adopt(start, { ...options, config: identity.config, directory: first, disk, metadata });
+    const own = new OwnMetadata({
+      log: metadata,
+      nodeId: identity.nodeId,
+      logger,
+      random,
+      config: () => store!.config,
+      placeOf: directories.placeOf,
+    });
+    const alone = { roles: null, peers: null };
+    const held = { environment, directory, places };
+    store = new Store({ options, ...held, metadata: own, ...alone, ...identity });
+    return store;
+  } catch (error) {
+    metadata?.discard();
+    directory.abandon(isUnchanged);
+    throw error;
+  }
+}
+
+/**
+ * Opens the data directory of one broker of several, for a cluster that decides elsewhere. `join`
+ * registers the broker and resolves when its metadata has caught up with that. Rejects as `openAlone` does,
+ * and with what `join` rejects with.
+ */
+export async function openMember(
+  options: StoreOptions & { readonly clusterId: string },
+  join: (joining: Joining) => Promise<Joined>,
+): Promise<Store> {
+  const { clock, clusterId, config, dir, disk, random } = options;
+  makeDirectories(disk, dir);
+  let store: Store | null = null;
+  const expected = { clusterId, nodeId: config.nodeId };
+  const held = { ...options, hasPeers: true, expected, configNow: () => store?.config ?? config };
+  const { directory, environment, first, others, places } = holdAll(held);
+  const notes = new CrashNotes([{ directory: first, disk }, ...others]);
+  const killedEpoch = directory.lastStop === "unclean" ? notes.read() : NO_BROKER_EPOCH;
+  try {
+    const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
+    const { directoryId } = identity;
+    refuseNew(others);
+    // Replicas that a missing directory had are copied from other brokers.
+    const directories: BrokerDirectories = {
+      ...identifyDirectories(directory, others, identity, [], options),
+      failedIds: () => directory.failedIds(),
+      disks: places.map((place) => place.disk),
+    };
+    const previousEpoch = Math.max(directory.previousBrokerEpoch, killedEpoch);
+    const joined = await join({ directoryId, previousEpoch, directory, environment, directories });
+    let retractedEpoch = NO_BROKER_EPOCH;
+    const vouchForStop = (epoch: number | undefined) => {
+      notes.write(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides
+      return epoch === retractedEpoch ? NO_BROKER_EPOCH : epoch;
+    };
+    store = new Store({ options, environment, directory, places, vouchForStop, ...identity, ...joined });
+    if (killedEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory)) {
+      retractedEpoch = joined.retractCleanShutdown();
+    }
+    keepCrashNotes(store, notes);
+    return store;
+  } catch (error) {
+    // The first node back after an outage may give up waiting for a quorum: its notes stay valid.
+    directory.abandon(false, killedEpoch !== NO_BROKER_EPOCH);
+    throw error;
+  }
+}

@@ -1,0 +1,71 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { Codecs } from "../../core/model/compression.ts";
+import type { AppendStart } from "./adoption.ts";
+import type { Peers } from "./peers.ts";
+import type { RemoteController } from "./remote_controller.ts";
+import type { ServedTopicsOptions } from "./served_topics.ts";
+import type { BrokerDirectories, DirectoryPlace } from "./several_directories.ts";
+import type { StoreMetadata } from "./store_metadata.ts";
+
+export interface StoreOptions {
+  readonly dir: string;
+  readonly config: BrokerConfig;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly codecs: Codecs;
+  readonly logger: Logger;
+  readonly disk: Disk;
+  /** More data directories of this node (log.dirs). `dir` has the metadata log. */
+  readonly others?: readonly DirectoryPlace[];
+  /** Makes topics of folders that the metadata does not know. Absent: these are put aside. */
+  readonly adopt?: AppendStart;
+}
+
+/** What opening has made, and a Store is built from. */
+export interface StoreParts {
+  readonly options: StoreOptions;
+  readonly environment: LogEnvironment;
+  readonly directory: LogDirectories;
+  readonly places: readonly DirectoryPlace[];
+  readonly metadata: StoreMetadata;
+  readonly clusterId: string;
+  readonly directoryId: Uuid;
+  readonly config: BrokerConfig;
+  readonly roles: ServedTopicsOptions["roles"];
+  readonly peers: Peers | null;
+  readonly controller?: RemoteController;
+  readonly replicaMoved?: (topicId: Uuid) => void;
+  /** Returns the broker epoch that the marker of a clean stop may vouch for. Absent: the current one. */
+  readonly vouchForStop?: (brokerEpoch: number | undefined) => number | undefined;
+}
+
+/** A broker on its way into a cluster, as its data directory tells of it. */
+export interface Joining {
+  readonly directoryId: Uuid;
+  /** Of the run before, if that has lost nothing that it acknowledged; else -1. */
+  readonly previousEpoch: number;
+  readonly directory: LogDirectories;
+  /** Of the first directory, which has the metadata log. */
+  readonly environment: LogEnvironment;
+  readonly directories: BrokerDirectories;
+}
+
+/** What a cluster gives to a broker that has been let in. */
+export interface Joined {
+  readonly metadata: StoreMetadata;
+  readonly roles: NonNullable<ServedTopicsOptions["roles"]>;
+  readonly peers: Peers;
+  /** Recovery has disproved `previousEpoch`. Returns the broker epoch that was registered with it. */
+  readonly retractCleanShutdown: () => number;
+  /** Absent: the controller plans what it is sent. */
+  readonly controller?: RemoteController;
+  /** Called when a replica of the topic has changed directories. */
+  readonly replicaMoved?: (topicId: Uuid) => void;
+}

@@ -1,0 +1,55 @@
+import type { Outcome, PlanContext } from "../metadata/plan.ts";
+import { DONE, refused } from "../metadata/plan.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
+import { planCreateTopics } from "../metadata/plan_topics.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { refuseGranted } from "./store_metadata.ts";
+import type { Validation } from "./store_metadata.ts";
+import type { StoreParts } from "./store_parts.ts";
+
+/** Creates topics on a single node. The log directories first forget deleted topics of the same names. */
+export async function createOwnTopics(
+  { directory, metadata }: Pick<StoreParts, "directory" | "metadata">,
+  requests: readonly TopicRequest[],
+  how: Validation,
+): Promise<readonly CreatedTopic[]> {
+  const plan = (context: PlanContext) => planCreateTopics(context, requests);
+  const isRemembered = ({ name }: TopicRequest) => metadata.isDeleting(name) || directory.isForgetting(name);
+  try {
+    while (!how.validateOnly && requests.some(isRemembered)) {
+      await metadata.settled();
+      await directory.persistDeletions();
+    }
+  } catch (error) {
+    return refuseGranted(await metadata.change(plan, { validateOnly: true }), error);
+  }
+  return metadata.change(plan, how);
+}
+
+export type CreateTopics = (requests: TopicRequest[]) => Promise<readonly Outcome[]>;
+
+/** Topics that are being created because a client named them. Clients that name one share its creation. */
+export class OnDemandTopics {
+  readonly #creating = new Map<string, Promise<Outcome>>();
+
+  create(name: string, create: CreateTopics): Promise<Outcome> {
+    if (isInternalTopic(name)) {
+      const text = `${name} is an internal topic and is not created on demand`;
+      return Promise.resolve(refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text));
+    }
+    const underWay = this.#creating.get(name);
+    if (underWay !== undefined) return underWay;
+    const request = { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] };
+    const created = create([request]).then(([result]) => {
+      const isThere = result!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
+      return isThere ? DONE : { errorCode: result!.errorCode, errorMessage: result!.errorMessage };
+    }, (error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+      return refused(ErrorCode.LEADER_NOT_AVAILABLE, error.message); // no controller: clients retry this
+    }).finally(() => this.#creating.delete(name));
+    this.#creating.set(name, created);
+    return created;
+  }
+}

@@ -1,0 +1,38 @@
+/** The runtime's built-in hashes and decompression. Loading node:crypto would add a tenth to a start. */
+import { ptr } from "bun:ffi";
+
+export type DigestName = "sha256" | "sha512";
+
+/** With `key`: the HMAC. */
+export function digest(name: DigestName, message: string | Uint8Array, key?: Uint8Array): Buffer {
+  const hasher = key === undefined ? new Bun.CryptoHasher(name) : new Bun.CryptoHasher(name, key);
+  return hasher.update(message).digest();
+}
+
+export function crc32Ieee(bytes: Uint8Array): number {
+  return Bun.hash.crc32(bytes);
+}
+
+export function xxHash32(bytes: Uint8Array): number {
+  return Bun.hash.xxHash32(bytes, 0);
+}
+
+export function xxHash3(bytes: Uint8Array): bigint {
+  return Bun.hash.xxHash3(bytes, 0n);
+}
+
+/** The output has no size limit: the caller must know one. */
+export function gunzipUnbounded(bytes: Uint8Array): Uint8Array {
+  return Bun.gunzipSync(bytes as Uint8Array<ArrayBuffer>, { library: "libdeflate" });
+}
+
+/** The output has no size limit: the caller must know one. */
+export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
+  return Bun.zstdDecompressSync(bytes as Uint8Array<ArrayBuffer>);
+}
+
+/** Zeroed memory whose address is a multiple of `alignment`, as O_DIRECT needs it. */
+export function alignedBytes(size: number, alignment: number): Uint8Array {
+  const memory = new ArrayBuffer(size + alignment);
+  return new Uint8Array(memory, alignment - Number(ptr(memory)) % alignment, size);
+}
