@@ -20,8 +20,8 @@ import {
 } from "../../core/wire/api/62_broker_registration.ts";
 import { hasFixedVoters } from "../../cluster/client/described_quorum.ts";
 import { isSameData } from "../../core/base/same_data.ts";
-import { JoinTarget } from "./join_target.ts";
-import type { FoundCluster } from "./join_target.ts";
+import { JoinTarget } from "../../node/join_target.ts";
+import type { FoundCluster } from "../../node/join_target.ts";
 import {
   directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat,
 } from "../data/node_directory.ts";

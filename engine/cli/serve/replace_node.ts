@@ -9,7 +9,7 @@ import type { Listener } from "../../core/config/listener.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
 import { hasFixedVoters, isFollowing } from "../../cluster/client/described_quorum.ts";
-import type { FoundCluster, JoinTarget } from "./join_target.ts";
+import type { FoundCluster, JoinTarget } from "../../node/join_target.ts";
 import { allPartitions } from "../admin/reassignments.ts";
 
 const LOOK_MS = 250;

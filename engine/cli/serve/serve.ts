@@ -22,7 +22,7 @@ import { readPropertiesFile } from "../shell/properties_file.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
-import type * as Openings from "./opening.ts";
+import type * as Openings from "../../node/growth.ts";
 import { securedSettings } from "../shell/secure_folder.ts";
 import { NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
@@ -251,7 +251,7 @@ function expectOthers(start: NodeStart, broker: Broker) {
 }
 
 function loadOpening(): typeof Openings {
-  return require("./opening.ts") as typeof Openings;
+  return require("../../node/growth.ts") as typeof Openings;
 }
 
 function loadEnvironment(): typeof EnvironmentProperties {

@@ -1,22 +1,22 @@
-import type { Broker } from "../../server/kafka/broker.ts";
-import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
-import { securityTowardsBrokers } from "../../cluster/client/peer_security.ts";
-import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
-import type { Listener, Socket, SocketHandler } from "../../io/net.ts";
-import { authorizerSettings } from "../../core/config/authorizer_settings.ts";
-import type { BrokerConfig } from "../../core/config/broker_config.ts";
-import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { isLoopback } from "../../core/config/listener.ts";
-import type { OpeningWish } from "../../core/model/opening.ts";
-import { apiVersionsRequest } from "../../core/wire/api/18_api_versions.ts";
-import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
+import type { Broker } from "../server/kafka/broker.ts";
+import { ConnectionLost } from "../cluster/client/connection_lost.ts";
+import { securityTowardsBrokers } from "../cluster/client/peer_security.ts";
+import { NetError, SYSTEM_BUFFERS } from "../io/net.ts";
+import type { Listener, Socket, SocketHandler } from "../io/net.ts";
+import { authorizerSettings } from "../core/config/authorizer_settings.ts";
+import type { BrokerConfig } from "../core/config/broker_config.ts";
+import { KafkaError, UsageError } from "../core/model/errors.ts";
+import { isLoopback } from "../core/config/listener.ts";
+import type { OpeningWish } from "../core/model/opening.ts";
+import { apiVersionsRequest } from "../core/wire/api/18_api_versions.ts";
+import { FRAME_PREFIX_BYTES } from "../core/wire/wire_limits.ts";
 import { JoinTarget } from "./join_target.ts";
-import { networkAddresses } from "../../io/system/network_addresses.ts";
-import { writeSeat } from "../data/node_directory.ts";
-import { checkControllerLogin, configWith } from "./node_start.ts";
-import type { NodeStart } from "./node_start.ts";
-import { OPENED, freeControllerPort, namedHost, nodeListener, seatProperties } from "../../node/seat.ts";
-import type { Properties } from "../../node/seat.ts";
+import { networkAddresses } from "../io/system/network_addresses.ts";
+import { writeSeat } from "../cli/data/node_directory.ts";
+import { checkControllerLogin, configWith } from "../cli/serve/node_start.ts";
+import type { NodeStart } from "../cli/serve/node_start.ts";
+import { OPENED, freeControllerPort, namedHost, nodeListener, seatProperties } from "./seat.ts";
+import type { Properties } from "./seat.ts";
 
 /**
  * Opening: a node that is alone gets ready for others, when the first of them comes.
