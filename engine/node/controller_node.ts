@@ -64,6 +64,7 @@ export interface ControllerNodeOptions {
  */
 export class ControllerNode {
   readonly quorum: MetadataQuorum;
+  readonly role: ControllerRole;
   readonly #options: ControllerNodeOptions;
   readonly #listener: ControllerListener;
   readonly #registration: SelfRegistration;
@@ -80,7 +81,7 @@ export class ControllerNode {
     const quorum = this.quorum = openQuorum(options, connect);
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
-    const role: ControllerRole = new ControllerRole({
+    const role: ControllerRole = this.role = new ControllerRole({
       ...options,
       ownBrokerId,
       begun: () => watch.lookAtAll(),

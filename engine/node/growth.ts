@@ -2,7 +2,7 @@ import type { Broker } from "../server/kafka/broker.ts";
 import { ConnectionLost } from "../cluster/client/connection_lost.ts";
 import { securityTowardsBrokers } from "../cluster/client/peer_security.ts";
 import { NetError, SYSTEM_BUFFERS } from "../io/net.ts";
-import type { Listener, Socket, SocketHandler } from "../io/net.ts";
+import type { Listener, Net, Socket, SocketHandler } from "../io/net.ts";
 import { authorizerSettings } from "../core/config/authorizer_settings.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
@@ -12,38 +12,40 @@ import { apiVersionsRequest } from "../core/wire/api/18_api_versions.ts";
 import { FRAME_PREFIX_BYTES } from "../core/wire/wire_limits.ts";
 import { JoinTarget } from "./join_target.ts";
 import { networkAddresses } from "../io/system/network_addresses.ts";
-import { writeSeat } from "../cli/data/node_directory.ts";
-import { checkControllerLogin, configWith } from "../cli/serve/node_start.ts";
-import type { NodeStart } from "../cli/serve/node_start.ts";
+import { checkControllerLogin, configWith } from "./member_settings.ts";
+import type { NodeOptions } from "./node.ts";
 import { OPENED, freeControllerPort, namedHost, nodeListener, seatProperties } from "./seat.ts";
 import type { Properties } from "./seat.ts";
+import { writeSeat } from "./seat_file.ts";
+
+type GrowthOptions = Pick<NodeOptions, "adopt" | "config" | "logger"> & { readonly net: Net };
 
 /**
- * Opening: a node that is alone gets ready for others, when the first of them comes.
+ * Growth: a node that is alone gets ready for others, when the first of them comes.
  *
  *   alone -- `--join` asks, or somebody speaks at the controller's port --> checks --> `opened`
  *
  * What could keep it from serving as one of several is looked at first: a refusal changes nothing.
  *
- * Owner: `serve`, until `stop`; it then opens the data directory anew with the config of `opened`.
+ * Owner: the node, until it stops. `opened` gets the config with which it is to start again.
  */
-export class Opening {
-  readonly #start: NodeStart;
+export class Growth {
+  readonly #options: GrowthOptions;
   readonly #broker: Broker;
   readonly #opened: (config: BrokerConfig) => void;
   #door: Listener | null = null;
   readonly #visitors = new Set<Socket>();
   #underWay: Promise<void> | null = null;
 
-  constructor(start: NodeStart, broker: Broker, opened: (config: BrokerConfig) => void) {
-    this.#start = start;
+  constructor(options: GrowthOptions, broker: Broker, opened: (config: BrokerConfig) => void) {
+    this.#options = options;
     this.#broker = broker;
     this.#opened = opened;
   }
 
   /** Nodes that are configured as Kafka's are come to the controller's port without asking first. */
   watchControllerPort(): void {
-    const { config, logger, net } = this.#start;
+    const { config, logger, net } = this.#options;
     const { host, port } = config.listeners.controllers[0]!;
     try {
       const member = this.#memberConfig(OPENED);
@@ -74,7 +76,7 @@ export class Opening {
   }
 
   async #open(wish: OpeningWish): Promise<void> {
-    const { config, net } = this.#start;
+    const { config, net } = this.#options;
     const { addresses, store } = this.#broker;
     const bound = addresses.find(({ listener }) => listener === nodeListener(config).name)!;
     const address = { host: namedHost(config) ?? await this.#hostOf(wish), port: bound.port };
@@ -86,7 +88,7 @@ export class Opening {
     const member = this.#memberConfig(properties);
     // From now on it has to let itself in, as any other node.
     await new JoinTarget(address, securityTowardsBrokers(member)).describe();
-    writeSeat(store.dir, seat);
+    writeSeat(store.disk, store.dir, seat);
     this.#opened(member);
   }
 
@@ -98,12 +100,12 @@ export class Opening {
       throw new UsageError("it listens on every address: join it by the one that its clients use");
     }
     // Certificates are made out to names.
-    return (await this.#start.net.resolve(askedHost)).includes(reachedHost) ? askedHost : reachedHost;
+    return (await this.#options.net.resolve(askedHost)).includes(reachedHost) ? askedHost : reachedHost;
   }
 
   /** The name, or else the address, that clients use for this machine, as far as the certificate shows it. */
   async #certifiedHost(loopback: string): Promise<string | null> {
-    const { config, net } = this.#start;
+    const { config, net } = this.#options;
     const identity = this.#broker.gates.get(nodeListener(config).name)?.tls?.identity;
     if (identity === undefined) return null;
     const addresses = networkAddresses();
@@ -114,8 +116,8 @@ export class Opening {
   }
 
   #memberConfig(properties: Properties): BrokerConfig {
-    if (this.#start.flags.switch("adopt")) throw new UsageError("start it without --adopt first");
-    const member = configWith(this.#start.config, properties);
+    if (this.#options.adopt !== undefined) throw new UsageError("start it without --adopt first");
+    const member = configWith(this.#options.config, properties);
     securityTowardsBrokers(member);
     checkControllerLogin(member);
     if (!isEasierToEnter(member)) return member;

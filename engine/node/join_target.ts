@@ -102,7 +102,8 @@ export class JoinTarget {
 
   /** Does `work` again while nobody answers: the other node may be starting, too. */
   async patiently<Result>(waitMsMax: number, logger: Logger, work: () => Promise<Result>): Promise<Result> {
-    const untilMs = performance.now() + waitMsMax;
+    const clock = new SystemClock();
+    const untilMs = clock.monotonicMs() + waitMsMax;
     for (let [turn, closings] = [0, 0]; ; turn++) {
       try {
         return await work();
@@ -113,8 +114,8 @@ export class JoinTarget {
         if (closings === CLOSINGS_MAX) {
           throw new UsageError(`${text}: it may require TLS or SASL: give a --config like that node's`);
         }
-        const isFinal = error instanceof HostUnknown || isRefusedByTls(error) || performance.now() > untilMs;
-        if (isFinal) throw new UsageError(text, { cause: error });
+        const isFinal = error instanceof HostUnknown || isRefusedByTls(error);
+        if (isFinal || clock.monotonicMs() > untilMs) throw new UsageError(text, { cause: error });
         if (turn === 0) logger.info("waiting for the cluster", { address: this.name, reason: error.message });
         await pause(ASK_AGAIN_MS);
       }

@@ -18,6 +18,8 @@ export interface NodeOptions
   readonly cancelled?: Promise<never>;
   /** For a single node whose store this process may have open already. */
   readonly openStore?: () => Promise<Store>;
+  /** A single node lets others join it: see NodeEnd. */
+  readonly mayGrow?: boolean;
   /** Counts the requests of a node that is only a controller. */
   readonly requestMeter?: RequestMeter;
   readonly events?: NodeEvents;
@@ -34,7 +36,11 @@ export interface NodeEvents {
 }
 
 /** Why a node cannot go on. */
-export type NodeEnd = { readonly kind: "removed" } | { readonly kind: "excluded"; readonly error: Error };
+export type NodeEnd =
+  | { readonly kind: "removed" }
+  | { readonly kind: "excluded"; readonly error: Error }
+  /** A second node is joining. The owner stops this one, and starts it again with `config`. */
+  | { readonly kind: "growing"; readonly config: BrokerConfig };
 
 export interface Node {
   readonly clusterId: string;

@@ -6,7 +6,8 @@ import type { Platform } from "../io/platform.ts";
 import { Broker } from "../server/kafka/broker.ts";
 import type * as ClusterRoles from "./cluster_roles.ts";
 import type { Membership } from "./cluster_roles.ts";
-import type { Node, NodeOptions } from "./node.ts";
+import type * as Growths from "./growth.ts";
+import type { Node, NodeEnd, NodeOptions } from "./node.ts";
 import { storeOptionsOf } from "./store_options.ts";
 
 /**
@@ -28,7 +29,8 @@ export async function startNode(platform: Platform, options: NodeOptions): Promi
     options.events?.storeOpened?.(store);
     const { clock, codecs, random } = platform;
     const broker = Broker.start(store, { ...options, clock, codecs, random, net: platform.netOf("broker") });
-    return brokerNode(broker, membership, options);
+    const mayGrow = membership === null && options.mayGrow === true;
+    return brokerNode(broker, membership, mayGrow ? expectOthers(platform, options, broker) : null, options);
   } catch (error) {
     membership?.member.stop();
     await store.close();
@@ -42,10 +44,35 @@ function openOwnStore(platform: Platform, options: NodeOptions): Promise<Store> 
   return openAlone({ ...parts, dir: parts.disk.realPath(parts.dir) });
 }
 
-function brokerNode(broker: Broker, membership: Membership | null, { events }: NodeOptions): Node {
+interface Expecting {
+  readonly ended: Promise<NodeEnd>;
+  stop(): void;
+}
+
+/** Most nodes stay alone, and load nothing for growth. */
+function expectOthers(platform: Platform, options: NodeOptions, broker: Broker): Expecting {
+  const { promise: ended, resolve } = Promise.withResolvers<NodeEnd>();
+  let growth: Growths.Growth | undefined;
+  const load = () => (growth ??= new (require("./growth.ts") as typeof Growths).Growth(
+    { ...options, net: platform.netOf("controller") },
+    broker,
+    (config) => resolve({ kind: "growing", config }),
+  ));
+  broker.openToOthers = (wish) => load().open(wish);
+  if (options.config.listeners.controllers.length > 0) load().watchControllerPort();
+  return { ended, stop: () => growth?.stop() };
+}
+
+function brokerNode(
+  broker: Broker,
+  membership: Membership | null,
+  growth: Expecting | null,
+  { events }: NodeOptions,
+): Node {
   const { store } = broker;
   let stopped: Promise<boolean> | null = null;
   const stop = async (handOverMsMax: number): Promise<boolean> => {
+    growth?.stop();
     if (membership !== null && handOverMsMax > 0) await membership.handOver(handOverMsMax);
     membership?.member.stop();
     await broker.stop();
@@ -60,7 +87,7 @@ function brokerNode(broker: Broker, membership: Membership | null, { events }: N
     controller: membership?.controller ?? null,
     member: membership?.member ?? null,
     ready: membership?.enterService() ?? Promise.resolve(),
-    ended: membership?.ended ?? new Promise(() => {}),
+    ended: (membership ?? growth)?.ended ?? new Promise(() => {}),
     stop: (handOverMsMax = 0) => (stopped ??= stop(handOverMsMax)),
   };
 }

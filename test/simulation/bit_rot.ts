@@ -4,7 +4,8 @@ import { Impairment } from "../../engine/core/model/impairment.ts";
 import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/core/model/record_batch.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { Chance } from "../support/chance.ts";
-import type { Cluster, Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
 
 export interface Rot {
   readonly partition: Partition;
@@ -19,7 +20,7 @@ export interface Rot {
 }
 
 /** In one partition with several replicas: in one of them, or in each, but never twice in the same records. */
-export function rot({ image, nodes }: Cluster, chance: Chance): Rot[] {
+export function rot({ image, nodes }: WholeCluster, chance: Chance): Rot[] {
   const shared = [...image.topics()].flatMap(({ name, partitions }) =>
     partitions.flatMap(({ replicas }, index) => (replicas.length > 1 ? [{ name, index, replicas }] : [])));
   if (shared.length === 0) return [];

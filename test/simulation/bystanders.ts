@@ -16,9 +16,9 @@ import { MEMBER_SETTINGS } from "./cluster.ts";
 import { API_KEY_AT } from "./faults.ts";
 import { Violation } from "./history.ts";
 import type { History } from "./history.ts";
-import type { Cluster, Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { STATE_TOPIC } from "./transaction_steps.ts";
-import { WholeCluster } from "./whole_cluster.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
 
 const HEALTHY = 0;
 const EXPOSED = 1;
@@ -28,7 +28,7 @@ const CUT_FROM_BROKERS = "hears nothing of other brokers";
 const TRANSACTION_MS_MAX = 2_500;
 
 interface Scene {
-  readonly cluster: Cluster;
+  readonly cluster: WholeCluster;
   readonly victim: Machine;
   readonly chance: Chance;
 }
@@ -63,7 +63,7 @@ function forLinks({ cluster, victim }: Scene, harm: (own: string, other: string)
 }
 
 export interface BystandersOptions {
-  readonly cluster: Cluster;
+  readonly cluster: WholeCluster;
   readonly chance: Chance;
   readonly history: History;
   readonly tell: (line: string) => void;
@@ -74,7 +74,7 @@ export interface BystandersOptions {
 export async function hitOneMachine({ chance, cluster, failed, history, tell }: BystandersOptions): Promise<void> {
   const { network, time } = cluster.world;
   network.settings = CALM_NETWORK;
-  const active = cluster instanceof WholeCluster && chance.is(0.5) ? cluster.active : undefined;
+  const active = !cluster.sparesController && chance.is(0.5) ? cluster.active : undefined;
   const victim = active ?? chance.one(cluster.nodes);
   const isBroker = cluster.nodes.includes(victim);
   const bystanders = cluster.nodes.filter((node) => node !== victim);
@@ -124,7 +124,7 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
 
 /** Until the first of these replicas leads, and every broker knows. */
 async function place(
-  { nodes }: Cluster,
+  { nodes }: WholeCluster,
   admin: Caller,
   wanted: readonly (readonly [topic: string, index: number, replicas: readonly number[]])[],
 ): Promise<void> {

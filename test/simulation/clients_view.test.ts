@@ -1,5 +1,5 @@
 /** What clients are told while leaders and coordinators move. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
@@ -12,7 +12,6 @@ import { syncGroupRequest, syncGroupResponse } from "../../engine/core/wire/api/
 import { describeClusterRequest, describeClusterResponse } from "../../engine/core/wire/api/60_describe_cluster.ts";
 import { consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse } from "../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import { makeBatch } from "../support/log_harness.ts";
-import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { PORT } from "./world.ts";
 
@@ -104,7 +103,10 @@ test.each(Object.keys(MEMBERS))("a member of a %s group is sent away by the old 
   const find = (at: number) => loaded(harness, () => harness.call(at, FIND, { keyType: 0, coordinatorKeys: ["g"] }).coordinators[0]!).nodeId;
   const old = harness.node(find(1));
   const beat = MEMBERS[protocol]!(harness, old.id);
-  harness.world.network.cut(old.name, CONTROLLER);
+  const { controller } = harness.cluster;
+  const heartbeat = controller.heartbeat.bind(controller);
+  // The old coordinator is fenced, and still follows the metadata.
+  using _ = spyOn(controller, "heartbeat").mockImplementation((one) => (one.brokerId === old.id ? new Promise(() => {}) : heartbeat(one)));
   harness.until(() => old.store!.image.topic(OFFSETS)!.partitions[0]!.leader !== old.id);
   expect(beat(old.id).errorCode).toBe(ErrorCode.NOT_COORDINATOR);
   const next = find(old.id);

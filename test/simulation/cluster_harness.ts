@@ -10,9 +10,9 @@ import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_p
 import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../engine/core/wire/schema.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
-import { SimulatedCluster } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";
-import type { ClusterNode } from "./cluster.ts";
+import { SteadyCluster } from "./steady_cluster.ts";
+import type { WholeNode } from "./whole_node.ts";
 import { World } from "./world.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
@@ -22,7 +22,7 @@ const WAIT_MS_MAX = 60_000;
 
 export class ClusterHarness {
   readonly world: World;
-  readonly cluster: SimulatedCluster;
+  readonly cluster: SteadyCluster;
 
   constructor(
     seed: number,
@@ -31,11 +31,11 @@ export class ClusterHarness {
     more: Partial<ClusterOptions> = {},
   ) {
     this.world = new World(seed);
-    this.cluster = new SimulatedCluster(this.world, { brokers, properties, ...more });
+    this.cluster = new SteadyCluster(this.world, { brokers, properties, ...more });
     this.cluster.startAll();
   }
 
-  node(id: number): ClusterNode {
+  node(id: number): WholeNode {
     return this.cluster.nodes[id - 1]!;
   }
 

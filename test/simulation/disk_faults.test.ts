@@ -79,7 +79,7 @@ test("replicas that could not be opened on a full disk are followed when there i
   harness.produce("t", "one");
   const node = harness.node(3);
   node.kill();
-  node.disk.plan = ({ kind, path }) => (kind === "write" && path.includes("index") ? "ENOSPC" : "go");
+  node.disk.plan = ({ kind, path }) => (kind === "write" && /t-0\/.*index/.test(path) ? "ENOSPC" : "go");
   harness.world.wait(node.start());
   harness.world.time.advance(3_000);
   expect(harness.partition("t").isr).toEqual([1, 2]);

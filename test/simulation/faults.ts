@@ -10,14 +10,14 @@ import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { sendLaterEpoch } from "./later_epoch.ts";
-import type { Cluster, Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { aimAtQuorum } from "./quorum_faults.ts";
 import { SIEGED_TOPICS, SIEGES } from "./sieges.ts";
 import type { Weapons } from "./sieges.ts";
-import { WholeCluster } from "./whole_cluster.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
 
 export interface FaultsOptions {
-  readonly cluster: Cluster;
+  readonly cluster: WholeCluster;
   readonly chance: Chance;
   /**
    * A machine that loses power loses what was acknowledged, too. Then one broker at a time dies: of two that did
@@ -104,7 +104,7 @@ export class Faults {
 
   begin(): void {
     const { chance, cluster } = this.#options;
-    if (cluster instanceof WholeCluster) this.#strikeQuorum = aimAtQuorum(cluster, this.#weapons);
+    if (!cluster.sparesController) this.#strikeQuorum = aimAtQuorum(cluster, this.#weapons);
     cluster.onCommit = (image, delta) => {
       if (this.#isCalm) return;
       for (const id of delta.changedTopics) {
@@ -459,7 +459,7 @@ export class Faults {
 
   #takeDown(node: Machine, downMs: number, how: () => void): void {
     if (this.#down.has(node) || !node.isUp) return;
-    if (this.#options.losesMemory && this.#options.cluster.nodes.includes(node)) {
+    if (this.#options.losesMemory && this.#options.cluster.nodes.some((one) => one === node)) {
       if (this.#dead !== null && this.#dead !== node && !this.#isEverywhereInSync(this.#dead)) return;
       if (this.#isAloneInSync(node)) return; // others may have been stopped
       this.#dead = node;

@@ -5,8 +5,9 @@ import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/core/model/record_batch.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { Rot } from "./bit_rot.ts";
-import type { Cluster, Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
 
 /** What is known of one partition. */
 interface Past {
@@ -54,7 +55,7 @@ export class Invariants {
     return rotten.wasDropped;
   }
 
-  check(cluster: Cluster): void {
+  check(cluster: WholeCluster): void {
     const { nodes } = cluster;
     const image = newestImage(cluster);
     for (const node of nodes) {
@@ -108,7 +109,7 @@ export function checkFencing(index: number, log: Uint8Array): void {
 }
 
 /** A broker may apply a commit before any controller does: their leader waits for its own sync. */
-function newestImage({ image, nodes }: Cluster): MetadataImage {
+function newestImage({ image, nodes }: WholeCluster): MetadataImage {
   let newest = image;
   for (const { store } of nodes) {
     if (store !== null && store.image.position.offset > newest.position.offset) newest = store.image;

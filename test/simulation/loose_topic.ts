@@ -11,8 +11,8 @@ import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN } from "./actors.ts";
 import { NoAnswer } from "./caller.ts";
 import type { Caller } from "./caller.ts";
-import type { SimulatedCluster } from "./cluster.ts";
 import { Violation } from "./history.ts";
+import type { SteadyCluster } from "./steady_cluster.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const PRODUCE_BY_NAME = 12;
@@ -27,7 +27,7 @@ interface Acknowledged {
 
 export class LooseTopic {
   readonly #caller: Caller;
-  readonly #cluster: SimulatedCluster;
+  readonly #cluster: SteadyCluster;
   readonly #acknowledged: Acknowledged[] = [];
   /** The last epoch that began with a leader who may lack records. */
   #lossyEpoch = -1;
@@ -36,7 +36,7 @@ export class LooseTopic {
   kept = 0;
   lost = 0;
 
-  constructor(caller: Caller, cluster: SimulatedCluster) {
+  constructor(caller: Caller, cluster: SteadyCluster) {
     this.#caller = caller;
     this.#cluster = cluster;
   }

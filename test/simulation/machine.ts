@@ -9,8 +9,6 @@ import type { Net, SocketHandler } from "../../engine/io/net.ts";
 import { PendingSyncs } from "../../engine/io/pending_syncs.ts";
 import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";
-import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
-import type { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
 import type { ClusterMember } from "../../engine/cluster/member/cluster_member.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";
 import type { Dialer } from "../../engine/io/tcp_stream.ts";
@@ -22,22 +20,6 @@ import type { SeededRandom, World } from "./world.ts";
 
 /** From one host to another. */
 export type Way = readonly [from: string, to: string];
-
-/** What a story needs of a cluster, whatever its controllers are. */
-export interface Cluster {
-  readonly world: World;
-  /** The brokers, by their ids from 1 on. */
-  readonly nodes: readonly Machine[];
-  /** These, and controllers that have machines of their own. */
-  readonly machines: readonly Machine[];
-  /** All that is committed. */
-  readonly image: MetadataImage;
-  /** Called for each commit of the metadata, when it is committed. */
-  onCommit: (image: MetadataImage, delta: ImageDelta) => void;
-  startAll(): void;
-  /** What has to be cut so that nothing gets through. One of the two may be CONTROLLER. */
-  ways(from: string, to: string): readonly Way[];
-}
 
 export interface MachineOptions {
   /** How long a sync takes, at most; 0: no time. */

@@ -33,7 +33,8 @@ function movedAfterDeletion(offset: number): ClusterHarness {
 function holdBack({ world: { network } }: ClusterHarness | WholeHarness, sender: string, apiKey: number): void {
   network.deliversAbandoned = true;
   network.delayOf = (from, bytes) => {
-    if (from !== sender || bytes[API_KEY_AT] !== apiKey) return 0;
+    const isForMetadata = Buffer.from(bytes).includes("raft-client");
+    if (from !== sender || bytes[API_KEY_AT] !== apiKey || isForMetadata) return 0;
     network.delayOf = null;
     return LATE_MS;
   };

@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
-import { SimulatedCluster } from "./cluster.ts";
+import { SteadyCluster } from "./steady_cluster.ts";
 import { World } from "./world.ts";
 
 test("what acks=all acknowledged is on every replica, and stays when the leader dies", () => {
   const world = new World(7);
-  const cluster = new SimulatedCluster(world, { brokers: 3 });
+  const cluster = new SteadyCluster(world, { brokers: 3 });
   cluster.startAll();
   const wanted = {
     name: "t", numPartitions: -1, replicationFactor: -1, configs: [{ name: "min.insync.replicas", value: "2" }],

@@ -13,8 +13,8 @@ on. Each seed is one story, the same every time. Ends at the first seed that goe
   --minutes N      how long at most
   --first SEED     where to begin (default 1)
   --nodes N        3 or 5 (default: 3 for odd seeds, 5 for even ones)
-  --controllers C  combined: in the brokers; apart: on three more machines; stand-in: one that never dies, without a
-                   quorum (default: in turns)
+  --controllers C  combined: in the brokers; apart: on three more machines; steady: one that never dies
+                   (default: in turns)
   --operations N   what clients do in a story (default 200)
   --story SEED     one story, told as it happens
   --verbose        with --story: what the nodes log, too

@@ -1,7 +1,7 @@
 /** The clusters of stories. Nothing of the engine is loaded here: a known bug may be planted afterwards. */
 
-/** In the brokers' processes; on three machines of their own; or one that never dies, without a quorum. */
-export const CONTROLLERS = ["combined", "apart", "stand-in"] as const;
+/** In the brokers' processes; on three machines of their own; or one that never dies. */
+export const CONTROLLERS = ["combined", "apart", "steady"] as const;
 export type Controllers = (typeof CONTROLLERS)[number];
 
 /** Six seeds in a row have each shape once. */

@@ -20,7 +20,7 @@ test("nobody waits for the answer of a broker that was fenced for its silence", 
 });
 
 test("a silent broker is fenced when its session ends, and no later", () => {
-  const harness = new ClusterHarness(45, 2);
+  const harness = new ClusterHarness(45, 2, { "fast.failover.enable": "false" });
   const { cluster, world } = harness;
   using heartbeats = spyOn(cluster.controller, "heartbeat");
   harness.until(() => heartbeats.mock.calls.some(([{ brokerId }]) => brokerId === 2));

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
-import { SimulatedCluster } from "./cluster.ts";
+import { SteadyCluster } from "./steady_cluster.ts";
 import { World } from "./world.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
@@ -13,7 +13,7 @@ test.each([
   ["follows the next leader, too", true],
 ])("a replica whose cut takes long %s", (_, leaderChanges) => {
   const world = new World(1);
-  const cluster = new SimulatedCluster(world, { brokers: 3, syncMsMax: 400 });
+  const cluster = new SteadyCluster(world, { brokers: 3, syncMsMax: 400 });
   cluster.startAll();
   const assignments = [{ partitionIndex: 0, brokerIds: [1, 2, 3] }];
   const topic = { name: "t", numPartitions: -1, replicationFactor: -1, configs: [{ name: "min.insync.replicas", value: "2" }], assignments };

@@ -1,5 +1,6 @@
 /** A partition that cannot commit, or cannot be copied, holds up nobody else, and somebody says so. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { FollowedMetadata } from "../../engine/cluster/store/followed_metadata.ts";
 import { partitionOfKey } from "../../engine/server/coordinators/runtime/key_partition.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
@@ -8,7 +9,6 @@ import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_p
 import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
 import { committedValues } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
-import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { END_TXN, OLD_VERSIONS, STATE_TOPIC, TransactionSteps } from "./transaction_steps.ts";
 
@@ -116,7 +116,11 @@ test("a fetch error that persists is logged, once a minute", () => {
   const lines: object[] = [];
   const warn = (message: string, fields?: object) => void (message === "replica fetches keep failing" && lines.push(fields!));
   const harness = new ClusterHarness(1, 2, {}, { logger: () => ({ ...SILENT_LOGGER, warn, info() {}, debug() {}, error() {} }) });
-  harness.world.network.cut(CONTROLLER, "n1"); // its heartbeats still arrive
+  const [{ image }, { take }] = [harness.node(1).store!, FollowedMetadata.prototype];
+  // The leader does not learn of the topic, while its heartbeats go on.
+  using _ = spyOn(FollowedMetadata.prototype, "take").mockImplementation(function (this: FollowedMetadata, ...commit) {
+    if (this.image !== image) take.apply(this, commit);
+  });
   harness.createTopic("t", [[1, 2]]);
   harness.world.time.advance(4_000);
   expect(lines).toEqual([]);

@@ -14,7 +14,6 @@ import { createTopic } from "./admin.ts";
 import { rot } from "./bit_rot.ts";
 import { hitOneMachine } from "./bystanders.ts";
 import { Caller } from "./caller.ts";
-import { SimulatedCluster } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
@@ -22,10 +21,12 @@ import { CHANGEABLE_VOTERS_SINCE, OLD_METADATA_VERSIONS } from "./feature_levels
 import { HastyProducer } from "./hasty_producer.ts";
 import { History, Violation } from "./history.ts";
 import { Invariants, checkFencing } from "./invariants.ts";
-import type { Cluster, Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { moreClients } from "./more_clients.ts";
 import type { StoryClient } from "./more_clients.ts";
 import type { Controllers } from "./shapes.ts";
+import { SteadyCluster } from "./steady_cluster.ts";
+import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import { World } from "./world.ts";
 
@@ -108,7 +109,7 @@ export async function runStory(options: StoryOptions): Promise<StoryReport> {
 class Story {
   readonly #options: StoryOptions;
   readonly #world: World;
-  readonly #cluster: Cluster;
+  readonly #cluster: WholeCluster;
   /** The same, when it has a quorum. */
   readonly #whole: WholeCluster | null;
   readonly #chance: Chance;
@@ -142,7 +143,7 @@ class Story {
     const chance = this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`));
     // Where nothing waits for the disk, a record is safe because several machines have it.
     const losesMemory = chance.is(0.3);
-    this.#endsInDamage = options.controllers !== "stand-in" && chance.is(0.25);
+    this.#endsInDamage = options.controllers !== "steady" && chance.is(0.25);
     this.#endsInRot = !this.#endsInDamage && chance.is(0.35);
     // One replica, and a cluster without eligible leader replicas, lose what one machine loses.
     const isDurable = !losesMemory && !this.#endsInDamage;
@@ -162,8 +163,8 @@ class Story {
       syncMsMax: chance.one([0, 0, 3, 100]),
       logger: (name) => this.#listen(name),
     };
-    this.#whole = options.controllers === "stand-in" ? null : this.#wholeCluster(common);
-    this.#cluster = this.#whole ?? new SimulatedCluster(this.#world, common);
+    this.#whole = options.controllers === "steady" ? null : this.#wholeCluster(common);
+    this.#cluster = this.#whole ?? new SteadyCluster(this.#world, { ...common, ...this.#listeners });
     // A controller ends when its disk is full: that is a death, too.
     this.#filled = this.#whole === null || !losesMemory && chance.is(0.3) ? this.#cluster.machines : [];
     this.#faults = new Faults({
@@ -193,14 +194,17 @@ class Story {
       },
     };
     this.#tell(JSON.stringify({ ...common, ...shape, ...this.#world.network.settings }));
-    return new WholeCluster(this.#world, {
-      ...common, ...shape,
+    return new WholeCluster(this.#world, { ...common, ...shape, ...this.#listeners });
+  }
+
+  get #listeners(): Pick<WholeClusterOptions, "failed" | "gaveUp"> {
+    return {
       failed: (error) => this.#fail(error),
       gaveUp: ({ name }, error) => {
         this.#tell(`${name} gives up: ${error.message}`);
         if (!EXCUSES.test(error.message)) this.#wrong ??= error;
       },
-    });
+    };
   }
 
   /** What a broker logs may be the moment for a fault. */

@@ -28,7 +28,7 @@ test.each(["while it runs", "before its start"])("a broker holds no replica of a
   harness.produce("t", "one");
   setTiered(harness, "true");
   if (when === "before its start") for (const id of [1, 2]) harness.restart(id);
-  harness.until(() => harness.partition("t").leader === 1 || harness.partition("t").leader === 2);
+  harness.until(() => harness.partition("t").leader === -1); // both brokers report the replica as lost
 
   expect([ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NOT_LEADER_OR_FOLLOWER] as number[]).toContain(earliestError(harness));
   for (const id of [1, 2]) {

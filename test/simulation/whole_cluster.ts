@@ -1,11 +1,12 @@
 /** Brokers, controllers and their quorum in one world: all of it is the product, and all talk over the network. */
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
+import type { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
 import { KRAFT_VERSIONS, voterControls } from "../../engine/cluster/quorum/voter_set.ts";
 import { numberedId } from "../support/images.ts";
 import { CONTROLLER, MEMBER_SETTINGS, SESSION_MS, configFrom } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";
-import type { Cluster, Way } from "./machine.ts";
+import type { Way } from "./machine.ts";
 import { QuorumInvariants } from "./quorum_invariants.ts";
 import { WholeNode } from "./whole_node.ts";
 import type { Seat, WholeNodeOptions } from "./whole_node.ts";
@@ -16,6 +17,8 @@ export interface WholeClusterOptions extends ClusterOptions, Pick<WholeNodeOptio
   readonly controllers: number;
   /** Controllers have machines of their own. Else they run in the first brokers. */
   readonly isApart?: boolean;
+  /** The one controller is not among `machines`, and its fsyncs take no time. */
+  readonly sparesController?: boolean;
   /** The log says who has a vote (KIP-853), and who loses it asks for it again. */
   readonly hasChangeableVoters?: boolean;
   /** An invariant of the quorum does not hold. */
@@ -26,7 +29,6 @@ const CONTROLLER_PORT = 9093;
 const LISTENER = "CONTROLLER";
 const FIRST_LONE_ID = 11;
 
-/** As short as those of cluster.ts. */
 const TIMES = {
   "broker.heartbeat.interval.ms": MEMBER_SETTINGS.heartbeatMs,
   "broker.session.timeout.ms": SESSION_MS,
@@ -37,20 +39,24 @@ const TIMES = {
   "controller.socket.timeout.ms": 3_000,
   "controller.quorum.election.timeout.ms": 700,
   "controller.quorum.fetch.timeout.ms": 1_200,
+  "controller.quorum.request.timeout.ms": 1_200,
   "controller.quorum.retry.backoff.ms": 100,
   "metadata.max.idle.interval.ms": 3_000,
   "leader.imbalance.check.interval.seconds": 3,
   "unclean.leader.election.interval.ms": 10_000,
 };
 
-export class WholeCluster implements Cluster {
+export class WholeCluster {
   readonly world: World;
   readonly machines: readonly WholeNode[];
   readonly nodes: readonly WholeNode[];
   readonly controllers: readonly WholeNode[];
   readonly invariants: QuorumInvariants;
+  readonly #all: readonly WholeNode[];
+  readonly sparesController: boolean;
   image!: MetadataImage;
-  onCommit: Cluster["onCommit"] = () => {};
+  /** Called for each commit of the metadata, when it is committed. */
+  onCommit: (image: MetadataImage, delta: ImageDelta) => void = () => {};
   /** A controller has come to another epoch, or has heard who leads it. */
   onElection: (node: WholeNode, leaderId: number) => void = () => {};
 
@@ -59,20 +65,24 @@ export class WholeCluster implements Cluster {
     this.invariants = new QuorumInvariants(options.failed);
     const seats = seatsOf(options);
     const voting = seats.filter(({ controllerHost }) => controllerHost !== null);
-    this.machines = seats.map((seat) => new WholeNode(world, {
+    this.sparesController = options.sparesController === true;
+    const isSpared = (seat: Seat) => this.sparesController && seat.brokerHost === null;
+    this.#all = seats.map((seat) => new WholeNode(world, {
       ...options, seat,
+      ...(isSpared(seat) && { syncMsMax: 0 }),
       config: configFrom(propertiesOf(seat, voting, options)),
       opened: (node, quorum) => this.#watch(node, quorum),
     }));
-    this.nodes = this.machines.slice(0, options.brokers);
-    this.controllers = this.machines.filter(({ seat }) => voting.includes(seat));
+    this.machines = this.#all.filter(({ seat }) => !isSpared(seat));
+    this.nodes = this.#all.slice(0, options.brokers);
+    this.controllers = this.#all.filter(({ seat }) => voting.includes(seat));
     const voters = voting.map(({ controllerHost, id }) => ({
       key: { id, directoryId: firstDirectoryOf(id) },
       listeners: [{ name: LISTENER, host: controllerHost!, port: CONTROLLER_PORT }],
       versions: KRAFT_VERSIONS,
     }));
     const controls = options.hasChangeableVoters === true ? voterControls({ version: 1, voters }) : [];
-    for (const node of this.machines) node.format(firstDirectoryOf(node.id), voting.includes(node.seat) ? controls : []);
+    for (const node of this.#all) node.format(firstDirectoryOf(node.id), voting.includes(node.seat) ? controls : []);
   }
 
   /** Who takes itself for the leader of the quorum, in the latest epoch. */
@@ -82,9 +92,10 @@ export class WholeCluster implements Cluster {
   }
 
   startAll(): void {
-    this.world.wait(Promise.all(this.machines.map((node) => node.start())), 60_000);
+    this.world.wait(Promise.all(this.#all.map((node) => node.start())), 60_000);
   }
 
+  /** What has to be cut so that nothing gets through. One of the two may be CONTROLLER. */
   ways(from: string, to: string): readonly Way[] {
     if (from === CONTROLLER) return this.ways(to, from).map(([one, other]) => [other, one]);
     if (to !== CONTROLLER) return [[from, to]];
@@ -123,11 +134,11 @@ function firstDirectoryOf(id: number) {
   return numberedId(900 + id);
 }
 
-function seatsOf({ brokers, controllers, isApart = false }: WholeClusterOptions): Seat[] {
+function seatsOf({ brokers, controllers, isApart = false, sparesController = false }: WholeClusterOptions): Seat[] {
   const ids = (length: number, first: number) => Array.from({ length }, (_, at) => first + at);
   return [
     ...ids(brokers, 1).map((id) => ({ id, brokerHost: `n${id}`, controllerHost: isApart || id > controllers ? null : `c${id}` })),
-    ...ids(isApart ? controllers : 0, FIRST_LONE_ID).map((id) => ({ id, brokerHost: null, controllerHost: `c${id}` })),
+    ...ids(isApart ? controllers : 0, FIRST_LONE_ID).map((id) => ({ id, brokerHost: null, controllerHost: sparesController ? CONTROLLER : `c${id}` })),
   ];
 }
 

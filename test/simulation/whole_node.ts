@@ -6,9 +6,12 @@ import type { ControlRecord } from "../../engine/cluster/metadata/raft_batch.ts"
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
 import type { NodeRole } from "../../engine/io/platform.ts";
+import type { ControllerNode } from "../../engine/node/controller_node.ts";
 import { startNode } from "../../engine/node/start_node.ts";
+import { formatMetaProperties } from "../../engine/storage/directory/meta_properties.ts";
+import { numberedId } from "../support/images.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
-import { CLUSTER_ID } from "./cluster.ts";
+import { CLUSTER_ID, SECOND_DIR } from "./cluster.ts";
 import { bootstrapWith } from "./feature_levels.ts";
 import { Machine } from "./machine.ts";
 import type { Life, MachineOptions } from "./machine.ts";
@@ -25,6 +28,7 @@ export interface WholeNodeOptions extends MachineOptions {
   readonly seat: Seat;
   readonly config: BrokerConfig;
   readonly metadataVersion?: number | undefined;
+  readonly hasSecondDirectory?: boolean;
   /** Its controller has read its directory, and has talked to nobody yet. */
   readonly opened: (node: WholeNode, quorum: MetadataQuorum) => void;
   /** The process ends by itself. */
@@ -38,7 +42,7 @@ export class WholeNode extends Machine {
   readonly seat: Seat;
   directoryId!: Uuid;
   /** While a controller runs here. */
-  quorum: MetadataQuorum | null = null;
+  controller: ControllerNode | null = null;
   readonly #options: WholeNodeOptions;
   /** While it is in service: what SIGTERM does. */
   #signal: (() => void) | null = null;
@@ -49,6 +53,10 @@ export class WholeNode extends Machine {
     super(world, id, [brokerHost, controllerHost].filter((host) => host !== null), options);
     this.seat = options.seat;
     this.#options = options;
+  }
+
+  get quorum(): MetadataQuorum | null {
+    return this.controller?.quorum ?? null;
   }
 
   override get isRunning(): boolean {
@@ -64,6 +72,10 @@ export class WholeNode extends Machine {
     formatDirectory({ ...parts, controls, directoryId, dir: DATA_DIR, nodeId: this.id, clusterId: CLUSTER_ID });
     if (this.#options.metadataVersion !== undefined) bootstrapWith(disk, this.#options.metadataVersion);
     disk.settle();
+    if (this.#options.hasSecondDirectory !== true || this.seat.brokerHost === null) return;
+    this.secondDisk = this.newDisk();
+    const meta = { clusterId: CLUSTER_ID, nodeId: this.id, directoryId: numberedId(this.id + 60) };
+    this.secondDisk.install(`${SECOND_DIR}/meta.properties`, formatMetaProperties(meta, 0));
   }
 
   start(): Promise<void> {
@@ -86,7 +98,7 @@ export class WholeNode extends Machine {
 
   protected override gone(): void {
     super.gone();
-    this.quorum = this.#signal = null;
+    this.controller = this.#signal = null;
     this.#ended.resolve();
     this.#ended = Promise.withResolvers();
   }
@@ -101,16 +113,17 @@ export class WholeNode extends Machine {
     const { at, isAlive, parts } = life;
     const { brokerHost, controllerHost } = this.seat;
     const netOf = (role: NodeRole) => at((role === "broker" ? brokerHost : controllerHost)!);
-    const { disk } = this;
-    const node = await startNode({ ...parts, hostName: this.name, diskOf: () => disk, netOf, dialerOf: netOf }, {
+    const { disk, secondDisk } = this;
+    const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);
+    const node = await startNode({ ...parts, hostName: this.name, diskOf, netOf, dialerOf: netOf }, {
       config: this.#options.config,
-      dirs: [DATA_DIR],
+      dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
       logger: parts.logger,
       events: {
-        controllerOpened: ({ quorum }) => {
+        controllerOpened: (controller) => {
           if (!isAlive()) return;
-          this.quorum = quorum;
-          this.#options.opened(this, quorum);
+          this.controller = controller;
+          this.#options.opened(this, controller.quorum);
         },
         storeOpened: (store) => {
           if (!isAlive()) throw new Error("this process is dead");
@@ -125,7 +138,7 @@ export class WholeNode extends Machine {
     this.broker = node.broker;
     try {
       const end = await Promise.race([node.ready.then(untilSignal), node.ended]);
-      if (end !== undefined) throw end.kind === "excluded" ? end.error : new Error("removed from the cluster");
+      if (end !== undefined) throw end.kind === "excluded" ? end.error : new Error(`the node has ended: ${end.kind}`);
     } finally {
       await node.stop(HAND_OVER_MS_MAX);
     }

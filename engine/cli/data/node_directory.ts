@@ -4,20 +4,16 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { SystemRandom } from "../../io/random.ts";
-import { DEFAULT_DIRECTORY, METADATA_LOG_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
+import { DEFAULT_DIRECTORY, METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { MetaProperties } from "../../storage/directory/meta_properties.ts";
 import { formatDirectory, formatFurther } from "../../cluster/metadata/format.ts";
 import { loadMetadata } from "../../cluster/metadata/metadata_reader.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
-import { formatHostAndPort } from "../../core/config/listener.ts";
-import { parseAddress } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
-import { formatProperties, parseProperties } from "../../core/config/properties.ts";
 import { votersInLog } from "../../cluster/member/first_voters.ts";
 import { makeDirectories } from "../../cluster/store/held_directories.ts";
-import type { Seat } from "../../node/seat.ts";
 
 /** The first has the metadata log. */
 type Directories = readonly [string, ...string[]];
@@ -77,29 +73,4 @@ export function knownCluster(dir: string, nodeId: number): KnownCluster {
     hasOthers: [...image.brokers.keys(), ...voters.map(({ key }) => key.id)].some((id) => id !== nodeId),
     controllers: [...image.controllers.values()].flatMap(({ endpoints }) => endpoints.slice(0, 1)),
   };
-}
-
-export function writeSeat(dir: string, { address, controllerPort, servers }: Seat): void {
-  const text = formatProperties([
-    ["address", formatHostAndPort(address.host, address.port)],
-    ["controller.port", String(controllerPort ?? "none")],
-    ["joined", servers.map(({ host, port }) => formatHostAndPort(host, port)).join(",")],
-  ]);
-  systemDisk({ readOnly: false }).replaceFile(`${dir}/${SEAT_FILE}`, new TextEncoder().encode(text));
-}
-
-/** Null: there is none. Throws DataDirectoryError. */
-export function readSeat(dir: string): Seat | null {
-  const path = `${dir}/${SEAT_FILE}`;
-  const bytes = systemDisk({ readOnly: true }).readAll(path);
-  if (bytes === null) return null;
-  const texts = parseProperties(new TextDecoder().decode(bytes));
-  const address = parseAddress(texts.get("address") ?? "");
-  const [port = "", joined] = [texts.get("controller.port"), texts.get("joined")];
-  if (address === null || joined === undefined || !/^(none|\d+)$/.test(port)) {
-    const advice = "delete it, and start with --controller-port and, unless this is the first node, --join";
-    throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
-  }
-  const servers = joined.split(",").flatMap((text) => parseAddress(text) ?? []);
-  return { address, controllerPort: port === "none" ? null : Number(port), servers };
 }

@@ -6,17 +6,16 @@ import { isLoopback } from "../../core/config/listener.ts";
 import { isMember, parseAddress, quorumPlace } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
 import { isSameData } from "../../core/base/same_data.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
-import {
-  directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat,
-} from "../data/node_directory.ts";
-import {
-  checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
-} from "./node_start.ts";
+import { directoriesOf, knownCluster, metaOf, takePlace } from "../data/node_directory.ts";
+import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { returningAddress } from "./own_host.ts";
 import { OPENED, seatProperties } from "../../node/seat.ts";
 import type { Properties } from "../../node/seat.ts";
+import { readSeat, writeSeat } from "../../node/seat_file.ts";
 
 const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
 
@@ -45,7 +44,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
 async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   const { config, flags, net } = start;
   const dirs = directoriesOf(config);
-  const [before, wanted] = [readSeat(dirs[0]), controllerPortFlag(flags)];
+  const [before, wanted] = [readSeat(systemDisk({ readOnly: true }), dirs[0]), controllerPortFlag(flags)];
   if (before === null && wanted === undefined) return null;
   const nodeId = metaOf(dirs[0])?.nodeId ?? config.nodeId;
   const { controllers, hasOthers } = knownCluster(dirs[0], nodeId);
@@ -65,7 +64,7 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   checkPorts(net, member);
   checkControllerLogin(member);
   if (before === null) takePlace(dirs, { clusterId: null, nodeId });
-  if (!isSameData(seat, before)) writeSeat(dirs[0], seat);
+  if (!isSameData(seat, before)) writeSeat(systemDisk({ readOnly: false }), dirs[0], seat);
   return properties;
 }
 

@@ -20,14 +20,12 @@ import {
 } from "../../core/wire/api/62_broker_registration.ts";
 import { hasFixedVoters } from "../../cluster/client/described_quorum.ts";
 import { isSameData } from "../../core/base/same_data.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
 import { JoinTarget } from "../../node/join_target.ts";
 import type { FoundCluster } from "../../node/join_target.ts";
-import {
-  directoriesOf, knownCluster, metaOf, readSeat, takePlace, writeSeat,
-} from "../data/node_directory.ts";
-import {
-  checkControllerLogin, checkPorts, configWith, controllerPortFlag, ownAddress,
-} from "./node_start.ts";
+import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
+import { directoriesOf, knownCluster, metaOf, takePlace } from "../data/node_directory.ts";
+import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, inheritVote } from "./replace_node.ts";
@@ -35,6 +33,7 @@ import {
   OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties,
 } from "../../node/seat.ts";
 import type { Properties, Seat } from "../../node/seat.ts";
+import { readSeat, writeSeat } from "../../node/seat_file.ts";
 
 /** A node that was in the cluster before can go on without an answer. */
 const RETURN_MS_MAX = 2_000;
@@ -44,7 +43,7 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const { config, logger } = start;
   const dirs = directoriesOf(config);
   const meta = metaOf(dirs[0]);
-  const remembered = meta === null ? null : readSeat(dirs[0]);
+  const remembered = meta === null ? null : readSeat(systemDisk({ readOnly: true }), dirs[0]);
   const address = remembered === null
     ? ownAddress(start, { host: await hostTowards(start, at) })
     : await returningAddress(start, remembered.address, [at]);
@@ -60,7 +59,7 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const { nodeId, seat } = meta === null
     ? await target.patiently(patienceOf(config), logger, () => enter(start, target, draft))
     : { nodeId: meta.nodeId!, seat: await comeBack(start, target, draft, remembered) };
-  if (!isSameData(seat, remembered)) writeSeat(dirs[0], seat);
+  if (!isSameData(seat, remembered)) writeSeat(systemDisk({ readOnly: false }), dirs[0], seat);
   takePlace(dirs, { clusterId: null, nodeId });
   return seatProperties(config, nodeId, seat);
 }

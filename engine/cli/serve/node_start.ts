@@ -1,16 +1,12 @@
 import { Broker } from "../../server/kafka/broker.ts";
-import { securityTowardsControllers } from "../../cluster/client/peer_security.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Net } from "../../io/net.ts";
-import { authorizerSettings } from "../../core/config/authorizer_settings.ts";
-import { parseBrokerConfig } from "../../core/config/broker_config.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import type { Flags } from "../shell/command.ts";
 import { isFree, namedHost, nodeListener } from "../../node/seat.ts";
-import type { Properties } from "../../node/seat.ts";
 
 /** What `serve` was told, for those who find the node's place in a cluster. */
 export interface NodeStart {
@@ -18,14 +14,6 @@ export interface NodeStart {
   readonly config: BrokerConfig;
   readonly logger: Logger;
   readonly net: Net;
-}
-
-/** With more properties, which win. The file is not read again: it may have changed. Throws UsageError. */
-export function configWith(given: BrokerConfig, more: Properties): BrokerConfig {
-  const own = new Map(Array.from(given.setNames, (name) => [name, given.effectiveText(name)!]));
-  const { config, problems } = parseBrokerConfig(own, more);
-  if (config === null) throw new UsageError(problems.join("; "));
-  return config;
 }
 
 /** Null: the node is to be a broker only. */
@@ -56,19 +44,4 @@ export function checkPorts(net: Net, { listeners }: BrokerConfig): void {
   if (taken === undefined) return;
   const advice = "stop what listens there, or choose another port for the controller";
   throw new UsageError(`${formatHostAndPort(taken.host, taken.port)} is in use: ${advice}`);
-}
-
-/**
- * SCRAM's users and ACLs are in the metadata, which controllers read only after an election. If they needed
- * them to vote, the cluster would work until all its nodes are down at one time. Throws UsageError.
- */
-export function checkControllerLogin(member: BrokerConfig): void {
-  const { login } = securityTowardsControllers(member);
-  if (login === undefined || !("user" in login) || member.listeners.controllers.length === 0) return;
-  if (login.mechanism !== "PLAIN") {
-    const advice = "set sasl.mechanism.inter.broker.protocol=PLAIN";
-    throw new UsageError(`controllers cannot elect each other with ${login.mechanism}: ${advice}`);
-  }
-  if (authorizerSettings(member)?.superUsers.has(`User:${login.user}`) !== false) return;
-  throw new UsageError(`controllers vote before ACLs count: add User:${login.user} to super.users`);
 }

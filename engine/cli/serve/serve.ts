@@ -7,7 +7,7 @@ import { LineLogger, parseLogLevel } from "../../io/logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Listener } from "../../io/net.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
-import { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
@@ -22,7 +22,6 @@ import { readPropertiesFile } from "../shell/properties_file.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
-import type * as Openings from "../../node/growth.ts";
 import { securedSettings } from "../shell/secure_folder.ts";
 import { NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
@@ -184,24 +183,22 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
     await node.stop();
     throw error;
   }
-  const growth = isMember(config) ? null : expectOthers(run.start, broker!);
   const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);
   const stopTelling = tellUnheard(logger);
   tellSystemd(`${broker === null ? "controller" : "broker"} ${node.nodeId}`, logger);
   if (broker === null) terminal.out(controllerLine(config, dirs[0]));
   else terminal.out(readyLines(broker, config, dirs.join(", ")) + (page?.line ?? ""));
-  const end = await Promise.race([signals.first, node.ended, ...growth === null ? [] : [growth.config]]);
+  const end = await Promise.race([signals.first, node.ended]);
   const excluded = typeof end !== "string" && "error" in end ? end.error : null;
-  const isGrowing = end instanceof BrokerConfig;
-  if (isGrowing) logger.info("another node is joining: this one reopens its data as a cluster member");
+  const grown = typeof end !== "string" && end.kind === "growing" ? end.config : null;
+  if (grown !== null) logger.info("another node is joining: this one reopens its data as a cluster member");
   else logger.info("stopping", { signal: typeof end === "string" ? end : excluded?.message ?? REMOVED });
-  growth?.stop();
   page?.stop();
   const isWhole = await node.stop(HAND_OVER_MS_MAX);
   run.cancelSlowStop();
   health.stop(); // asked to the last, and then it must not keep the process
   stopTelling();
-  if (isGrowing && isWhole) return serveAs(end, run);
+  if (grown !== null && isWhole) return serveAs(grown, run);
   logger.info("stopped");
   if (excluded !== null && broker === null) throw excluded; // the last line says why
   return isWhole && excluded === null ? 0 : 1;
@@ -237,21 +234,7 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
     },
   };
   const adopt = isAdopting ? { adopt: loadAdopted().adoptFolders } : {};
-  return { config, dirs, logger, cancelled, events, ...adopt };
-}
-
-/** `config` resolves when a second node comes. Most nodes stay alone, and load nothing for it. */
-function expectOthers(start: NodeStart, broker: Broker) {
-  const { promise: config, resolve: opened } = Promise.withResolvers<BrokerConfig>();
-  let opening: Openings.Opening | undefined;
-  const load = () => (opening ??= new (loadOpening().Opening)(start, broker, opened));
-  broker.openToOthers = (wish) => load().open(wish);
-  if (start.config.listeners.controllers.length > 0) load().watchControllerPort();
-  return { config, stop: () => opening?.stop() };
-}
-
-function loadOpening(): typeof Openings {
-  return require("../../node/growth.ts") as typeof Openings;
+  return { config, dirs, logger, cancelled, events, mayGrow: true, ...adopt };
 }
 
 function loadEnvironment(): typeof EnvironmentProperties {

@@ -99,6 +99,7 @@ class JournalReader {
 }
 
 class Replay {
+  readonly #disk: Disk;
   readonly #dir: string;
   /** By path and topic id; null: gone. */
   readonly #files = new Map<string, DiskFile | null>();
@@ -108,6 +109,7 @@ class Replay {
   #skippedEntries = 0;
 
   constructor(disk: Disk, dir: string) {
+    this.#disk = disk;
     this.#dir = dir;
   }
 

@@ -33,19 +33,19 @@ const SOON: Properties = {
 
 export class Nodes {
   readonly root = mkdtempSync(join(tmpdir(), "millrace-nodes-"));
-  readonly all: ClusterNode[];
+  readonly all: WholeNode[];
 
   /** One node for each role; their ids count from 1. */
   constructor(roles: readonly Role[], properties: Properties = {}) {
     const places = roles.map((role, index) => ({ id: index + 1, role, port: freePort(), controllerPort: freePort() }));
     const voters = places.filter(({ role }) => role.includes("controller"))
       .map(({ controllerPort, id }) => `${id}@127.0.0.1:${controllerPort}`).join(",");
-    this.all = places.map((place) => new ClusterNode(this.root, place, {
+    this.all = places.map((place) => new WholeNode(this.root, place, {
       "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER", ...SOON, ...properties,
     }));
   }
 
-  node(id: number): ClusterNode {
+  node(id: number): WholeNode {
     return this.all[id - 1]!;
   }
 
@@ -66,7 +66,7 @@ interface Place {
   readonly controllerPort: number;
 }
 
-export class ClusterNode {
+export class WholeNode {
   readonly id: number;
   /** For clients; of a controller alone, for other nodes. */
   readonly port: number;

@@ -1,12 +1,12 @@
 /** `millrace quorum` gives a controller its vote, and takes it away. */
 import { afterAll, expect, test } from "bun:test";
 import { freePort } from "../../support/programs/process.ts";
-import { ClusterNode, Nodes, eventually } from "../../support/node/nodes.ts";
+import { WholeNode, Nodes, eventually } from "../../support/node/nodes.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 
 const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"]);
 const port = freePort();
-const newcomer = new ClusterNode(nodes.root, { id: 4, role: "controller", port, controllerPort: port }, {
+const newcomer = new WholeNode(nodes.root, { id: 4, role: "controller", port, controllerPort: port }, {
   "controller.quorum.bootstrap.servers": nodes.all.map(({ controllerPort }) => `127.0.0.1:${controllerPort}`).join(","),
   "controller.listener.names": "CONTROLLER",
 });

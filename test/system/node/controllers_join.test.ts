@@ -5,11 +5,11 @@ import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/c
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../../engine/core/wire/api/57_update_features.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../engine/core/wire/api/81_remove_raft_voter.ts";
 import { freePort } from "../../support/programs/process.ts";
-import { CLUSTER_ID, ClusterNode, Nodes, eventually } from "../../support/node/nodes.ts";
+import { CLUSTER_ID, WholeNode, Nodes, eventually } from "../../support/node/nodes.ts";
 
 const nodes = new Nodes(["controller", "controller", "controller"]);
 const port = freePort();
-const newcomer = new ClusterNode(nodes.root, { id: 4, role: "controller", port, controllerPort: port }, {
+const newcomer = new WholeNode(nodes.root, { id: 4, role: "controller", port, controllerPort: port }, {
   "controller.quorum.bootstrap.servers": nodes.all.map((node) => `127.0.0.1:${node.port}`).join(","),
   "controller.listener.names": "CONTROLLER",
   "controller.quorum.auto.join.enable": "true",

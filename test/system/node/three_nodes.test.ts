@@ -5,7 +5,7 @@ import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/
 import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/core/wire/api/55_describe_quorum.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
-import type { ClusterNode } from "../../support/node/nodes.ts";
+import type { WholeNode } from "../../support/node/nodes.ts";
 import { Writer } from "../../support/node/writer.ts";
 
 const TIMEOUT_MS = 300_000;
@@ -19,7 +19,7 @@ const nodes = new Nodes([ALL, ALL, ALL], {
 afterAll(() => nodes.remove());
 
 /** The controllers' own listener answers while no broker is in service. */
-async function activeController(): Promise<ClusterNode> {
+async function activeController(): Promise<WholeNode> {
   const alive = nodes.all.filter(({ isRunning }) => isRunning);
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
   for (const node of alive) {

@@ -1,12 +1,13 @@
 /** Where a node that joins listens, and what it tells others. Nothing is opened here. */
 import { expect, test } from "bun:test";
 import { Flags } from "../../../engine/cli/shell/command.ts";
-import { configWith, ownAddress } from "../../../engine/cli/serve/node_start.ts";
+import { ownAddress } from "../../../engine/cli/serve/node_start.ts";
 import type { NodeStart } from "../../../engine/cli/serve/node_start.ts";
 import { seatProperties } from "../../../engine/node/seat.ts";
 import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { controllerEndpoints } from "../../../engine/cluster/member/controller_endpoints.ts";
 import { registeredEndpoints } from "../../../engine/cluster/store/store_settings.ts";
+import { configWith } from "../../../engine/node/member_settings.ts";
 
 test.each<[string, Record<string, string>, Record<string, string>, string, string]>([
   ["nothing", {}, {}, "found", "found"],

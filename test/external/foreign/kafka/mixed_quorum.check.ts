@@ -10,7 +10,7 @@ import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../../../engine/core/wire/api/55_describe_quorum.ts";
-import { ClusterNode, ask, eventually } from "../../../support/node/nodes.ts";
+import { WholeNode, ask, eventually } from "../../../support/node/nodes.ts";
 import { startNode } from "../../../support/programs/kafka_cluster.ts";
 import { Program, freePort } from "../../../support/programs/process.ts";
 import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
@@ -33,8 +33,8 @@ const shared = {
 };
 // The broker is in a process of its own kind, and outlives the controllers.
 const place = (id: number, role: "broker" | "controller", port: number) => ({ id, role, port, controllerPort: port });
-const ours = [2, 3].map((id) => new ClusterNode(root, place(id, "controller", ports[id - 1]!), shared));
-const broker = new ClusterNode(root, place(4, "broker", freePort()), shared);
+const ours = [2, 3].map((id) => new WholeNode(root, place(id, "controller", ports[id - 1]!), shared));
+const broker = new WholeNode(root, place(4, "broker", freePort()), shared);
 let kafka: Kafka | null = null;
 
 afterAll(async () => {

@@ -2,8 +2,9 @@ import type { Uuid } from "../../../../core/base/uuid.ts";
 import type { StateRecord } from "../../runtime/state_machine.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import type { Group, OffsetCommitClaim, PartitionJudge } from "../group.ts";
+import { HeartbeatGroup } from "../heartbeat_group.ts";
 import { Counter } from "./counter.ts";
-import { LEAVE_EPOCH, isReconciled, newMember, regexOf } from "./member.ts";
+import { isReconciled, newMember, regexOf } from "./member.ts";
 import type { ConsumerMember } from "./member.ts";
 import { judgeCommit, judgeFetch } from "./offset_rules.ts";
 import { NO_PARTITIONS } from "./partitions.ts";
@@ -19,11 +20,6 @@ import {
 } from "./records.ts";
 import type { ResolvedRegex } from "./records.ts";
 
-/** Of a group that no record describes yet, and of its target assignment. */
-export const FIRST_EPOCH = 1;
-/** The target assignment is deleted; the rest of the group follows. */
-const NO_TARGET_EPOCH = -1;
-
 /** How often a topic is wanted: by members that name it, and by patterns that match it. */
 export interface SubscriptionCount {
   readonly byName: number;
@@ -31,12 +27,8 @@ export interface SubscriptionCount {
 }
 
 /**
- * ConsumerGroup: one group of the KIP-848 protocol. It changes by the replay of records alone; requests are
- * planned on it and change nothing.
- *
- *   epoch            goes up when members, subscriptions or topics change
- *   targetEpoch      the epoch whose target assignment is there      <= epoch
- *   member.epoch     the epoch whose target the member is moving to  <= targetEpoch
+ * ConsumerGroup: one group of the KIP-848 protocol. Its epoch goes up when members, subscriptions or topics
+ * change.
  *
  *   Empty        no members
  *   Assigning    epoch > targetEpoch
@@ -50,12 +42,10 @@ export interface SubscriptionCount {
  *
  * Owner: a ConsumerGroups. Errors: none; records that name what is not there are ignored.
  */
-export class ConsumerGroup implements Group {
+export class ConsumerGroup extends HeartbeatGroup<ConsumerMember, Partitions> implements Group {
   readonly type = "consumer";
   readonly protocolType = "consumer";
-  readonly groupId: string;
-  readonly #members = new Map<string, ConsumerMember>();
-  readonly #targets = new Map<string, Partitions>();
+  protected readonly emptyTarget: Partitions = NO_PARTITIONS;
   readonly #resolved = new Map<string, ResolvedRegex>();
   readonly #staticMembers = new Map<string, string>();
   readonly #nameCounts = new Counter();
@@ -66,45 +56,11 @@ export class ConsumerGroup implements Group {
   /** The epoch of the member that owns each partition. */
   readonly #owners = new Map<Uuid, Map<number, number>>();
   #classicMemberCount = 0;
-  #epoch = FIRST_EPOCH;
-  #metadataHash = 0;
-  #targetEpoch = FIRST_EPOCH;
-  #targetTimestampMs = 0;
   #hasPartitionMetadata = false;
-
-  constructor(groupId: string) {
-    this.groupId = groupId;
-  }
-
-  get epoch(): number {
-    return this.#epoch;
-  }
-
-  /** See hashNumber. */
-  get metadataHash(): number {
-    return this.#metadataHash;
-  }
-
-  get targetEpoch(): number {
-    return this.#targetEpoch;
-  }
-
-  /** When the target assignment was made; 0 where that is not known. */
-  get targetTimestampMs(): number {
-    return this.#targetTimestampMs;
-  }
 
   /** A record of an earlier release is in the log that is to be deleted. */
   get hasPartitionMetadata(): boolean {
     return this.#hasPartitionMetadata;
-  }
-
-  get members(): ReadonlyMap<string, ConsumerMember> {
-    return this.#members;
-  }
-
-  get targets(): ReadonlyMap<string, Partitions> {
-    return this.#targets;
   }
 
   /** Patterns whose topics are known. */
@@ -142,32 +98,16 @@ export class ConsumerGroup implements Group {
 
   get stateName(): string {
     if (this.isEmpty) return "Empty";
-    if (this.#epoch > this.#targetEpoch) return "Assigning";
-    for (const member of this.#members.values()) {
-      if (!isReconciled(member, this.#targetEpoch)) return "Reconciling";
+    if (this.epoch > this.targetEpoch) return "Assigning";
+    for (const member of this.members.values()) {
+      if (!isReconciled(member, this.targetEpoch)) return "Reconciling";
     }
     return "Stable";
-  }
-
-  get memberCount(): number {
-    return this.#members.size;
-  }
-
-  get isEmpty(): boolean {
-    return this.#members.size === 0;
-  }
-
-  member(memberId: string): ConsumerMember | null {
-    return this.#members.get(memberId) ?? null;
   }
 
   staticMember(instanceId: string | null): ConsumerMember | null {
     const memberId = instanceId === null ? undefined : this.#staticMembers.get(instanceId);
     return memberId === undefined ? null : this.member(memberId);
-  }
-
-  targetOf(memberId: string): Partitions {
-    return this.#targets.get(memberId) ?? NO_PARTITIONS;
   }
 
   isOwned(topicId: Uuid, partition: number): boolean {
@@ -190,17 +130,13 @@ export class ConsumerGroup implements Group {
     return ErrorCode.NONE;
   }
 
-  judgeDelete(): ErrorCode {
-    return this.isEmpty ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP;
-  }
-
   offsetExpiryStartMs(commitTimestampMs: number): number {
     return commitTimestampMs;
   }
 
   tombstones(): StateRecord[] {
     const { groupId } = this;
-    const keys = [...this.#members.keys()].map((memberId) => ({ groupId, memberId }));
+    const keys = [...this.members.keys()].map((memberId) => ({ groupId, memberId }));
     return [
       ...keys.map(currentTombstone),
       ...keys.map(targetTombstone),
@@ -214,40 +150,24 @@ export class ConsumerGroup implements Group {
 
   // What follows is for the replay of records.
 
-  setEpoch(epoch: number, metadataHash: number): void {
-    this.#epoch = epoch;
-    this.#metadataHash = metadataHash;
-  }
-
-  setTargetEpoch(epoch: number, timestampMs: number): void {
-    this.#targetEpoch = epoch;
-    this.#targetTimestampMs = timestampMs;
-  }
-
-  clearTargetEpoch(): void {
-    this.setTargetEpoch(NO_TARGET_EPOCH, 0);
-  }
-
   setHasPartitionMetadata(has: boolean): void {
     this.#hasPartitionMetadata = has;
   }
 
-  setTarget(memberId: string, target: Partitions | null): void {
-    if (target === null) this.#targets.delete(memberId);
-    else this.#targets.set(memberId, target);
+  setResolved(regex: string, resolved: ResolvedRegex | null): void {
+    for (const topic of this.#resolved.get(regex)?.topics ?? []) this.#topicRegexCounts.remove(topic);
+    this.#resolved.delete(regex);
+    if (resolved === null) return;
+    this.#resolved.set(regex, resolved);
+    for (const topic of resolved.topics) this.#topicRegexCounts.add(topic);
   }
 
-  /** The member's description stays, the rest of it goes. */
-  clearAssignment(memberId: string): void {
-    const member = this.member(memberId);
-    if (member === null) return;
+  protected unassigned(memberId: string): Partial<ConsumerMember> {
     const { assigned, revoking, state } = newMember(memberId);
-    this.putMember({ ...member, epoch: LEAVE_EPOCH, previousEpoch: LEAVE_EPOCH, state, assigned, revoking });
+    return { assigned, revoking, state };
   }
 
-  putMember(member: ConsumerMember): void {
-    this.#uncount(member.memberId);
-    this.#members.set(member.memberId, member);
+  protected index(member: ConsumerMember): void {
     if (member.instanceId !== null) this.#staticMembers.set(member.instanceId, member.memberId);
     for (const name of member.topicNames) this.#nameCounts.add(name);
     const regex = regexOf(member);
@@ -259,29 +179,12 @@ export class ConsumerGroup implements Group {
     this.#own(member.revoking, member.epoch);
   }
 
-  removeMember(memberId: string): void {
-    const member = this.member(memberId);
-    if (member === null) return;
-    this.#uncount(memberId);
-    this.#members.delete(memberId);
-    const { instanceId } = member;
+  protected unindex(member: ConsumerMember): void {
+    const { instanceId, memberId } = member;
     // A member that took its place may have been described before.
     if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) {
       this.#staticMembers.delete(instanceId);
     }
-  }
-
-  setResolved(regex: string, resolved: ResolvedRegex | null): void {
-    for (const topic of this.#resolved.get(regex)?.topics ?? []) this.#topicRegexCounts.remove(topic);
-    this.#resolved.delete(regex);
-    if (resolved === null) return;
-    this.#resolved.set(regex, resolved);
-    for (const topic of resolved.topics) this.#topicRegexCounts.add(topic);
-  }
-
-  #uncount(memberId: string): void {
-    const member = this.member(memberId);
-    if (member === null) return;
     for (const name of member.topicNames) this.#nameCounts.remove(name);
     const regex = regexOf(member);
     if (regex !== null) this.#regexCounts.remove(regex);

@@ -1,6 +1,6 @@
 import { assert } from "../../../../core/base/assert.ts";
 import type { StateRecord } from "../../runtime/state_machine.ts";
-import { SLICE_MS, Turn } from "../../../../io/turn.ts";
+import { Turn } from "../../../../io/turn.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
@@ -273,9 +273,8 @@ export class ConsumerGroups {
   #newUpkeep(groupId: string): Upkeep {
     return new Upkeep(
       this.#context.clock,
-      SLICE_MS,
-      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
       (memberIds) => this.#fellSilent(groupId, memberIds),
+      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
     );
   }
 

@@ -1,4 +1,5 @@
 import type { Cancel, Clock } from "../../../../io/clock.ts";
+import { SLICE_MS } from "../../../../io/turn.ts";
 import { Deadlines } from "../classic/deadlines.ts";
 import type { TimerChange, TimerKind } from "./plan.ts";
 import type { RegexLookup } from "./regex.ts";
@@ -15,7 +16,6 @@ export class Upkeep {
   /** Topics of the group may have changed since its epoch was decided on; after a start nobody knows. */
   topicsMayHaveChanged = true;
   readonly #clock: Clock;
-  readonly #sliceMs: number;
   readonly #deadlines: Deadlines<TimerKey>;
   /** Epochs that rebalance timers are for. */
   readonly #epochs = new Map<string, number>();
@@ -31,19 +31,17 @@ export class Upkeep {
    */
   constructor(
     clock: Clock,
-    sliceMs: number,
-    onPassed: (timer: Exclude<TimerKind, "session">, memberId: string, epoch: number | null) => void,
     onSilent: (memberIds: readonly string[]) => void,
+    onPassed?: (timer: Exclude<TimerKind, "session">, memberId: string, epoch: number | null) => void,
   ) {
     this.#clock = clock;
-    this.#sliceMs = sliceMs;
     this.#onSilent = onSilent;
     this.#deadlines = new Deadlines<TimerKey>(clock, (key) => {
       const colon = key.indexOf(":");
       const memberId = key.slice(colon + 1);
       const timer = key.slice(0, colon) as TimerKind;
       if (timer === "session") this.#fellSilent(memberId);
-      else onPassed(timer, memberId, this.#epochs.get(memberId) ?? null);
+      else onPassed?.(timer, memberId, this.#epochs.get(memberId) ?? null);
     });
   }
 
@@ -62,6 +60,10 @@ export class Upkeep {
     if (change.epoch !== undefined) this.#epochs.set(change.memberId, change.epoch);
     // Times come from clients, who may say anything.
     this.#deadlines.start(key, Math.max(0, change.delayMs));
+  }
+
+  startSession(memberId: string, delayMs: number): void {
+    this.apply({ kind: "start", timer: "session", memberId, delayMs });
   }
 
   stopTimersOf(memberId: string): void {
@@ -85,7 +87,7 @@ export class Upkeep {
   /** Goes on with a lookup in slices, until it is over or `stop`. */
   lookUp(lookup: RegexLookup, onDone: () => void): void {
     this.#cancelLookup = this.#clock.after(0, () => {
-      const endMs = this.#clock.monotonicMs() + this.#sliceMs;
+      const endMs = this.#clock.monotonicMs() + SLICE_MS;
       if (!lookup.advance(() => this.#clock.monotonicMs() >= endMs)) return this.lookUp(lookup, onDone);
       this.#cancelLookup = null;
       onDone();

@@ -2,18 +2,15 @@ import type { Uuid } from "../../../../core/base/uuid.ts";
 import type { StateRecord } from "../../runtime/state_machine.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { Counter } from "../consumer/counter.ts";
-import { LEAVE_EPOCH } from "../consumer/member.ts";
 import { NO_PARTITIONS } from "../consumer/partitions.ts";
 import type { Partitions } from "../consumer/partitions.ts";
 import type { Group } from "../group.ts";
+import { HeartbeatGroup } from "../heartbeat_group.ts";
 import { newShareMember } from "./share_member.ts";
 import type { ShareMember } from "./share_member.ts";
 import * as records from "./share_records.ts";
 import type { PartitionStates } from "./share_records.ts";
 
-/** Of a group that no record describes yet, and of its target assignment. */
-export const FIRST_EPOCH = 1;
-const NO_TARGET_EPOCH = -1;
 const NO_STATES: PartitionStates = { initializing: new Map(), initialized: new Map(), deleting: new Map() };
 
 /**
@@ -28,46 +25,12 @@ const NO_STATES: PartitionStates = { initializing: new Map(), initialized: new M
  *
  * Owner: a ShareGroups. Errors: none; records that name what is not there are ignored.
  */
-export class ShareGroup implements Group {
+export class ShareGroup extends HeartbeatGroup<ShareMember, Partitions> implements Group {
   readonly type = "share";
   readonly protocolType = "share";
-  readonly groupId: string;
-  readonly #members = new Map<string, ShareMember>();
-  readonly #targets = new Map<string, Partitions>();
+  protected readonly emptyTarget: Partitions = NO_PARTITIONS;
   readonly #nameCounts = new Counter();
-  #epoch = FIRST_EPOCH;
-  #metadataHash = 0;
-  #targetEpoch = FIRST_EPOCH;
-  #targetTimestampMs = 0;
   #states = NO_STATES;
-
-  constructor(groupId: string) {
-    this.groupId = groupId;
-  }
-
-  get epoch(): number {
-    return this.#epoch;
-  }
-
-  get metadataHash(): number {
-    return this.#metadataHash;
-  }
-
-  get targetEpoch(): number {
-    return this.#targetEpoch;
-  }
-
-  get targetTimestampMs(): number {
-    return this.#targetTimestampMs;
-  }
-
-  get members(): ReadonlyMap<string, ShareMember> {
-    return this.#members;
-  }
-
-  get targets(): ReadonlyMap<string, Partitions> {
-    return this.#targets;
-  }
 
   /** Topics that members name. */
   get nameCounts(): ReadonlyMap<string, number> {
@@ -80,22 +43,6 @@ export class ShareGroup implements Group {
 
   get stateName(): string {
     return this.isEmpty ? "Empty" : "Stable";
-  }
-
-  get memberCount(): number {
-    return this.#members.size;
-  }
-
-  get isEmpty(): boolean {
-    return this.#members.size === 0;
-  }
-
-  member(memberId: string): ShareMember | null {
-    return this.#members.get(memberId) ?? null;
-  }
-
-  targetOf(memberId: string): Partitions {
-    return this.#targets.get(memberId) ?? NO_PARTITIONS;
   }
 
   isSubscribedTo(topic: string): boolean {
@@ -115,17 +62,13 @@ export class ShareGroup implements Group {
     return ErrorCode.GROUP_ID_NOT_FOUND;
   }
 
-  judgeDelete(): ErrorCode {
-    return this.isEmpty ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP;
-  }
-
   offsetExpiryStartMs(): null {
     return null;
   }
 
   tombstones(): StateRecord[] {
     const { groupId } = this;
-    const keys = [...this.#members.keys()].map((memberId) => ({ groupId, memberId }));
+    const keys = [...this.members.keys()].map((memberId) => ({ groupId, memberId }));
     return [
       ...keys.map(records.currentTombstone),
       ...keys.map(records.targetTombstone),
@@ -138,50 +81,21 @@ export class ShareGroup implements Group {
 
   // What follows is for the replay of records.
 
-  setEpoch(epoch: number, metadataHash: number): void {
-    this.#epoch = epoch;
-    this.#metadataHash = metadataHash;
-  }
-
-  setTargetEpoch(epoch: number, timestampMs: number): void {
-    this.#targetEpoch = epoch;
-    this.#targetTimestampMs = timestampMs;
-  }
-
-  clearTargetEpoch(): void {
-    this.setTargetEpoch(NO_TARGET_EPOCH, 0);
-  }
-
-  setTarget(memberId: string, target: Partitions | null): void {
-    if (target === null) this.#targets.delete(memberId);
-    else this.#targets.set(memberId, target);
-  }
-
   setStates(states: PartitionStates | null): void {
     this.#states = states ?? NO_STATES;
   }
 
-  /** The member's description stays, the rest of it goes. */
-  clearAssignment(memberId: string): void {
-    const member = this.member(memberId);
-    if (member === null) return;
+  protected unassigned(memberId: string): Partial<ShareMember> {
     const { assigned, state } = newShareMember(memberId);
-    this.putMember({ ...member, epoch: LEAVE_EPOCH, previousEpoch: LEAVE_EPOCH, state, assigned });
+    return { assigned, state };
   }
 
-  putMember(member: ShareMember): void {
-    this.#uncount(member.memberId);
-    this.#members.set(member.memberId, member);
+  protected index(member: ShareMember): void {
     for (const name of member.topicNames) this.#nameCounts.add(name);
   }
 
-  removeMember(memberId: string): void {
-    this.#uncount(memberId);
-    this.#members.delete(memberId);
-  }
-
-  #uncount(memberId: string): void {
-    for (const name of this.member(memberId)?.topicNames ?? []) this.#nameCounts.remove(name);
+  protected unindex(member: ShareMember): void {
+    for (const name of member.topicNames) this.#nameCounts.remove(name);
   }
 }
 

@@ -6,13 +6,11 @@ import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { KafkaError } from "../../../../core/model/errors.ts";
 import type { Offset } from "../../../../core/model/offsets.ts";
-import type { Clock } from "../../../../io/clock.ts";
-import { Deadlines } from "../classic/deadlines.ts";
 import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
 import { refuse } from "../consumer/plan.ts";
+import { Upkeep } from "../consumer/upkeep.ts";
 import type { GroupContext } from "../group.ts";
 import { GroupHost } from "../group_host.ts";
-import type { TransientState } from "../group_host.ts";
 import type { ShareGroupRecord } from "../group_records.ts";
 import { ShareGroup } from "./share_group.ts";
 import { checkShareHeartbeat, planShareHeartbeat, planShareLeave, unknownMember } from "./share_heartbeat.ts";
@@ -40,31 +38,6 @@ const NOT_BEGUN: StateRefusal = {
   message: "The group does not want it any more.",
 };
 
-/** The session timeouts of one group, by member id. */
-class Sessions implements TransientState {
-  readonly #deadlines: Deadlines<string>;
-
-  constructor(clock: Clock, onExpired: (memberId: string) => void) {
-    this.#deadlines = new Deadlines(clock, onExpired);
-  }
-
-  get timerCount(): number {
-    return this.#deadlines.size;
-  }
-
-  start(memberId: string, timeoutMs: number): void {
-    this.#deadlines.start(memberId, timeoutMs);
-  }
-
-  stopTimersOf(memberId: string): void {
-    this.#deadlines.stop(memberId);
-  }
-
-  stop(): void {
-    this.#deadlines.stopAll();
-  }
-}
-
 /**
  * ShareGroups: the share groups of one shard at work.
  *
@@ -78,7 +51,7 @@ class Sessions implements TransientState {
 export class ShareGroups {
   readonly #context: GroupContext;
   readonly #states: ShareStates | null;
-  readonly #host: GroupHost<ShareGroup, Sessions>;
+  readonly #host: GroupHost<ShareGroup, Upkeep>;
   /** Groups whose topics or states may have changed since their epoch was decided on. */
   readonly #stale = new Set<string>();
   /** Groups with states that are being begun. */
@@ -89,7 +62,7 @@ export class ShareGroups {
     this.#context = context;
     this.#states = states;
     const newTransient = (groupId: string) =>
-      new Sessions(context.clock, (memberId) => this.#passed(groupId, memberId));
+      new Upkeep(context.clock, (memberIds) => memberIds.forEach((id) => this.#passed(groupId, id)));
     this.#host = new GroupHost(context, { name: "Share", groupClass: ShareGroup, newTransient });
   }
 
@@ -126,7 +99,7 @@ export class ShareGroups {
     this.#stale.delete(groupId);
     const written = this.#host.write(records);
     if (this.#host.hosts(groupId)) {
-      this.#host.transientOf(groupId).start(memberId, rules.sessionTimeoutMs);
+      this.#host.transientOf(groupId).startSession(memberId, rules.sessionTimeoutMs);
     }
     await written;
     const now = this.find(groupId);
@@ -294,8 +267,8 @@ export class ShareGroups {
     const isGone = { has: (topicId: Uuid) => this.#context.image().topicById(topicId) === undefined };
     for (const group of this.#host.all()) {
       const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
-      const sessions = this.#host.transientOf(group.groupId);
-      for (const memberId of group.members.keys()) sessions.start(memberId, sessionTimeoutMs);
+      const upkeep = this.#host.transientOf(group.groupId);
+      for (const memberId of group.members.keys()) upkeep.startSession(memberId, sessionTimeoutMs);
       this.#forgetTopics(group, isGone);
     }
   }

@@ -1,9 +1,9 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
-import { LEAVE_EPOCH } from "../consumer/member.ts";
 import { hasPartition } from "../consumer/partitions.ts";
 import type { Group, OffsetCommitClaim, PartitionJudge } from "../group.ts";
 import type { GroupRecordValue } from "../group_records.ts";
+import { HeartbeatGroup } from "../heartbeat_group.ts";
 import { isReconciled, newStreamsMember } from "./streams_member.ts";
 import type { StreamsMember } from "./streams_member.ts";
 import { groupTombstones } from "./streams_records.ts";
@@ -12,10 +12,6 @@ import type { OwnedTasks, TaskKind, TasksByKind } from "./tasks.ts";
 import { inputsOf } from "./topology.ts";
 import type { Topology } from "./topology.ts";
 
-/** Of a group that no record describes yet, and of its target assignment. */
-const FIRST_EPOCH = 1;
-/** The target assignment is deleted; the rest of the group follows. */
-const NO_TARGET = { assignmentEpoch: -1, assignmentTimestamp: 0 };
 const NOT_VALIDATED = -1;
 /** Members learn of epochs, so they must use a version that can tell STALE_MEMBER_EPOCH. */
 const COMMIT_VERSION_MIN = 9;
@@ -37,35 +33,17 @@ const COMMIT_VERSION_MIN = 9;
  *
  * Owner: a StreamsGroups. Errors: none; records that name what is not there are ignored.
  */
-export class StreamsGroup implements Group {
+export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> implements Group {
   readonly type = "streams";
   readonly protocolType = "streams";
-  readonly groupId: string;
-  readonly #members = new Map<string, StreamsMember>();
-  readonly #targets = new Map<string, TasksByKind>();
+  protected readonly emptyTarget: TasksByKind = NO_TASKS;
   /** By subtopology and partition: ids of members that own the task, in whatever kind. */
   readonly #owners = new Map<string, Map<number, Set<string>>>();
-  #epoch = FIRST_EPOCH;
-  #metadataHash = 0;
   #validatedTopologyEpoch = NOT_VALIDATED;
   #assignmentConfigs: ReadonlyMap<string, string> = new Map();
-  #target = { assignmentEpoch: FIRST_EPOCH, assignmentTimestamp: 0 };
   #topology: Topology | null = null;
   /** By topic, the subtopology that reads it. */
   #readers = new Map<string, string>();
-
-  constructor(groupId: string) {
-    this.groupId = groupId;
-  }
-
-  get epoch(): number {
-    return this.#epoch;
-  }
-
-  /** See hashNumber. */
-  get metadataHash(): number {
-    return this.#metadataHash;
-  }
 
   get validatedTopologyEpoch(): number {
     return this.#validatedTopologyEpoch;
@@ -75,51 +53,18 @@ export class StreamsGroup implements Group {
     return this.#assignmentConfigs;
   }
 
-  get targetEpoch(): number {
-    return this.#target.assignmentEpoch;
-  }
-
-  /** When the target assignment was made; 0 where that is not known. */
-  get targetTimestampMs(): number {
-    return this.#target.assignmentTimestamp;
-  }
-
   get topology(): Topology | null {
     return this.#topology;
-  }
-
-  get members(): ReadonlyMap<string, StreamsMember> {
-    return this.#members;
-  }
-
-  get targets(): ReadonlyMap<string, TasksByKind> {
-    return this.#targets;
-  }
-
-  get memberCount(): number {
-    return this.#members.size;
-  }
-
-  get isEmpty(): boolean {
-    return this.#members.size === 0;
   }
 
   get stateName(): string {
     if (this.isEmpty) return "Empty";
     if (this.#topology?.epoch !== this.#validatedTopologyEpoch) return "NotReady";
-    if (this.#epoch > this.targetEpoch) return "Assigning";
-    for (const member of this.#members.values()) {
+    if (this.epoch > this.targetEpoch) return "Assigning";
+    for (const member of this.members.values()) {
       if (!isReconciled(member, this.targetEpoch)) return "Reconciling";
     }
     return "Stable";
-  }
-
-  member(memberId: string): StreamsMember | null {
-    return this.#members.get(memberId) ?? null;
-  }
-
-  targetOf(memberId: string): TasksByKind {
-    return this.#targets.get(memberId) ?? NO_TASKS;
   }
 
   /**
@@ -129,7 +74,7 @@ export class StreamsGroup implements Group {
   isFree(member: StreamsMember, kind: TaskKind, subtopologyId: string, partition: number): boolean {
     for (const ownerId of this.#owners.get(subtopologyId)?.get(partition) ?? []) {
       if (ownerId === member.memberId) continue;
-      const owner = this.#members.get(ownerId)!;
+      const owner = this.members.get(ownerId)!;
       if (owner.processId === member.processId) return false;
       const isActive = [owner.assigned, owner.revoking].some(({ active }) =>
         hasPartition(active, subtopologyId, partition));
@@ -182,23 +127,18 @@ export class StreamsGroup implements Group {
     return ErrorCode.NONE;
   }
 
-  judgeDelete(): ErrorCode {
-    return this.isEmpty ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP;
-  }
-
   offsetExpiryStartMs(commitTimestampMs: number): number {
     return commitTimestampMs;
   }
 
   tombstones(): StateRecord[] {
-    return groupTombstones(this.groupId, this.#members.keys());
+    return groupTombstones(this.groupId, this.members.keys());
   }
 
   // What follows is for the replay of records.
 
-  setEpoch(value: GroupRecordValue<"streamsGroup">): void {
-    this.#epoch = value.epoch;
-    this.#metadataHash = value.metadataHash;
+  setMetadata(value: GroupRecordValue<"streamsGroup">): void {
+    this.setEpoch(value.epoch, value.metadataHash);
     this.#validatedTopologyEpoch = value.validatedTopologyEpoch;
     const configs = value.lastAssignmentConfigs ?? [];
     this.#assignmentConfigs = new Map(configs.map(({ key, value: text }) => [key, text]));
@@ -210,35 +150,12 @@ export class StreamsGroup implements Group {
       inputsOf(subtopology).map((topic): [string, string] => [topic, subtopology.subtopologyId])));
   }
 
-  setTargetEpoch(value: GroupRecordValue<"streamsTarget"> | null): void {
-    this.#target = value ?? NO_TARGET;
-  }
-
-  setTarget(memberId: string, target: TasksByKind | null): void {
-    if (target === null) this.#targets.delete(memberId);
-    else this.#targets.set(memberId, target);
-  }
-
-  /** The member's description stays, the rest of it goes. */
-  clearAssignment(memberId: string): void {
-    const member = this.member(memberId);
-    if (member === null) return;
+  protected unassigned(memberId: string): Partial<StreamsMember> {
     const { assigned, revoking, state } = newStreamsMember(memberId);
-    this.putMember({ ...member, epoch: LEAVE_EPOCH, previousEpoch: LEAVE_EPOCH, state, assigned, revoking });
+    return { assigned, revoking, state };
   }
 
-  putMember(member: StreamsMember): void {
-    this.#disown(member.memberId);
-    this.#members.set(member.memberId, member);
-    this.#own(member);
-  }
-
-  removeMember(memberId: string): void {
-    this.#disown(memberId);
-    this.#members.delete(memberId);
-  }
-
-  #own({ assigned, memberId, revoking }: StreamsMember): void {
+  protected index({ assigned, memberId, revoking }: StreamsMember): void {
     for (const [subtopologyId, partition] of tasksIn(assigned, revoking)) {
       let owners = this.#owners.get(subtopologyId);
       if (owners === undefined) this.#owners.set(subtopologyId, owners = new Map());
@@ -248,10 +165,8 @@ export class StreamsGroup implements Group {
     }
   }
 
-  #disown(memberId: string): void {
-    const member = this.member(memberId);
-    if (member === null) return;
-    for (const [subtopologyId, partition] of tasksIn(member.assigned, member.revoking)) {
+  protected unindex({ assigned, memberId, revoking }: StreamsMember): void {
+    for (const [subtopologyId, partition] of tasksIn(assigned, revoking)) {
       const owners = this.#owners.get(subtopologyId);
       const present = owners?.get(partition);
       present?.delete(memberId);

@@ -1,6 +1,5 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
 import type { Cancel } from "../../../../io/clock.ts";
-import { SLICE_MS } from "../../../../io/turn.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
@@ -144,7 +143,7 @@ export class StreamsGroups {
       return refuse(ErrorCode.NOT_COORDINATOR, "The groups of this partition have moved elsewhere.");
     }
     const { upkeep } = this.#host.transientOf(groupId);
-    upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: rules.sessionTimeoutMs });
+    upkeep.startSession(memberId, rules.sessionTimeoutMs);
     for (const timer of plan.timers) upkeep.apply(timer);
     if (begins) this.#delay(groupId, rules.initialDelayMs);
     const answer = this.#answer(groupId, request, plan.answer, rules);
@@ -273,7 +272,7 @@ export class StreamsGroups {
       const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
       const { upkeep } = this.#host.transientOf(group.groupId);
       for (const { epoch, memberId, rebalanceTimeoutMs, state } of group.members.values()) {
-        upkeep.apply({ kind: "start", timer: "session", memberId, delayMs: sessionTimeoutMs });
+        upkeep.startSession(memberId, sessionTimeoutMs);
         if (state !== MemberState.UNREVOKED_TASKS) continue;
         upkeep.apply({ kind: "start", timer: "rebalance", memberId, delayMs: rebalanceTimeoutMs, epoch });
       }
@@ -289,9 +288,8 @@ export class StreamsGroups {
   #newTransient(groupId: string): StreamsTransient {
     return new StreamsTransient(new Upkeep(
       this.#context.clock,
-      SLICE_MS,
-      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
       (memberIds) => this.#removeAll(groupId, memberIds, "their sessions expired"),
+      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
     ));
   }
 

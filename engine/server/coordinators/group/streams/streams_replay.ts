@@ -13,7 +13,7 @@ type OwnedEntries = GroupRecordValue<"streamsCurrentMember">["activeTasks"];
 export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupRecord): void {
   switch (record.kind) {
     case "streamsGroup":
-      if (record.value !== null) group.setEpoch(record.value);
+      if (record.value !== null) group.setMetadata(record.value);
       return;
     case "streamsTopology":
       return group.setTopology(record.value);
@@ -25,7 +25,8 @@ export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupReco
       return group.putMember({ ...known, ...value, clientTags });
     }
     case "streamsTarget":
-      return group.setTargetEpoch(record.value);
+      if (record.value === null) return group.clearTargetEpoch();
+      return group.setTargetEpoch(record.value.assignmentEpoch, record.value.assignmentTimestamp);
     case "streamsTargetMember": {
       const { key: { memberId }, value } = record;
       if (value === null) return group.setTarget(memberId, null);

@@ -1,0 +1,33 @@
+/** The file in which a data directory remembers its node's place in a cluster. */
+import { SEAT_FILE } from "../storage/log/directory_names.ts";
+import { DataDirectoryError } from "../core/model/errors.ts";
+import { formatHostAndPort } from "../core/config/listener.ts";
+import { parseAddress } from "../core/config/member_config.ts";
+import { formatProperties, parseProperties } from "../core/config/properties.ts";
+import type { Disk } from "../io/disk.ts";
+import type { Seat } from "./seat.ts";
+
+export function writeSeat(disk: Disk, dir: string, { address, controllerPort, servers }: Seat): void {
+  const text = formatProperties([
+    ["address", formatHostAndPort(address.host, address.port)],
+    ["controller.port", String(controllerPort ?? "none")],
+    ["joined", servers.map(({ host, port }) => formatHostAndPort(host, port)).join(",")],
+  ]);
+  disk.replaceFile(`${dir}/${SEAT_FILE}`, new TextEncoder().encode(text));
+}
+
+/** Null: there is none. Throws DataDirectoryError. */
+export function readSeat(disk: Disk, dir: string): Seat | null {
+  const path = `${dir}/${SEAT_FILE}`;
+  const bytes = disk.readAll(path);
+  if (bytes === null) return null;
+  const texts = parseProperties(new TextDecoder().decode(bytes));
+  const address = parseAddress(texts.get("address") ?? "");
+  const [port = "", joined] = [texts.get("controller.port"), texts.get("joined")];
+  if (address === null || joined === undefined || !/^(none|\d+)$/.test(port)) {
+    const advice = "delete it, and start with --controller-port and, unless this is the first node, --join";
+    throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
+  }
+  const servers = joined.split(",").flatMap((text) => parseAddress(text) ?? []);
+  return { address, controllerPort: port === "none" ? null : Number(port), servers };
+}
