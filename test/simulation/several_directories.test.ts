@@ -1,6 +1,8 @@
 /** Brokers of a cluster with two data directories each: replicas are spread, move, and outlive kills. */
 import { expect, test } from "bun:test";
 import { directoryOf } from "../../engine/cluster/store/replica_moves.ts";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import { alterReplicaLogDirsRequest, alterReplicaLogDirsResponse } from "../../engine/core/wire/api/34_alter_replica_log_dirs.ts";
 import { SECOND_DIR } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
@@ -68,4 +70,13 @@ test("a follower that has to cut its log can do so after its move", () => {
   move(harness, 1, placeAt(harness, 1) === SECOND_DIR ? "/data" : SECOND_DIR);
   harness.until(() => harness.partition("t").isr.length === 3);
   expect(harness.valuesAt(1, "t")).toEqual(["one", "two"]);
+});
+
+test.each([false, true])("a broker without the replica cannot move it (second directory: %p)", (hasSecondDirectory) => {
+  const harness = new ClusterHarness(1, 2, {}, { hasSecondDirectory });
+  harness.createTopic("t", [[1]]);
+  harness.until(() => harness.node(2).store!.image.topic("t") !== undefined);
+  const call = { request: alterReplicaLogDirsRequest, response: alterReplicaLogDirsResponse };
+  const { results } = harness.call(2, call, { dirs: [{ path: "/data", topics: [{ name: "t", partitions: [0] }] }] });
+  expect(results[0]!.partitions[0]!.errorCode).toBe(ErrorCode.REPLICA_NOT_AVAILABLE);
 });
