@@ -1,15 +1,14 @@
 /** Three Millrace nodes beside three of Apache Kafka: start, acks=all, and what applications notice when nodes go. */
 import { parseArgs } from "node:util";
-import { kafkaCommand, kafkaFormatCommand, kafkaLibs } from "../engine/cli/bench/kafka_side.ts";
 import { median } from "../engine/cli/bench/statistics.ts";
-import { SystemProcessHost } from "../engine/cli/bench/process_host.ts";
-import { kafkaLibraries } from "../test/support/kafka/kafka.ts";
 import { Program } from "../test/support/programs/process.ts";
-import { CLUSTER_ID } from "../test/support/node/nodes.ts";
+import { obtainLibrdkafka } from "../test/support/programs/obtain_librdkafka.ts";
+import { useSameCongestionControl } from "./load/congestion.ts";
 import { type Line, lineOf } from "./load/lines.ts";
 import { machineFacts, machineLine } from "./load/machine.ts";
 import { shortNumber } from "./load/report.ts";
 import { bundledEntry, newDir } from "./load/targets.ts";
+import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
 import { EVENTS, type Figure, LOADS, type Row, START, WARMING } from "./nodes/rows.ts";
 import { type Kind, Trio } from "./nodes/trio.ts";
 
@@ -33,28 +32,9 @@ type Samples = Record<Kind["name"], (readonly number[])[]>;
 const trios = new Map<Kind["name"], Trio>();
 
 function millrace(): Kind {
-  const bun = [process.execPath, process.env["MILLRACE_ENTRY"] ?? bundledEntry(newDir(null, "bundle"))];
   const given = flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]);
-  return {
-    name: "millrace",
-    properties: { "flush.mode": "os", ...Object.fromEntries(given) },
-    ready: /^millrace ready/m,
-    format: (file) => [...bun, "format", "--cluster-id", CLUSTER_ID, "--config", file],
-    serve: (file) => [...bun, "serve", "--config", file],
-  };
-}
-
-async function kafka(): Promise<Kind> {
-  const given = process.env["KAFKA_LIB"] ?? kafkaLibraries();
-  const libs = await kafkaLibs({ host: new SystemProcessHost(), kafkaLibs: given, tell });
-  const logging = `-Dlog4j2.configurationFile=${import.meta.dir}/../test/support/kafka/log4j2.properties`;
-  return {
-    name: "kafka",
-    properties: {},
-    ready: /Kafka Server started/,
-    format: (file) => kafkaFormatCommand(libs, file),
-    serve: (file) => kafkaCommand(libs, file).toSpliced(1, 0, logging),
-  };
+  const entry = process.env["MILLRACE_ENTRY"] ?? bundledEntry(newDir(null, "bundle"));
+  return millraceKind(entry, { "flush.mode": "os", ...Object.fromEntries(given) });
 }
 
 function tell(line: string): void {
@@ -123,8 +103,13 @@ if (flags.help === true || names.some((name) => !ROW_NAMES.includes(name))) {
   process.exit(flags.help === true ? 0 : 2);
 }
 const wanted = (rows: readonly Row[]) => rows.filter(({ name }) => names.length === 0 || names.includes(name));
+const peers = flags.vs === "kafka" ? [await kafkaKind()] : [];
+if (peers.length > 0) {
+  await obtainLibrdkafka(tell);
+  useSameCongestionControl(tell);
+}
 try {
-  for (const kind of flags.vs === "kafka" ? [millrace(), await kafka()] : [millrace()]) trios.set(kind.name, await Trio.format(kind));
+  for (const kind of [millrace(), ...peers]) trios.set(kind.name, await Trio.format(kind));
   console.log(flags.json === true ? JSON.stringify(machineFacts()) : machineLine(machineFacts()));
   if (flags.json !== true) printCells("medians", ["millrace", "kafka", "ratio"], "goal");
   await measure(START);

@@ -16,9 +16,11 @@ import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { shortNumber } from "../engine/cli/shell/units.ts";
 import type { BrokerPool } from "./load/broker_pool.ts";
+import { useSameCongestionControl } from "./load/congestion.ts";
 import { WARMUPS_MAX } from "./load/network_run.ts";
 import type { RunOptions } from "./load/network_run.ts";
 import { fillPageCache } from "./load/machine.ts";
+import { kafkaLibrary } from "./load/targets.ts";
 import { measureRows } from "./release/measure.ts";
 import { RESULTS, currentVersion, readRelease } from "./release/release_file.ts";
 import type { Release } from "./release/release_file.ts";
@@ -112,6 +114,10 @@ function summary(release: Release): string {
 const given = parseArguments(process.argv.slice(2));
 const folder = given.to ?? RESULTS;
 mkdirSync(folder, { recursive: true });
+if (!given.rendersOnly) {
+  await kafkaLibrary();
+  useSameCongestionControl(console.error);
+}
 if (!given.rendersOnly && !given.quick) {
   process.stderr.write("filling the page cache\n");
   fillPageCache();

@@ -49,6 +49,8 @@ const FIGURE_LABELS: Readonly<Record<keyof Figures, Label>> = {
   requestsPerSecond: ["requests", "/s", "more"],
   cpuSecondsPerGib: ["broker CPU", "s/GiB", "less"],
   cpuUsPerRequest: ["broker CPU per request", "us", "less"],
+  loopSecondsPerGib: ["event loop CPU", "s/GiB", "less"],
+  loopUsPerRequest: ["event loop CPU per request", "us", "less"],
   generatorCores: ["generator", "processors", "less"],
   p50Us: ["p50", "us", "less"],
   p99Us: ["p99", "us", "less"],

@@ -9,6 +9,7 @@
 
 typedef struct {
   double user_seconds, system_seconds; /* of the process, all threads */
+  double loop_seconds;                 /* of its main thread */
   long resident_kib;
   double busy_seconds, steal_seconds; /* of the machine, all processors */
 } Machine;
@@ -31,6 +32,11 @@ static inline void machine_read_process(Machine *machine, int pid) {
   machine->user_seconds = (double)user / 100.0; /* USER_HZ is 100 on every Linux */
   machine->system_seconds = (double)system / 100.0;
   machine->resident_kib = resident * 4;
+  snprintf(path, sizeof path, "/proc/%d/task/%d/schedstat", pid, pid);
+  file = fopen(path, "r");
+  unsigned long nanoseconds = 0;
+  if (file != NULL && fscanf(file, "%lu", &nanoseconds) == 1) machine->loop_seconds = (double)nanoseconds / 1e9;
+  if (file != NULL) fclose(file);
 }
 
 static void machine_sample(Machine *machine, int pid) {
@@ -51,6 +57,7 @@ static void machine_print_difference(const Machine *before, const Machine *after
     printf("\"brokerUserSeconds\":%.2f,\"brokerSystemSeconds\":%.2f,\"residentKib\":%ld,",
            after->user_seconds - before->user_seconds, after->system_seconds - before->system_seconds,
            after->resident_kib);
+    printf("\"loopSeconds\":%.4f,", after->loop_seconds - before->loop_seconds);
   }
   printf("\"busySeconds\":%.2f,\"stealSeconds\":%.2f,", after->busy_seconds - before->busy_seconds,
          after->steal_seconds - before->steal_seconds);

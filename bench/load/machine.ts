@@ -42,6 +42,11 @@ export function processCpuSeconds(pid: number): number {
   return taskTime(`/proc/${pid}`).ms / 1000;
 }
 
+/** Of its main thread so far. */
+export function loopCpuSeconds(pid: number): number {
+  return taskTime(`/proc/${pid}/task/${pid}`).ms / 1000;
+}
+
 /**
  * Makes the host back some memory, so that the slice that follows does not pay for it: as much as a slice of `sliceMs`
  * writes.

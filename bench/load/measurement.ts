@@ -22,6 +22,8 @@ export interface Measured {
   readonly generatorCpuSeconds?: number;
   readonly brokerUserSeconds?: number;
   readonly brokerSystemSeconds?: number;
+  /** Of the broker's main thread: in Millrace, the event loop. */
+  readonly loopSeconds?: number;
   readonly residentKib?: number;
   readonly busySeconds?: number;
   readonly stealSeconds?: number;
@@ -49,6 +51,9 @@ export interface Figures {
   /** CPU of the broker for a GiB of batches; NaN where it is not measured. */
   readonly cpuSecondsPerGib: number;
   readonly cpuUsPerRequest: number;
+  /** The share of the event loop's own thread, which bounds a node on any number of cores. */
+  readonly loopSecondsPerGib: number;
+  readonly loopUsPerRequest: number;
   readonly generatorCores: number;
   readonly p50Us: number;
   readonly p99Us: number;
@@ -67,6 +72,8 @@ export function figuresOf(measured: Measured): Figures {
     requestsPerSecond: measured.requestsPerSecond,
     cpuSecondsPerGib: broker / (bytes / GIB),
     cpuUsPerRequest: (broker * 1e6) / measured.requests,
+    loopSecondsPerGib: (measured.loopSeconds ?? Number.NaN) / (bytes / GIB),
+    loopUsPerRequest: ((measured.loopSeconds ?? Number.NaN) * 1e6) / measured.requests,
     generatorCores: (measured.generatorCpuSeconds ?? Number.NaN) / measured.seconds,
     p50Us: measured.latencyUs.p50,
     p99Us: measured.latencyUs.p99,

@@ -31,6 +31,8 @@ const FIGURE_NAMES: readonly (keyof Figures)[] = [
   "requestsPerSecond",
   "cpuSecondsPerGib",
   "cpuUsPerRequest",
+  "loopSecondsPerGib",
+  "loopUsPerRequest",
   "generatorCores",
   "p50Us",
   "p99Us",
@@ -50,6 +52,7 @@ export interface Comparison {
   readonly ratio: Interval;
   /** Of CPU a request and of the median latency: below 1 is better. A busy machine moves these less. */
   readonly cpuRatio: Interval;
+  readonly loopRatio: Interval;
   readonly p50Ratio: Interval;
 }
 
@@ -63,6 +66,7 @@ export function compare(
     name: pair[1],
     ratio: pairedRatio(slices, pair, metric, seed),
     cpuRatio: pairedRatio(slices, pair, "cpuUsPerRequest", seed),
+    loopRatio: pairedRatio(slices, pair, "loopUsPerRequest", seed),
     p50Ratio: pairedRatio(slices, pair, "p50Us", seed),
   };
 }
@@ -70,10 +74,11 @@ export function compare(
 export function describeComparison(ours: string, metric: Metric, comparison: Comparison): string {
   const interval = (ratio: Interval): string =>
     `${shortNumber(ratio.median)} [${shortNumber(ratio.low)}, ${shortNumber(ratio.high)}]`;
-  const { name, ratio, cpuRatio, p50Ratio } = comparison;
+  const { name, ratio, cpuRatio, loopRatio, p50Ratio } = comparison;
   return (
     `${ours} / ${name}: ${metric} ${interval(ratio)} over ${ratio.count} pairs, ` +
-    `CPU a request ${interval(cpuRatio)}, p50 ${interval(p50Ratio)}`
+    `CPU a request ${interval(cpuRatio)}, p50 ${interval(p50Ratio)}` +
+    (name.startsWith("kafka") ? "" : `, event loop ${interval(loopRatio)}`)
   );
 }
 
@@ -86,7 +91,7 @@ export function shortNumber(value: number): string {
 }
 
 export function figureTable(names: readonly string[], slices: readonly Slice[]): string[][] {
-  const header = ["target", "MB/s", "req/s", "CPU-s/GiB", "us/req", "p50 us", "p99 us", "p99.9 us", "RSS MiB", "gen cores", "slices"];
+  const header = ["target", "MB/s", "req/s", "CPU-s/GiB", "us/req", "loop us/req", "p50 us", "p99 us", "p99.9 us", "RSS MiB", "gen cores", "slices"];
   const rows = names.map((name) => {
     const all = slices.filter((slice) => slice.target === name);
     const kept = all.filter((slice) => slice.thrownOut === null);
@@ -96,6 +101,7 @@ export function figureTable(names: readonly string[], slices: readonly Slice[]):
       figures.requestsPerSecond,
       figures.cpuSecondsPerGib,
       figures.cpuUsPerRequest,
+      name.startsWith("kafka") ? Number.NaN : figures.loopUsPerRequest,
       figures.p50Us,
       figures.p99Us,
       figures.p999Us,

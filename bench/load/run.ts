@@ -2,9 +2,8 @@
  * The load benchmarks: `bun bench/load/run.ts SCENARIO... [--quick] [--json] [--vs kafka]`; `--help` for the
  * rest. docs/benchmarks.md tells how to read the figures.
  */
-import { existsSync } from "node:fs";
 import { cpus } from "node:os";
-import { resolve } from "node:path";
+import { useSameCongestionControl } from "./congestion.ts";
 import { machineFacts, machineLine } from "./machine.ts";
 import { WARMUPS_MAX } from "./network_run.ts";
 import type { RunOptions } from "./network_run.ts";
@@ -12,6 +11,7 @@ import { formatOutcome, type Outcome, type Report } from "./report.ts";
 import { runScenario } from "./run_scenario.ts";
 import { NETWORK_SCENARIOS } from "./scenarios.ts";
 import { SPECIAL_SCENARIOS } from "./special_scenarios.ts";
+import { kafkaLibrary, otherEntryOf } from "./targets.ts";
 
 const USAGE = `bun bench/load/run.ts SCENARIO... [options]      ("all" runs every scenario that has a goal)
   --list               name the scenarios
@@ -59,13 +59,6 @@ function parseArguments(words: readonly string[]): Arguments {
   return { names, flags, values, properties };
 }
 
-function otherEntryOf(versus: string | undefined): string | undefined {
-  if (versus === undefined || versus === "kafka") return undefined;
-  const entry = resolve(versus, "engine/cli/main.ts");
-  if (!existsSync(entry)) throw new Error(`--vs ${versus}: write kafka, or the folder of a checkout of Millrace`);
-  return entry;
-}
-
 function runOptions(parsed: Arguments): RunOptions {
   const quick = parsed.flags.has("quick");
   const otherEntry = otherEntryOf(parsed.values.get("vs"));
@@ -111,6 +104,10 @@ async function main(): Promise<void> {
   if (parsed.flags.has("list")) return listScenarios();
   if (parsed.flags.has("help") || parsed.names.length === 0) return console.log(USAGE);
   const options = runOptions(parsed);
+  if (options.withKafka) {
+    await kafkaLibrary();
+    useSameCongestionControl(options.log);
+  }
   const names = parsed.names.includes("all") ? goalScenarios() : parsed.names;
   const outcomes: Outcome[] = [];
   const failures: string[] = [];

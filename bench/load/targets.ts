@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Subprocess } from "bun";
 import {
   KAFKA_VERSION,
@@ -14,6 +14,7 @@ import {
   kafkaProperties,
 } from "../../engine/cli/bench/kafka_side.ts";
 import { SystemProcessHost } from "../../engine/cli/bench/process_host.ts";
+import { kafkaLibraries } from "../../test/support/kafka/kafka.ts";
 import { countBrokers } from "./admin.ts";
 import { buildProgram, cacheDir, type Program } from "./native_build.ts";
 
@@ -79,6 +80,14 @@ export function removeDir(dir: string): void {
 /** $MILLRACE_ENTRY, or the sources. */
 export function millraceEntry(): string {
   return process.env["MILLRACE_ENTRY"] ?? join(ROOT, "engine/cli/main.ts");
+}
+
+/** What Bun runs for `--vs DIR`. */
+export function otherEntryOf(versus: string | undefined): string | undefined {
+  if (versus === undefined || versus === "kafka") return undefined;
+  const entry = resolve(versus, "engine/cli/main.ts");
+  if (!existsSync(entry)) throw new Error(`--vs ${versus}: write kafka, or the folder of a checkout of Millrace`);
+  return entry;
 }
 
 /** The bundle that a start through npm uses, made anew from the sources as they are. */
@@ -223,8 +232,8 @@ export async function startBunFloor(topic: string, dirRoot: string | null): Prom
 const KAFKA_POLL_MS = 20;
 
 /** Folder with Kafka's jars: $KAFKA_LIB, or fetched once with Maven into the cache. */
-function kafkaLibrary(): Promise<string> {
-  const given = process.env["KAFKA_LIB"] ?? null;
+export function kafkaLibrary(): Promise<string> {
+  const given = process.env["KAFKA_LIB"] ?? kafkaLibraries();
   return kafkaLibs({ host: new SystemProcessHost(), kafkaLibs: given, tell: (line) => console.error(line) });
 }
 

@@ -1,5 +1,6 @@
 /** The few figures of a release that the README shows. */
-import { markdownTable, valueText } from "./table.ts";
+import { markdownTable } from "./markdown.ts";
+import { valueText } from "./table.ts";
 import type { Release } from "./release_file.ts";
 
 interface Headline {

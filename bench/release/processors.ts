@@ -3,10 +3,11 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
 import { DISTURBED } from "../load/network_run.ts";
+import { markdownTable } from "./markdown.ts";
 import { RESULTS, readRelease } from "./release_file.ts";
 import type { Measurement, Release } from "./release_file.ts";
 import { GROUPS } from "./rows.ts";
-import { isCpu, markdownTable } from "./table.ts";
+import { isCpu } from "./table.ts";
 
 export interface ProcessorColumn {
   readonly release: Release;

@@ -1,10 +1,10 @@
 /** A release's figures as Markdown: the short table for docs/benchmarks.md, and one with every line. */
 import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
-import { median } from "../../engine/cli/bench/statistics.ts";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
 import type { EmbeddedTable } from "../load/embedded_scenario.ts";
 import type { Line } from "../load/lines.ts";
 import { DISTURBED, NOT_WARM } from "../load/network_run.ts";
+import { markdownTable } from "./markdown.ts";
 import type { Measurement, Release } from "./release_file.ts";
 import { GROUPS } from "./rows.ts";
 import type { Group, Row } from "./rows.ts";
@@ -85,24 +85,6 @@ export function embeddedTable(release: Release): string {
   return markdownTable(["Embedded log, 100 B records/s", ...table.stores.map((store) => `\`${store}\``)], rows);
 }
 
-/** One figure that another generator printed, in each round. */
-export interface ForeignFigure {
-  readonly generator: string;
-  readonly figure: string;
-  readonly millrace: readonly number[];
-  readonly kafka: readonly number[];
-}
-
-/** What `bun bench/foreign.ts` found. */
-export function foreignTable(release: Release): string {
-  const table = release.measurements["foreign"]?.details["table"] as readonly ForeignFigure[] | undefined;
-  if (table === undefined) return "";
-  const middle = (figures: readonly number[]): string => shortNumber(median(figures));
-  return markdownTable(["generator", "figure", "Millrace", "Apache Kafka"], table.map((row) => [
-    row.generator, row.figure, middle(row.millrace), middle(row.kafka),
-  ]));
-}
-
 /** Where and how: of the newest row, which stands for all that were measured in one run. */
 function machineLine(release: Release, folder: string): string {
   const newest = Object.values(release.measurements).sort((one, other) =>
@@ -122,7 +104,6 @@ const LONG_HEAD = ["", "figure", "Millrace", "Apache Kafka", "Millrace / Kafka",
 
 /** Every line, with the intervals of its ratios. */
 export function longTable(release: Release): string {
-  const foreign = foreignTable(release);
   const interval = (ratio: Line["toKafka"]): string => (ratio === null ? "-" :
     `${shortNumber(ratio.median)} (${shortNumber(ratio.low)} - ${shortNumber(ratio.high)})`);
   const groups = GROUPS.map((group) => {
@@ -142,7 +123,6 @@ export function longTable(release: Release): string {
       notes.filter((note) => LIMITS.some((limit) => note.startsWith(limit))).map((note) => `\n${row.title}: ${note}.\n`));
     return rows.length === 0 ? "" : `## ${group.title}\n\n${markdownTable(LONG_HEAD, rows)}\n${limits.join("")}`;
   });
-  if (foreign !== "") groups.push(`## Third-party load generators: medians\n\n${foreign}\n`);
   return groups.filter((text) => text !== "").join("\n");
 }
 
@@ -151,12 +131,6 @@ function measuredRows(release: Release, { rows }: Group): (readonly [Row, Measur
     const measurement = release.measurements[row.scenario];
     return measurement === undefined ? [] : [[row, measurement] as const];
   });
-}
-
-export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  const rule = `|${head.map((_, column) => (column === 0 ? "---" : "---:")).join("|")}|`;
-  return [line(head), rule, ...rows.map(line)].join("\n");
 }
 
 /** Puts `text` between the marks of that name on a page. Throws when they are not there. */

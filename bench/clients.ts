@@ -1,0 +1,78 @@
+/** Real clients at their defaults, against Millrace and Apache Kafka in turn: the figures that a user reproduces. */
+import { mkdirSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { measureClients } from "./clients/measure.ts";
+import { startSides } from "./clients/sides.ts";
+import { clientsTable } from "./clients/table.ts";
+import type { ClientRow } from "./clients/table.ts";
+import { TOOL_NAMES, clientTools, payloadFile, rdkafkaPerformance } from "./clients/tools.ts";
+import { useSameCongestionControl } from "./load/congestion.ts";
+import { machineFacts, machineLine } from "./load/machine.ts";
+import { kafkaLibrary, newDir, otherEntryOf } from "./load/targets.ts";
+import { RESULTS, currentVersion, readRelease, withMeasurement, writeRelease } from "./release/release_file.ts";
+import { renderRelease } from "./release/render.ts";
+
+const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
+  --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)
+  --rounds N         rounds that count (default 5), after --warm-rounds N (default 2)
+  --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
+  --vs DIR           another checkout of Millrace, in place of Apache Kafka
+  --set KEY=VALUE    a property of Millrace's; may be repeated
+  --publish          write the figures into bench/results, docs/benchmarks.md and the README; --to DIR: there
+  --json             every sample, as one JSON document`;
+
+const text = { type: "string" } as const;
+const { positionals: names, values: flags } = parseArgs({
+  allowPositionals: true,
+  options: {
+    "nodes": { ...text, multiple: true, default: ["1", "3"] }, "rounds": { ...text, default: "5" },
+    "warm-rounds": { ...text, default: "2" }, "records": text, "vs": text, "set": { ...text, multiple: true, default: [] },
+    "publish": { type: "boolean" }, "to": text, "json": { type: "boolean" }, "help": { type: "boolean" },
+  },
+});
+const isUnderstood = names.every((name) => TOOL_NAMES.includes(name)) && flags.nodes.every((count) => /^[13]$/.test(count));
+if (flags.help === true || !isUnderstood) {
+  console.log(USAGE);
+  process.exit(flags.help === true ? 0 : 2);
+}
+
+const tell = (line: string): void => console.error(`  [${Math.round(performance.now() / 1_000)} s] ${line}`);
+const jars = `${await kafkaLibrary()}/*`;
+const rdkafka = rdkafkaPerformance();
+useSameCongestionControl(tell);
+if (rdkafka === null) tell("without rdkafka_performance: it needs librdkafka-dev (apt-get) and a C compiler");
+const tools = clientTools({ jars, rdkafka, payloads: payloadFile(newDir(null, "payloads")) })
+  .filter(({ name }) => names.length === 0 || names.includes(name));
+const properties = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));
+
+const rows: ClientRow[] = [];
+for (const nodes of flags.nodes.map(Number)) {
+  const sides = await startSides({ nodes, properties, otherEntry: otherEntryOf(flags.vs) });
+  try {
+    const records = Number(flags.records ?? (nodes === 1 ? 1_000_000 : 400_000));
+    const rounds = { rounds: Number(flags.rounds), warmRounds: Number(flags["warm-rounds"]) };
+    rows.push(...await measureClients({ ...rounds, nodes, records, sides, tools, tell }));
+  } finally {
+    await Promise.all(sides.map((side) => side.kill()));
+  }
+}
+
+const machine = machineFacts();
+if (flags.publish === true || flags.to !== undefined) {
+  const folder = flags.to ?? RESULTS;
+  mkdirSync(folder, { recursive: true });
+  const release = withMeasurement(readRelease(currentVersion(), folder), {
+    scenario: "clients",
+    about: "real clients at their defaults",
+    machine,
+    commandLine: ["bun bench/clients.ts", ...process.argv.slice(2)].join(" "),
+    tookSeconds: Math.round(performance.now() / 1_000),
+    lines: [],
+    notes: [],
+    details: { rows },
+  });
+  writeRelease(release, folder);
+  renderRelease(release, flags.to ?? null);
+}
+console.log(flags.json === true ? JSON.stringify({ machine, rows }) : `${clientsTable(rows)}\n\n${machineLine(machine)}`);
+process.exit(0);

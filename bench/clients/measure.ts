@@ -1,0 +1,62 @@
+import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { loopCpuSeconds, processCpuSeconds, touchMemory } from "../load/machine.ts";
+import { PARTITIONS } from "./sides.ts";
+import type { Side } from "./sides.ts";
+import type { ClientRow, Sample } from "./table.ts";
+import { RECORD_BYTES, figureIn } from "./tools.ts";
+import type { ClientTool, Job } from "./tools.ts";
+
+const RUN_MS_MAX = 300_000;
+
+export interface ClientsRun {
+  readonly nodes: number;
+  readonly records: number;
+  readonly rounds: number;
+  /** Rounds before these: a JVM compiles for about a minute. Millrace gets only the first. */
+  readonly warmRounds: number;
+  readonly sides: readonly Side[];
+  readonly tools: readonly ClientTool[];
+  readonly tell: (line: string) => void;
+}
+
+/** In each round every side gets every client, on topics of its own. A consumer reads what its producer wrote. */
+export async function measureClients(run: ClientsRun): Promise<ClientRow[]> {
+  const { nodes, records, rounds, sides, tell, tools, warmRounds } = run;
+  const rows = tools.map(({ title, unit }) => ({
+    title, unit, nodes, sides: sides.map(({ name, peer }) => ({ name, peer, samples: [] as Sample[] })),
+  }));
+  for (let round = -warmRounds; round < rounds; round++) {
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+      if (round < 0 && round > -warmRounds && side.peer !== null) continue;
+      for (const [family, own] of Map.groupBy(tools, (tool) => tool.family)) {
+        const job = { servers: side.servers, topic: `${family}-${round + warmRounds}`, partitions: PARTITIONS, records };
+        await side.createTopic(job.topic);
+        touchMemory();
+        for (const tool of own) {
+          const sample = await takeSample(tool, job, side);
+          const cpu = `${shortNumber(sample.cpuSecondsPerGib)} CPU-s/GiB`;
+          tell(`${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +
+            `${shortNumber(sample.value)} ${tool.unit}, ${cpu}`);
+          if (round >= 0) rows[tools.indexOf(tool)]!.sides[sides.indexOf(side)]!.samples.push(sample);
+        }
+        await side.deleteTopic(job.topic);
+      }
+    }
+  }
+  return rows;
+}
+
+async function takeSample(tool: ClientTool, job: Job, { pids }: Side): Promise<Sample> {
+  const total = (secondsOf: (pid: number) => number) => pids.reduce((sum, pid) => sum + secondsOf(pid), 0);
+  const [cpu, loop] = [total(processCpuSeconds), total(loopCpuSeconds)];
+  const child = Bun.spawn([...tool.command(job)], { stdout: "pipe", stderr: "pipe", timeout: RUN_MS_MAX });
+  const output = (await Promise.all([child.stdout.text(), child.stderr.text()])).join("\n");
+  const value = figureIn(output, tool);
+  if (await child.exited !== 0 || Number.isNaN(value)) throw new Error(`${tool.title} failed:\n${output.slice(-2_000)}`);
+  const gib = job.records * RECORD_BYTES / 2 ** 30;
+  return {
+    value,
+    cpuSecondsPerGib: (total(processCpuSeconds) - cpu) / gib,
+    loopSecondsPerGib: (total(loopCpuSeconds) - loop) / gib,
+  };
+}

@@ -1,0 +1,59 @@
+import { median } from "../../engine/cli/bench/statistics.ts";
+import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { bootstrapMedian } from "../load/statistics.ts";
+import { markdownTable } from "../release/markdown.ts";
+
+export interface Sample {
+  /** What the client printed. */
+  readonly value: number;
+  /** Of all brokers, from the client's start to its end. */
+  readonly cpuSecondsPerGib: number;
+  /** The same for their main threads, which in Millrace run the event loop. */
+  readonly loopSecondsPerGib: number;
+}
+
+export interface SideSamples {
+  readonly name: string;
+  readonly peer: string | null;
+  /** By round. */
+  readonly samples: readonly Sample[];
+}
+
+export interface ClientRow {
+  readonly title: string;
+  readonly unit: string;
+  readonly nodes: number;
+  readonly sides: readonly SideSamples[];
+}
+
+const HEAD = ["", "result", "ratio (95% interval)", "broker CPU, s/GiB", "CPU ratio", "event loop, s/GiB"];
+
+export function medianOf({ samples }: SideSamples, figure: keyof Sample): number {
+  return median(samples.map((sample) => sample[figure]));
+}
+
+/** Medians, and the median of each round's ratio to the peer. */
+export function clientsTable(rows: readonly ClientRow[]): string {
+  return markdownTable(HEAD, rows.flatMap(({ nodes, sides, title, unit }) => [
+    [`**${title}, ${nodes === 1 ? "one node" : "three nodes"}**`, "", "", "", "", ""],
+    ...sides.map((side) => {
+      const peer = sides.find(({ name }) => name === side.peer);
+      const ratio = (figure: keyof Sample) =>
+        bootstrapMedian(side.samples.map((sample, round) => sample[figure] / peer!.samples[round]![figure]), 1);
+      const result = peer === undefined ? null : ratio("value");
+      const movesData = unit === "MB/s";
+      return [
+        side.name,
+        `${shortNumber(medianOf(side, "value"))} ${unit}`,
+        result === null ? "" : `${times(result.median)} (${result.low.toFixed(2)} to ${result.high.toFixed(2)})`,
+        movesData ? medianOf(side, "cpuSecondsPerGib").toFixed(2) : "",
+        peer === undefined ? "" : times(ratio("cpuSecondsPerGib").median),
+        movesData && !side.name.includes("Kafka") ? medianOf(side, "loopSecondsPerGib").toFixed(2) : "",
+      ];
+    }),
+  ]));
+}
+
+function times(ratio: number): string {
+  return `${ratio.toFixed(2)} x`;
+}

@@ -1,0 +1,111 @@
+/** The performance tools of Kafka and librdkafka: their command lines, and where their result stands in their output. */
+import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { cacheDir } from "../load/native_build.ts";
+
+export const RECORD_BYTES = 1024;
+const END_TO_END_RECORDS = 5_000;
+const PAYLOADS = 1_000;
+const MB_PER_RECORD = RECORD_BYTES / 1e6;
+
+export interface Job {
+  readonly servers: string;
+  readonly topic: string;
+  readonly partitions: number;
+  readonly records: number;
+}
+
+export interface ClientTool {
+  readonly name: string;
+  /** Tools of one family share a topic, in their order. */
+  readonly family: string;
+  readonly title: string;
+  readonly unit: "MB/s" | "ms";
+  /** The last match counts, times `scale`. */
+  readonly pattern: RegExp;
+  readonly scale: number;
+  command(job: Job): readonly string[];
+}
+
+export interface Installed {
+  /** Kafka's class path. */
+  readonly jars: string;
+  readonly rdkafka: string | null;
+  readonly payloads: string;
+}
+
+export const TOOL_NAMES = ["java-producer", "java-consumer", "java-latency", "rdkafka-producer", "rdkafka-consumer"];
+
+export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[] {
+  const java = (name: string): string[] => ["java", "-Xmx512m", "-cp", jars, `org.apache.kafka.tools.${name}`];
+  const javaJob = ({ records, servers, topic }: Job) =>
+    ["--bootstrap-server", servers, "--topic", topic, "--num-records", String(records)];
+  const rdkafkaJob = ({ records, servers, topic }: Job) => [rdkafka!, "-b", servers, "-t", topic, "-c", String(records)];
+  const throughput = { unit: "MB/s", scale: MB_PER_RECORD } as const;
+  const ofRdkafka = { ...throughput, family: "rdkafka", pattern: /([\d.]+) msgs\/s/g };
+  const tools: ClientTool[] = [
+    {
+      ...throughput, name: "java-producer", family: "java", title: "kafka-producer-perf-test",
+      pattern: /, ([\d.]+) records\/sec/g,
+      command: (job) => [...java("ProducerPerformance"), ...javaJob(job), "--payload-file", payloads, "--throughput", "-1"],
+    },
+    {
+      ...throughput, name: "java-consumer", family: "java", title: "kafka-consumer-perf-test",
+      pattern: /, ([\d.]+)\s*$/gm, // without the rebalance
+      command: (job) => [...java("ConsumerPerformance"), ...javaJob(job)],
+    },
+    {
+      name: "java-latency", family: "latency", title: "kafka-e2e-latency, mean", unit: "ms", scale: 1,
+      pattern: /Avg latency: ([\d.]+) ms/g,
+      command: ({ servers, topic }) =>
+        [...java("EndToEndLatency"), servers, topic, String(END_TO_END_RECORDS), "all", String(RECORD_BYTES)],
+    },
+    {
+      ...ofRdkafka, name: "rdkafka-producer", title: "rdkafka_performance -P",
+      // The tool sets linger.ms to 1000; 5 is the library's default.
+      command: (job) => [...rdkafkaJob(job), "-P", "-s", String(RECORD_BYTES), "-X", "linger.ms=5"],
+    },
+    {
+      ...ofRdkafka, name: "rdkafka-consumer", title: "rdkafka_performance -C",
+      command: (job) => [
+        ...rdkafkaJob(job), "-C", "-o", "beginning",
+        ...Array.from({ length: job.partitions }, (_, partition) => ["-p", String(partition)]).flat(),
+      ],
+    },
+  ];
+  return tools.filter(({ family }) => family !== "rdkafka" || rdkafka !== null);
+}
+
+/** With --record-size instead, the producer spends most of its time on random bytes. */
+export function payloadFile(dir: string): string {
+  const path = join(dir, "payloads");
+  const line = () => crypto.getRandomValues(new Uint8Array(RECORD_BYTES / 2)).toHex();
+  writeFileSync(path, Array.from({ length: PAYLOADS }, line).join("\n"));
+  return path;
+}
+
+const EXAMPLE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c";
+
+/** Compiled from the example that Debian's librdkafka-dev carries; null without it. */
+export function rdkafkaPerformance(): string | null {
+  const folder = join(cacheDir(), "rdkafka_performance");
+  const program = join(folder, "rdkafka_performance");
+  if (existsSync(program)) return program;
+  if (!existsSync(EXAMPLE) || Bun.which("cc") === null) return null;
+  // It looks for its headers in ../src.
+  mkdirSync(join(folder, "src"), { recursive: true });
+  mkdirSync(join(folder, "examples"), { recursive: true });
+  for (const name of ["rd.h", "rdtime.h"]) copyFileSync(join(import.meta.dir, "rd.h"), join(folder, "src", name));
+  const source = join(folder, "examples/rdkafka_performance.c");
+  copyFileSync(EXAMPLE, source);
+  const include = ["-I", join(folder, "src"), "-I", "/usr/include/librdkafka"];
+  const result = Bun.spawnSync(["cc", "-O2", "-w", ...include, "-o", `${program}.new`, source, "-lrdkafka", "-lm"]);
+  if (!result.success) throw new Error(`rdkafka_performance: ${result.stderr.toString()}`);
+  renameSync(`${program}.new`, program);
+  return program;
+}
+
+/** NaN if the tool printed no result. */
+export function figureIn(output: string, { pattern, scale }: ClientTool): number {
+  return Number([...output.matchAll(pattern)].at(-1)?.[1] ?? Number.NaN) * scale;
+}
