@@ -1,5 +1,6 @@
 /*
- * Sync threads: fdatasync beside the event loop, for syncs that somebody waits for.
+ * Sync threads: fdatasync beside the event loop, for syncs that somebody waits for. A direct write may come
+ * first: the journal's blocks go to the device in the same hand-over, and never through the page cache.
  *
  *   JavaScript -- turn --> the slot's own thread: fdatasync -- two words on a channel --> JavaScript
  *
@@ -13,6 +14,8 @@
 #include "threads.c"
 
 #define FILE_SYNCS_MAX 8
+/* As in sync_threads.ts. */
+#define DIRECT_ZERO_BYTES_MAX (256 << 10)
 
 #if HAS_THREADS
 
@@ -34,6 +37,8 @@ struct processors {
 struct file_sync {
   i32 turn; /* passes `file` from one side to the other */
   i32 file;
+  struct piece pieces[2]; /* what is written first: pages of JavaScript, then zeros */
+  i64 position;
   i32 slot;
   i32 channel; /* the end that threads write to */
   i32 id;      /* the thread's, once it runs */
@@ -75,6 +80,27 @@ static void move_to(struct file_syncs *syncs, struct file_sync *sync, i32 place)
   sync->place = place;
 }
 
+#if defined(__x86_64__)
+#define O_DIRECT 040000
+#else
+#define O_DIRECT 0200000
+#endif
+#define ERR_NOSPC 28
+
+static u8 direct_zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
+
+/* 0, or the errno. Where the file system refuses O_DIRECT, the page cache takes the bytes. */
+static i32 write_directly(struct file_sync *sync) {
+  i32 count = sync->pieces[1].size > 0 ? 2 : 1;
+  i64 result;
+  call(SYS_FCNTL, sync->file, F_SETFL, O_DIRECT, 0, 0, 0);
+  result = call(SYS_PWRITEV, sync->file, (i64)sync->pieces, count, sync->position, 0, 0);
+  call(SYS_FCNTL, sync->file, F_SETFL, 0, 0, 0, 0);
+  if (result == -ERR_INVAL) result = call(SYS_PWRITEV, sync->file, (i64)sync->pieces, count, sync->position, 0, 0);
+  if (result < 0) return (i32)-result;
+  return result < sync->pieces[0].size + sync->pieces[1].size ? ERR_NOSPC : 0;
+}
+
 static void *run_file_syncs(void *given) {
   struct file_sync *sync = given;
   name_thread("sync");
@@ -85,7 +111,8 @@ static void *run_file_syncs(void *given) {
       raw_call(SYS_FUTEX, (i64)&sync->turn, FUTEX_WAIT_PRIVATE, TURN_JAVASCRIPT, 0, 0, 0);
     }
     words[0] = sync->slot;
-    words[1] = (i32)call(SYS_FDATASYNC, sync->file, 0, 0, 0, 0, 0);
+    words[1] = sync->pieces[0].size > 0 ? write_directly(sync) : 0;
+    if (words[1] == 0) words[1] = (i32)call(SYS_FDATASYNC, sync->file, 0, 0, 0, 0, 0);
     __atomic_store_n(&sync->turn, TURN_JAVASCRIPT, __ATOMIC_RELEASE);
     call(SYS_SENDTO, sync->channel, (i64)words, sizeof words, MSG_NOSIGNAL, 0, 0);
   }
@@ -121,13 +148,20 @@ EXPORT double mr_file_syncs_channel(double address) {
 #endif
 }
 
-/* A free slot syncs `fd`; it may need a thread first. Returns 0, or -errno when there is none to be had. */
-EXPORT double mr_file_syncs_begin(double address, double slot, double fd) {
+/*
+ * A free slot writes `length` bytes and `zeros`, if any, and syncs `fd`; it may need a thread first. Returns 0,
+ * or -errno when there is none to be had. The result on the channel is errno of the write, or -errno of the sync.
+ */
+EXPORT double mr_file_syncs_begin(double address, double slot, double fd, const u8 *bytes, double length,
+                                  double zeros, double position) {
 #if HAS_THREADS
   struct file_syncs *syncs = (struct file_syncs *)(i64)address;
   struct file_sync *sync = &syncs->slots[(i32)slot];
   __atomic_load_n(&sync->turn, __ATOMIC_ACQUIRE);
   sync->file = (i32)fd;
+  sync->pieces[0] = (struct piece){bytes, (i64)length};
+  sync->pieces[1] = (struct piece){direct_zeros, (i64)zeros};
+  sync->position = (i64)position;
   if (sync->thread == 0) {
     i64 result;
     sync->slot = (i32)slot;

@@ -9,6 +9,7 @@ import type { SendRing } from "./send_ring.ts";
 import type { SocketSet } from "./socket_set.ts";
 import type { SenderThreads } from "./sender_threads.ts";
 import { ShimNative } from "./shim_native.ts";
+import type { DirectWrite } from "./sync_threads.ts";
 
 /**
  * The whole native surface: what Bun lacks, or does at a higher price. JavaScript decides, native code
@@ -65,9 +66,10 @@ export interface Native {
   /**
    * The same beside the event loop: `done` hears its result, later and once; until then the descriptor stays
    * open, and the process lives on. False, and nothing happens: this build has no threads
-   * (`capabilities.threads`), or all of them are busy.
+   * (`capabilities.threads`), or all of them are busy. `write` is done first, and its pages must stay as they
+   * are until `done`; if it fails, the result is its errno as a positive number.
    */
-  fdatasyncBeside(fd: number, done: (result: number) => void): boolean;
+  fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean;
   fsync(fd: number): number;
   /** Writes back the whole file system that `fd` lives on. */
   syncfs(fd: number): number;

@@ -14,7 +14,7 @@
 #include "unpack.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 15
+#define ABI_VERSION 16
 
 /* The handshake, and the one-time preparation of tables: the first call after loading. */
 EXPORT double mr_open(void) {

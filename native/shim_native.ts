@@ -9,7 +9,8 @@ import { SendRing } from "./send_ring.ts";
 import { SocketSet } from "./socket_set.ts";
 import { SenderThreads } from "./sender_threads.ts";
 import type { ShimSymbols } from "./symbols.ts";
-import { SyncThreads } from "./sync_threads.ts";
+import { DIRECT_ZERO_BYTES_MAX, SyncThreads } from "./sync_threads.ts";
+import type { DirectWrite } from "./sync_threads.ts";
 import { PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
@@ -153,11 +154,12 @@ export class ShimNative {
     return this.#c.mr_fdatasync(fd);
   }
 
-  fdatasyncBeside(fd: number, done: (result: number) => void): boolean {
+  fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean {
     assertFd(fd);
+    assert((write?.zeroBytes ?? 0) <= DIRECT_ZERO_BYTES_MAX, "too many zeros behind a direct write");
     if (!this.capabilities.threads) return false;
     if (this.#syncs === undefined) this.#syncs = SyncThreads.open(this.#c);
-    return this.#syncs !== null && this.#syncs.sync(fd, done);
+    return this.#syncs !== null && this.#syncs.sync(fd, done, write);
   }
 
   fsync(fd: number): number {

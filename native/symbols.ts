@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 15;
+export const ABI_VERSION = 16;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -51,7 +51,7 @@ export const SHIM_SYMBOLS = {
   mr_syncfs_end: { args: ["f64"], returns: "f64" },
   mr_file_syncs_open: { args: [], returns: "f64" },
   mr_file_syncs_channel: { args: ["f64"], returns: "f64" },
-  mr_file_syncs_begin: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_file_syncs_begin: { args: ["f64", "f64", "f64", "ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_senders_open: { args: ["f64"], returns: "f64" },
   mr_senders_channel: { args: ["f64"], returns: "f64" },
   mr_senders_send: { args: ["f64", "f64", "ptr", "ptr"], returns: "f64" },

@@ -3,7 +3,7 @@
  *
  * They are threads of the C library that Bun runs on, so that it knows of them (their stacks, forks, changes
  * of user), but nothing is linked: the loader finds `pthread_create` among what the process has loaded, or
- * leaves it null. A thread makes system calls only, and never touches memory of JavaScript.
+ * leaves it null. A thread uses memory of JavaScript only while JavaScript holds it for that job.
  */
 #ifndef MILLRACE_THREADS
 #define MILLRACE_THREADS

@@ -1,4 +1,5 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
+import type { DirectWrite } from "../../native/sync_threads.ts";
 import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
@@ -169,6 +170,11 @@ export interface DiskFile {
   /** fdatasync off the loop: covers what was written before the call. */
   sync(): Promise<void>;
   syncNow(): void;
+  /**
+   * `write`, then `sync`, both off the loop and past the page cache where the system allows it. The pages must
+   * stay as they are until the promise is settled. One at a time, and no other write meanwhile.
+   */
+  writeDurably(write: DirectWrite): Promise<void>;
   /** Drops the range from the page cache as far as it is clean: for benchmarks and cold tests. */
   dropCache(position: number, length: number): void;
   /** Whether reading the range would not wait for the disk. True where that cannot be told. */

@@ -1,4 +1,5 @@
 import type { MappedFile } from "../../../native/mapped_file.ts";
+import type { DirectWrite } from "../../../native/sync_threads.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "../disk.ts";
@@ -105,6 +106,11 @@ export class SimulatedFile implements DiskFile {
     inode.modifiedMs = this.#disk.nowMs();
     if (outcome === "cut") this.#disk.cut();
     if (code !== null) throw this.#disk.latch(new WriteFault(this.#path, code, count));
+  }
+
+  async writeDurably({ pages, position, zeroBytes }: DirectWrite): Promise<void> {
+    this.write([pages, new Uint8Array(zeroBytes)], position);
+    await this.sync();
   }
 
   allocate(position: number, length: number): void {

@@ -8,6 +8,7 @@ import {
   SYNC_FILE_RANGE_WRITE,
 } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
+import type { DirectWrite } from "../../../native/sync_threads.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Durations } from "../../core/base/durations.ts";
 import { DiskFault } from "../../core/model/errors.ts";
@@ -184,6 +185,15 @@ export class NodeDiskFile implements DiskFile {
   }
 
   sync(): Promise<void> {
+    return this.#sync(undefined);
+  }
+
+  writeDurably(write: DirectWrite): Promise<void> {
+    this.#slot.noteWrite();
+    return this.#sync(write);
+  }
+
+  #sync(write: DirectWrite | undefined): Promise<void> {
     const { latch, descriptors, native, pace, pendingSyncs } = this.#context;
     const slot = this.#slot;
     let fd: number;
@@ -204,14 +214,37 @@ export class NodeDiskFile implements DiskFile {
       const cohort = pendingSyncs.begin();
       const done = (error: unknown): void => {
         pendingSyncs.end(cohort);
+        if (error instanceof WriteFault) {
+          descriptors.unpin(slot);
+          return reject(latch.latchIfGrave(error));
+        }
         pace.lastSyncMs = performance.now() - startedMs;
         pace.times.add(pace.lastSyncMs, startedMs + pace.lastSyncMs);
         if (error == null && covered > slot.syncedWrite) slot.syncedWrite = covered;
         descriptors.unpin(slot);
         settleSync(latch, slot.path, error, resolve, reject);
       };
-      syncBeside(native, fd, bytes, done);
+      if (write === undefined) syncBeside(native, fd, bytes, done);
+      else this.#writeAndSync(fd, write, done);
     });
+  }
+
+  /** Without a free thread of our own, the loop writes into the page cache. */
+  #writeAndSync(fd: number, write: DirectWrite, done: (error: unknown) => void): void {
+    const { latch, native } = this.#context;
+    const isTaken = native.fdatasyncBeside(fd, (result) => {
+      if (result > 0) done(new WriteFault(this.path, errnoName(-result), 0));
+      else done(result < 0 ? new NativeError("fdatasync", result) : null);
+    }, write);
+    if (isTaken) return;
+    const { pages, position, zeroBytes } = write;
+    const pieces = zeroBytes === 0 ? [pages] : [pages, new Uint8Array(zeroBytes)];
+    try {
+      writeWhole(native, latch, { fd, path: this.path, pieces, position });
+    } catch (error) {
+      return done(error);
+    }
+    fs.fdatasync(fd, done);
   }
 
   /** A help, whose own errors say nothing: the sync behind it reports what went wrong. */

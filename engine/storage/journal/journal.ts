@@ -39,11 +39,14 @@ export interface JournalSettings {
 export const JOURNAL_DEFAULTS: JournalSettings = {
   sharingLogsMin: 3,
   sharedSyncsMin: 24,
-  entryBytesMax: 64 * 1024,
+  entryBytesMax: 128 * 1024,
   fileBytes: 64 << 20,
   fileBytesMax: 256 << 20,
   idleMs: 1_000,
 };
+
+/** For so long after several logs shared a sync, a single log goes to the journal too. */
+const LULL_MS_MAX = 50;
 
 /** Files that catch up at one time: the threads also serve the journal's own syncs. */
 const SETTLING_AT_ONCE = 2;
@@ -112,6 +115,8 @@ export class Journal implements Syncer {
   /** Syncs that since then several logs wanted at one time, while there is no journal. */
   #sharedSyncs = 0;
   #sharingSinceMs = 0;
+  /** When several logs last wanted a sync at one time. */
+  #sharedMs = 0;
 
   constructor(options: JournalOptions) {
     const native = scans();
@@ -209,9 +214,11 @@ export class Journal implements Syncer {
 
   #isWorthSharing(jobs: number): boolean {
     const { idleMs, sharedSyncsMin, sharingLogsMin } = this.#settings;
-    if (jobs + this.#ownSyncs < sharingLogsMin) return false;
-    if (this.#pair !== null) return true;
     const nowMs = this.#options.clock.monotonicMs();
+    // In a lull, a log that synced its own file would write out all that the journal holds of it.
+    if (jobs + this.#ownSyncs < sharingLogsMin) return this.#pair !== null && nowMs - this.#sharedMs < LULL_MS_MAX;
+    this.#sharedMs = nowMs;
+    if (this.#pair !== null) return true;
     if (nowMs - this.#sharingSinceMs > idleMs) {
       this.#sharingSinceMs = nowMs;
       this.#sharedSyncs = 0;

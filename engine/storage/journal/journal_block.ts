@@ -1,7 +1,8 @@
+import { alignedBytes } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
 import { totalBytes } from "../segment/pieces.ts";
 import type { AppendedBytes, JournalNote } from "../segment/syncer.ts";
-import { BLOCK_HEADER_BYTES, encodePlace, pagesUpTo, sealBlock, writeEntryHead } from "./journal_format.ts";
+import { BLOCK_HEADER_BYTES, PAGE_BYTES, encodePlace, pagesUpTo, sealBlock, writeEntryHead } from "./journal_format.ts";
 import type { Crc32c, Use } from "./journal_format.ts";
 
 /** What the place of an entry takes at most: names of directory and file, ids. */
@@ -27,7 +28,7 @@ export function roomForEntry(appendedBytes: number): number {
 export class JournalBlock {
   readonly #dir: string;
   readonly #bytesMax: number;
-  #bytes = new Uint8Array(0);
+  #bytes: Uint8Array = new Uint8Array(0);
   #length = BLOCK_HEADER_BYTES;
 
   /** `dir`: the data directory, from which entries name their files. */
@@ -91,7 +92,8 @@ export class JournalBlock {
 
   #reserve(wanted: number): void {
     if (pagesUpTo(wanted) <= this.#bytes.length) return;
-    const larger = new Uint8Array(Math.max(BUFFER_BYTES_MIN, 2 * this.#bytes.length, pagesUpTo(wanted)));
+    const size = Math.max(BUFFER_BYTES_MIN, 2 * this.#bytes.length, pagesUpTo(wanted));
+    const larger = alignedBytes(size, PAGE_BYTES);
     larger.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = larger;
   }

@@ -1,3 +1,5 @@
+import { alignedBytes } from "../../../native/builtins.ts";
+import { DIRECT_ZERO_BYTES_MAX } from "../../../native/sync_threads.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { JournaledLog } from "../segment/syncer.ts";
@@ -5,12 +7,10 @@ import type { Use } from "./journal_format.ts";
 import { PAGE_BYTES } from "./journal_format.ts";
 
 /**
- * Zeros go ahead of the blocks when a file is used for the first time, since a sync of bytes that were
- * written before has nothing to tell the file system. Not more than this in one write: the page cache would
- * take larger pieces of memory for them, in which small blocks are written at 2.5 times the cost.
+ * The first use of a file makes it grow, and each fsync then has to write metadata too. So a block of up to this
+ * size takes zeros along, which the next blocks overwrite. For larger ones the zeros cost more than they save.
  */
-const ZERO_BYTES = 64 * 1024;
-const ZEROS_AHEAD_BYTES = 256 * 1024;
+const ZEROED_BLOCK_BYTES_MAX = 32 * 1024;
 
 /**
  * JournalFile: one of the two files of a journal, written from front to back, then made void.
@@ -70,10 +70,12 @@ export class JournalFile {
   async append(pages: Uint8Array): Promise<void> {
     assert(pages.length % PAGE_BYTES === 0, "a block that ends within a page", pages.length);
     const end = this.#position + pages.length;
-    if (end > this.#writtenBytes) this.#writeZeros(Math.min(end + ZEROS_AHEAD_BYTES, this.#bytesMax));
+    const wantsZeros = end > this.#writtenBytes && pages.length <= ZEROED_BLOCK_BYTES_MAX;
+    const room = Math.max(0, Math.floor((this.#bytesMax - end) / PAGE_BYTES) * PAGE_BYTES);
+    const zeroBytes = wantsZeros ? Math.min(DIRECT_ZERO_BYTES_MAX, room) : 0;
     this.#isVoid = false; // a write that fails may have written the whole block
-    this.#file.write([pages], this.#position);
-    await this.#file.sync();
+    await this.#file.writeDurably({ pages, zeroBytes, position: this.#position });
+    this.#writtenBytes = Math.max(this.#writtenBytes, end + zeroBytes);
     this.#position = end;
   }
 
@@ -81,8 +83,7 @@ export class JournalFile {
   async void(): Promise<void> {
     assert(this.logs.size === 0, "a journal file made void while logs need it", this.logs.size);
     if (this.isVoid) return;
-    this.#file.write([ZEROS.subarray(0, PAGE_BYTES)], 0);
-    await this.#file.sync();
+    await this.#file.writeDurably({ pages: alignedBytes(PAGE_BYTES, PAGE_BYTES), zeroBytes: 0, position: 0 });
     this.#position = 0;
     this.#isVoid = true;
   }
@@ -90,14 +91,4 @@ export class JournalFile {
   remove(): void {
     this.#file.remove();
   }
-
-  #writeZeros(upTo: number): void {
-    while (this.#writtenBytes < upTo) {
-      const bytes = Math.min(ZERO_BYTES, upTo - this.#writtenBytes);
-      this.#file.write([ZEROS.subarray(0, bytes)], this.#writtenBytes);
-      this.#writtenBytes += bytes;
-    }
-  }
 }
-
-const ZEROS = new Uint8Array(ZERO_BYTES);
