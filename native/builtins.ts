@@ -1,5 +1,5 @@
 /** The runtime's built-in hashes and decompression. Loading node:crypto would add a tenth to a start. */
-import { ptr } from "bun:ffi";
+import { type Pointer, ptr, toArrayBuffer } from "bun:ffi";
 
 export type DigestName = "sha256" | "sha512";
 
@@ -31,8 +31,18 @@ export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
   return Bun.zstdDecompressSync(bytes as Uint8Array<ArrayBuffer>);
 }
 
+/** For native code that keeps using the memory: the caller keeps it from the collector meanwhile. */
+export function addressOf(memory: ArrayBuffer): number {
+  return Number(ptr(memory));
+}
+
+/** A view of memory that native code has mapped. The collector never frees it. */
+export function memoryAt(address: number, size: number): ArrayBuffer {
+  return toArrayBuffer(address as Pointer, 0, size);
+}
+
 /** Zeroed memory whose address is a multiple of `alignment`, as O_DIRECT needs it. */
 export function alignedBytes(size: number, alignment: number): Uint8Array {
   const memory = new ArrayBuffer(size + alignment);
-  return new Uint8Array(memory, alignment - Number(ptr(memory)) % alignment, size);
+  return new Uint8Array(memory, alignment - addressOf(memory) % alignment, size);
 }

@@ -5,16 +5,15 @@ import crc32cArm from "./crc32c_arm.h" with { type: "text" };
 import crc32cX86 from "./crc32c_x86.h" with { type: "text" };
 import fileSyncs from "./file_syncs.c" with { type: "text" };
 import files from "./files.c" with { type: "text" };
+import reactor from "./reactor.c" with { type: "text" };
+import reactorHeader from "./reactor.h" with { type: "text" };
 import recordWalk from "./record_walk.c" with { type: "text" };
-import sendHelper from "./send_helper.c" with { type: "text" };
-import sendRing from "./send_ring.c" with { type: "text" };
-import senders from "./senders.c" with { type: "text" };
 import shim from "./shim.c" with { type: "text" };
 import shimHeader from "./shim.h" with { type: "text" };
-import socketSet from "./socket_set.c" with { type: "text" };
 import sockets from "./sockets.c" with { type: "text" };
 import syncs from "./syncs.c" with { type: "text" };
 import threads from "./threads.c" with { type: "text" };
+import tls from "./tls.c" with { type: "text" };
 import unpack from "./unpack.c" with { type: "text" };
 import type { SourceName } from "./source_names.ts";
 
@@ -23,11 +22,10 @@ export const EMBEDDED_SOURCES: Readonly<Record<SourceName, string>> = {
   "shim.h": shimHeader,
   "files.c": files,
   "sockets.c": sockets,
-  "socket_set.c": socketSet,
   "threads.c": threads,
-  "senders.c": senders,
-  "send_ring.c": sendRing,
-  "send_helper.c": sendHelper,
+  "reactor.h": reactorHeader,
+  "reactor.c": reactor,
+  "tls.c": tls,
   "syncs.c": syncs,
   "file_syncs.c": fileSyncs,
   "crc32c.c": crc32c,

@@ -1,13 +1,11 @@
 import { assert } from "../engine/core/base/assert.ts";
 import type { MappedFile } from "./mapped_file.ts";
 import { PortableNative } from "./portable_native.ts";
+import type { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
 import type { BatchScan, RunScan } from "./scan.ts";
 import { loadCompiledShim, loadTinyccShim, ShimUnavailable } from "./shim_build.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
-import type { SendRing } from "./send_ring.ts";
-import type { SocketSet } from "./socket_set.ts";
-import type { SenderThreads } from "./sender_threads.ts";
 import { ShimNative } from "./shim_native.ts";
 import type { DirectWrite } from "./sync_threads.ts";
 
@@ -119,23 +117,8 @@ export interface Native {
   lockFile(fd: number): boolean;
   unlockFile(fd: number): void;
 
-  // Sockets: -EAGAIN when nothing could move. Only sendfile waits, and only on a blocking socket
+  // Sockets: -EAGAIN when nothing could move
 
-  /** Bytes sent from the file, short on a full socket. 0: the file ends at `position`. */
-  sendfile(socketFd: number, fileFd: number, position: number, length: number): number;
-  /**
-   * head[0, headLength), then the file range, in as few segments as it takes. Returns all bytes sent,
-   * head included; -errno only when nothing was sent. Short: full socket, or the file ended (sendfile
-   * then answers 0 for the rest: close the connection, its length is already out).
-   */
-  sendHeadAndFile(
-    socketFd: number,
-    head: Uint8Array,
-    headLength: number,
-    fileFd: number,
-    position: number,
-    length: number,
-  ): number;
   send(socketFd: number, bytes: Uint8Array, at: number, length: number): number;
   /** Bytes received; 0 when the peer closed. */
   recv(socketFd: number, target: Uint8Array, at: number, length: number): number;
@@ -155,21 +138,12 @@ export interface Native {
   getSendBuffer(socketFd: number): number;
   getReceiveBuffer(socketFd: number): number;
   setNoDelay(socketFd: number, on: boolean): number;
-  /** TCP_CORK: while it is on, only full packets leave. */
-  setCork(socketFd: number, on: boolean): number;
   /** TCP_CONGESTION "reno": no timers between segments. Accepted sockets have it from their listener. */
   setReno(socketFd: number): number;
   /** How many connections may wait until a listening socket accepts them; the system has its own bound. */
   setBacklog(listenerFd: number, count: number): number;
-  /**
-   * Threads that send parts of files beside the event loop. Null: this build has no threads
-   * (`capabilities.threads`), or the system refuses one more.
-   */
-  openSenders(threadCount: number): SenderThreads | null;
-  /** For many small sends at a time. Null: this system has no io_uring (Linux 6.1), or forbids it. */
-  openSendRing(): SendRing | null;
-  /** Its waits also end when `wakerFd` can be read. Null: this build has none, or no descriptor is left. */
-  openSocketSet(wakerFd: number): SocketSet | null;
+  /** Null: this build has no reactor. */
+  newReactorCalls(): ReactorCalls | null;
   /** A second descriptor for the same file or socket, closed on exec. */
   dup(fd: number): number;
   /** Closes a descriptor that `dup` or `tcpSocket` returned. */

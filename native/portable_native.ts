@@ -165,33 +165,6 @@ export class PortableNative {
     setFileLock(fd, false);
   }
 
-  openSenders(_threadCount: number): null {
-    return null;
-  }
-
-  openSendRing(): null {
-    return null;
-  }
-
-  openSocketSet(): null {
-    return null;
-  }
-
-  sendfile(_socketFd: number, _fileFd: number, _position: number, _length: number): number {
-    return -ENOSYS;
-  }
-
-  sendHeadAndFile(
-    _socketFd: number,
-    _head: Uint8Array,
-    _headLength: number,
-    _fileFd: number,
-    _position: number,
-    _length: number,
-  ): number {
-    return -ENOSYS;
-  }
-
   send(_socketFd: number, _bytes: Uint8Array, _at: number, _length: number): number {
     return -ENOSYS;
   }
@@ -232,16 +205,16 @@ export class PortableNative {
     return -ENOSYS;
   }
 
-  setCork(_socketFd: number, _on: boolean): number {
-    return -ENOSYS;
-  }
-
   setReno(_socketFd: number): number {
     return -ENOSYS;
   }
 
   setBacklog(_listenerFd: number, _count: number): number {
     return -ENOSYS;
+  }
+
+  newReactorCalls(): null {
+    return null;
   }
 
   dup(_fd: number): number {

@@ -4,10 +4,7 @@
  */
 #include "files.c"
 #include "sockets.c"
-#include "socket_set.c"
-#include "senders.c"
-#include "send_ring.c"
-#include "send_helper.c"
+#include "reactor.c"
 #include "syncs.c"
 #include "file_syncs.c"
 #include "crc32c.c"

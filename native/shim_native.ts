@@ -3,11 +3,9 @@ import { assert } from "../engine/core/base/assert.ts";
 import { CODEC_MASK } from "../engine/core/model/record_batch.ts";
 import { clearScan } from "./batch_scan.ts";
 import { EACCES, EAGAIN, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, NativeError } from "./errno.ts";
+import { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
 import { type BatchScan, type RunScan, SCAN_OK, SCAN_PRODUCE, SCAN_RECORDS } from "./scan.ts";
-import { SendRing } from "./send_ring.ts";
-import { SocketSet } from "./socket_set.ts";
-import { SenderThreads } from "./sender_threads.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { DIRECT_ZERO_BYTES_MAX, SyncThreads } from "./sync_threads.ts";
 import type { DirectWrite } from "./sync_threads.ts";
@@ -23,7 +21,6 @@ const SO_RCVBUF = 8;
 const SO_BUF_LOCK = 72;
 const IPPROTO_TCP = 6;
 const TCP_NODELAY = 1;
-const TCP_CORK = 3;
 const TCP_CONGESTION = 13;
 /** A name of four letters, as the number that lies in memory like them. */
 const RENO = new Uint32Array(new TextEncoder().encode("reno").buffer)[0]!;
@@ -265,43 +262,6 @@ export class ShimNative {
     if (result < 0) throw new NativeError("fcntl(F_OFD_SETLK)", result);
   }
 
-  openSenders(threadCount: number): SenderThreads | null {
-    return this.capabilities.threads ? SenderThreads.open(this.#c, threadCount) : null;
-  }
-
-  openSendRing(): SendRing | null {
-    return SendRing.open(this.#c);
-  }
-
-  openSocketSet(wakerFd: number): SocketSet | null {
-    assertFd(wakerFd);
-    return SocketSet.open(this.#c, wakerFd);
-  }
-
-  sendfile(socketFd: number, fileFd: number, position: number, length: number): number {
-    assertFd(socketFd);
-    assertFd(fileFd);
-    assertCount(position);
-    assertCount(length);
-    return this.#c.mr_sendfile(socketFd, fileFd, position, length);
-  }
-
-  sendHeadAndFile(
-    socketFd: number,
-    head: Uint8Array,
-    headLength: number,
-    fileFd: number,
-    position: number,
-    length: number,
-  ): number {
-    assertFd(socketFd);
-    assertFd(fileFd);
-    assertRange(head, 0, headLength);
-    assertCount(position);
-    assertCount(length);
-    return this.#c.mr_send_head_and_file(socketFd, head, headLength, fileFd, position, length);
-  }
-
   send(socketFd: number, bytes: Uint8Array, at: number, length: number): number {
     assertFd(socketFd);
     assertRange(bytes, at, length);
@@ -354,10 +314,6 @@ export class ShimNative {
     return this.#setOption(socketFd, IPPROTO_TCP, TCP_NODELAY, on ? 1 : 0);
   }
 
-  setCork(socketFd: number, on: boolean): number {
-    return this.#setOption(socketFd, IPPROTO_TCP, TCP_CORK, on ? 1 : 0);
-  }
-
   setReno(socketFd: number): number {
     return this.#setOption(socketFd, IPPROTO_TCP, TCP_CONGESTION, RENO);
   }
@@ -366,6 +322,10 @@ export class ShimNative {
     assertFd(listenerFd);
     assert(count >= 1, "bad backlog", count);
     return this.#c.mr_listen(listenerFd, count);
+  }
+
+  newReactorCalls(): ReactorCalls {
+    return new ReactorCalls(this.#c);
   }
 
   dup(fd: number): number {

@@ -1,53 +1,6 @@
 /* Sockets: what the event loop's own calls do not offer. Nothing waits on a non-blocking socket. */
 #include "shim.h"
 
-#define MSG_TRUNC 0x20
-#define MSG_DONTWAIT 0x40
-#define MSG_NOSIGNAL 0x4000
-#define MSG_MORE 0x8000
-
-/* The kernel moves at most this much in one call (MAX_RW_COUNT). */
-#define SENDFILE_BYTES_MAX 0x7ffff000L
-
-/*
- * Sends until the range is through or a call falls short (full socket, end of file); -errno only if
- * nothing went. Waits when the socket is a blocking one: sendfile has no flag against that.
- */
-static i64 send_range(i32 socket, i32 file, i64 position, i64 length) {
-  i64 offset = position;
-  i64 sent = 0;
-  while (sent < length) {
-    i64 part = min_i64(length - sent, SENDFILE_BYTES_MAX);
-    i64 result = call(SYS_SENDFILE, socket, file, (i64)&offset, part, 0, 0);
-    if (result < 0) return sent > 0 ? sent : result;
-    sent += result;
-    if (result < part) break;
-  }
-  return sent;
-}
-
-EXPORT double mr_sendfile(double socket, double file, double position, double length) {
-  return (double)send_range((i32)socket, (i32)file, (i64)position, (i64)length);
-}
-
-EXPORT double mr_send_head_and_file(double socket, const u8 *head, double head_length, double file,
-                                    double position, double length) {
-  i64 head_bytes = (i64)head_length;
-  i64 file_bytes = (i64)length;
-  i64 sent = 0;
-  if (head_bytes > 0) {
-    i64 flags = MSG_DONTWAIT | MSG_NOSIGNAL | (file_bytes > 0 ? MSG_MORE : 0);
-    sent = call(SYS_SENDTO, (i32)socket, (i64)head, head_bytes, flags, 0, 0);
-    if (sent < head_bytes) return (double)sent;
-  }
-  if (file_bytes > 0) {
-    i64 result = send_range((i32)socket, (i32)file, (i64)position, file_bytes);
-    if (result < 0) return (double)(sent > 0 ? sent : result);
-    sent += result;
-  }
-  return (double)sent;
-}
-
 EXPORT double mr_send(double socket, const u8 *bytes, double at, double length) {
   return (double)call(SYS_SENDTO, (i32)socket, (i64)(bytes + (i64)at), (i64)length,
                       MSG_DONTWAIT | MSG_NOSIGNAL, 0, 0);
@@ -99,4 +52,31 @@ EXPORT double mr_tcp_socket(double family) {
 
 EXPORT double mr_connect(double socket, const u8 *address, double length) {
   return (double)call(SYS_CONNECT, (i32)socket, (i64)address, (i64)length, 0, 0, 0);
+}
+
+#define ADDRESS_BYTES 32
+
+/* A non-blocking connection, or -errno. `addresses` gets the peer's struct sockaddr, then our own. */
+EXPORT double mr_accept(double listener, u8 *addresses) {
+  u32 size = ADDRESS_BYTES;
+  i64 fd = call(SYS_ACCEPT, (i32)listener, (i64)addresses, (i64)&size, TCP_SOCKET_TYPE & ~1, 0, 0);
+  size = ADDRESS_BYTES;
+  if (fd >= 0) call(SYS_GETSOCKNAME, fd, (i64)(addresses + ADDRESS_BYTES), (i64)&size, 0, 0, 0);
+  return (double)fd;
+}
+
+/* Closing it will send a reset, and discard what has not left. */
+EXPORT double mr_reset_on_close(double socket) {
+  i32 linger[2] = {1, 0};
+  return (double)call(SYS_SETSOCKOPT, (i32)socket, 1 /* SOL_SOCKET */, 13 /* SO_LINGER */, (i64)linger, sizeof linger, 0);
+}
+
+/* Two connected, non-blocking local sockets. */
+EXPORT double mr_socket_pair(i32 *ends) {
+  return (double)call(SYS_SOCKETPAIR, 1 /* AF_UNIX */, TCP_SOCKET_TYPE, 0, (i64)ends, 0, 0);
+}
+
+/* The number `target` stands for the same as `fd` from now on. */
+EXPORT double mr_dup_onto(double fd, double target) {
+  return (double)call(SYS_DUP3, (i32)fd, (i32)target, 02000000 /* O_CLOEXEC */, 0, 0, 0);
 }

@@ -2,7 +2,7 @@
  * The network scenarios as data: what the generator does, what runs beside the broker as a floor, and the
  * goal. Scenarios of another shape (start, heap, cold, embed) have files of their own.
  */
-import { ROOM_BYTES } from "../../engine/io/bun/send_room.ts";
+import { ROOM_BYTES } from "../../engine/io/reactor/send_room.ts";
 import type { Goal, Peer } from "./lines.ts";
 import type { Figures } from "./measurement.ts";
 import type { Program } from "./native_build.ts";

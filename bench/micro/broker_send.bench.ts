@@ -3,6 +3,7 @@
  * write, or head and sendfile. Both ask first whether the range is in the page cache. The reader drops
  * what it gets inside the kernel. Linux only.
  */
+import { dlopen } from "bun:ffi";
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,6 +16,13 @@ const HEAD_BYTES = 64;
 const FILE_BYTES = 8 * KIB * KIB;
 const SIZES = [1 * KIB, 4 * KIB, 8 * KIB, 16 * KIB, 24 * KIB, 32 * KIB, 64 * KIB];
 
+const MSG_MORE = 0x8000;
+
+const libc = dlopen("libc.so.6", {
+  send: { args: ["i32", "ptr", "u64", "i32"], returns: "i32" },
+  sendfile: { args: ["i32", "i32", "ptr", "u64"], returns: "i32" },
+}).symbols;
+const offset = new BigInt64Array(1);
 const native = loadNative();
 const directory = mkdtempSync(join(tmpdir(), "millrace-bench-"));
 const path = join(directory, "file");
@@ -51,7 +59,9 @@ for (const size of SIZES) {
       bench("head, sendfile", () => {
         const at = next(size);
         native.isResident(file, at, size);
-        native.sendHeadAndFile(pair.near, head, HEAD_BYTES, file, at, size);
+        libc.send(pair.near, head, HEAD_BYTES, MSG_MORE);
+        offset[0] = BigInt(at);
+        libc.sendfile(pair.near, file, offset, size);
         discard(HEAD_BYTES + size);
       });
     });

@@ -140,14 +140,6 @@ if (native.capabilities.sendfile) {
       native.send(pair.near, head, 0, 100);
       native.recv(pair.far, target, 0, 100);
     });
-    bench("sendfile of 64 KiB", () => {
-      native.sendfile(pair.near, fd, 0, 64 * KIB);
-      drain(64 * KIB);
-    });
-    bench("sendHeadAndFile of 100 B and 64 KiB", () => {
-      native.sendHeadAndFile(pair.near, head, 100, fd, 0, 64 * KIB);
-      drain(64 * KIB + 100);
-    });
     bench("setSendBuffer", () => native.setSendBuffer(pair.near, 262_144));
     bench("getSendBuffer", () => native.getSendBuffer(pair.near));
     bench("setNoDelay", () => native.setNoDelay(pair.near, true));

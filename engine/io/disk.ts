@@ -171,8 +171,8 @@ export interface DiskFile {
   sync(): Promise<void>;
   syncNow(): void;
   /**
-   * `write`, then `sync`, both off the loop and past the page cache where the system allows it. The pages must
-   * stay as they are until the promise is settled. One at a time, and no other write meanwhile.
+   * `write`, then `sync`, both off the loop and past the page cache where the system allows it. The pages
+   * must stay as they are until the promise is settled. One at a time, and no other write meanwhile.
    */
   writeDurably(write: DirectWrite): Promise<void>;
   /** Drops the range from the page cache as far as it is clean: for benchmarks and cold tests. */

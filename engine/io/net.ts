@@ -1,10 +1,11 @@
+import type { TlsMaterial } from "../../native/tls.ts";
 import type { DiskFile } from "./disk.ts";
 
 /**
  * Net: what a broker serves its clients through: stream connections that others open.
  *
- * Implementations: SystemNet (net_system.ts) over Bun's event loop with sendfile from the native shim,
- * or without it (portable); SimulatedNet (net_simulated.ts), in memory.
+ * Implementations: SystemNet (bun/net_system.ts), over the native reactor or the runtime's sockets;
+ * SimulatedNet (simulated/net_simulated.ts), in memory.
  */
 export interface Net {
   /**
@@ -30,6 +31,8 @@ export interface ListenOptions {
   readonly backlog?: number;
   /** Connections are encrypted. Absent: they are not. */
   readonly tls?: TlsListening;
+  /** num.network.threads now. Absent or null: as the processors allow. */
+  readonly networkThreads?: () => number | null;
   /** For each connection, before any of its bytes; null turns it away. */
   accept(socket: Socket): SocketHandler | null;
 }
@@ -38,6 +41,8 @@ export interface TlsListening {
   readonly identity: {
     /** Keys, certificates and rules, in the form that the runtime's sockets take. */
     readonly context: object;
+    /** The same for OpenSSL: another object after each change. Null: there is no key. */
+    readonly material: TlsMaterial | null;
     /** True: no certificate of a peer may be accepted. */
     readonly trustsNobody: boolean;
   };
@@ -45,6 +50,11 @@ export interface TlsListening {
   /** Somebody could not be let in: his address, and why. */
   readonly onRefused?: (peer: string, reason: string) => void;
 }
+
+/** Reasons for `onRefused`. */
+export const NOT_TRUSTED = "its certificate is not trusted";
+export const NO_HANDSHAKE =
+  "it does not use TLS, shares no protocol or cipher, or does not trust this certificate";
 
 /** Who is at the other end of an encrypted connection. */
 export interface PeerIdentity {
@@ -76,17 +86,17 @@ export interface Listener {
 
 /** Called by the socket; never before `accept` returned, never after `onClose`. */
 export interface SocketHandler {
-  /** The array belongs to the handler; `Socket.giveBack` returns what it has finished with. */
+  /** The array is the handler's, unless it tells `neededBytes`. */
   onData(bytes: Uint8Array): void;
-  /** More bytes are welcome now: the socket may fetch them in its own way. Asked after `onData` returned. */
-  readonly isReceiving: boolean;
-  /** Bytes that are known to be on their way, the rest of a large request; 0 when nothing is known. */
-  readonly missingBytes: number;
   /**
-   * So many of the bytes that came last may still be looked at. The socket may write over all before them,
-   * unless it was told `keepReceived`. Absent: all stay as they are.
+   * So many of the bytes that came last may still be looked at. After `Socket.giveBack`, the socket may
+   * overwrite all before them. Absent: all stay as they are.
    */
   readonly neededBytes?: number | undefined;
+  /**
+   * Something that the socket had taken could not be read: FileTooShort or a DiskFault. `onClose` follows.
+   */
+  onSendFailed?(error: Error): void;
   /** There is room again, after a write that took less than it was offered. May be spurious. */
   onWritable(): void;
   /** The peer will send nothing more, but may still read. */
@@ -100,8 +110,22 @@ export const SOCKET_CLOSED = -1;
 /** What sendFile returns when the file ends before the range does: the answer cannot be completed. */
 export const FILE_TOO_SHORT = -2;
 
+export class FileTooShort extends Error {
+  constructor() {
+    super("a file ended before the range to be sent");
+  }
+}
+
+export interface SocketAddresses {
+  readonly localAddress: string;
+  readonly localPort: number;
+  readonly remoteAddress: string;
+  readonly remotePort: number;
+}
+
 /**
- * Socket: one connection. Holds no bytes: what a write does not take stays with the caller.
+ * Socket: one connection. A write takes a bounded amount, into the kernel or into a queue of the socket's
+ * own; what it does not take stays with the caller. An array may be reused when the call returns.
  *
  * Invariants:
  *  N1  bytes leave in the order of the calls; a call that took less than offered is followed by
@@ -110,13 +134,11 @@ export const FILE_TOO_SHORT = -2;
  *
  * Errors: a broken connection is not an error but `onClose`; reading the file may throw a DiskFault.
  */
-export interface Socket {
-  readonly localAddress: string;
-  readonly localPort: number;
-  readonly remoteAddress: string;
-  readonly remotePort: number;
-  /** Only where connections are encrypted; there before the first `onData`. */
-  readonly identity?: PeerIdentity | null;
+export interface Socket extends SocketAddresses {
+  /** Only where connections are encrypted: null during the handshake, and there before the first `onData`. */
+  readonly identity?: PeerIdentity | null | undefined;
+  /** Bytes that were taken, and that the kernel does not have yet. Absent: there are none. */
+  readonly pendingBytes?: number;
   /** Bytes taken of bytes[start, end), or SOCKET_CLOSED. */
   write(bytes: Uint8Array, start: number, end: number): number;
   /**
@@ -130,20 +152,10 @@ export interface Socket {
     position: number,
     length: number,
   ): number;
-  /**
-   * The same beside the event loop, which goes on with other work: for large ranges and cold ones. Null: send
-   * it yourself. Else resolves with what `sendFile` returns, or rejects with a DiskFault; until then nothing
-   * else may be written, and `besideBytes` counts what has left.
-   */
-  sendFileBeside(send: FileSend): Promise<number> | null;
-  readonly besideBytes: number;
-  /**
-   * True: more follows at once, and what does not fill a packet waits for it. Whoever says so says false
-   * before the event loop turns.
-   */
-  cork?(isCorked: boolean): void;
-  /** An array of `onData` that nobody will look at again. Never required: it spares an allocation. */
-  giveBack(bytes: Uint8Array): void;
+  /** Some of what `onData` brought lies in memory that will be overwritten after `giveBack`. */
+  readonly isLending?: boolean;
+  /** The handler's `neededBytes` may have gone down. */
+  giveBack?(): void;
   /** What is needed now stays as it is for good, whatever `neededBytes` says later. */
   keepReceived?(): void;
   /** No onData until `resume`; a paused socket need not notice that the peer closed. */
@@ -156,19 +168,6 @@ export interface Socket {
    * it sends is dropped.
    */
   close(): void;
-}
-
-/** `head`, then `length` > 0 bytes of the file from `position`, then `tail`. */
-export interface FileSend {
-  readonly head: Uint8Array;
-  readonly file: DiskFile;
-  readonly position: number;
-  readonly length: number;
-  readonly tail: Uint8Array;
-  /** Reading the range would wait for the disk. */
-  readonly isCold: boolean;
-  /** How much more is read from the disk then, for who asks for what follows. */
-  readonly readOnBytes: number;
 }
 
 /** Why an address could not be listened on. */

@@ -129,8 +129,6 @@ export class Growth {
   #receive(socket: Socket, member: BrokerConfig): SocketHandler {
     this.#visitors.add(socket);
     return {
-      isReceiving: true,
-      missingBytes: 0,
       onData: (bytes) => (asksVersions(bytes) ? this.#opened(member) : socket.close()),
       onWritable() {},
       onEnd: () => socket.close(),

@@ -11,7 +11,7 @@ const ROOT = join(import.meta.dir, "../..");
 const LAYERS = [
   "core/base", "core/model", "core/config", "core/wire",
   "native",
-  "io", "io/crypto", "io/codecs", "io/system", "io/bun", "io/runtime", "io/simulated",
+  "io", "io/crypto", "io/codecs", "io/system", "io/reactor", "io/bun", "io/runtime", "io/simulated",
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
   "storage/directory", "storage/inspect", "storage/partition",
   "cluster/client", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",

@@ -1,7 +1,7 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import { pause } from "../../io/clock.ts";
 import type { ChildProgram, ProcessHost } from "./process_host.ts";
-import { ROOM_BYTES } from "../../io/bun/send_room.ts";
+import { ROOM_BYTES } from "../../io/reactor/send_room.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { EncodedBatch } from "./batch.ts";
 import type { SideFacts } from "./compare.ts";

@@ -152,6 +152,12 @@ export class BrokerConfig {
     return this.#layers.fixed.has(name);
   }
 
+  /** The same, with what the admin APIs have set. */
+  isSetAnywhere(name: string): boolean {
+    const { dynamicDefault, dynamicNode, fixed } = this.#layers;
+    return fixed.has(name) || dynamicNode.has(name) || dynamicDefault.has(name);
+  }
+
   /** The same with one static value more. */
   withStatic(name: string, text: string): BrokerConfig {
     const fixed = new Map(this.#layers.fixed).set(name, text);

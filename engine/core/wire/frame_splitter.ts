@@ -19,8 +19,6 @@ export interface Frame {
   readonly end: number;
   readonly rest: readonly Uint8Array[];
   readonly length: number;
-  /** Those of its arrays that hold nothing else: whoever made them may use them again after the frame. */
-  readonly own: readonly Uint8Array[];
 }
 
 const NO_PIECES: readonly Uint8Array[] = [];
@@ -54,8 +52,6 @@ export class FrameSplitter {
   #prefix = 0;
   #prefixBytes = 0;
   #pieces: Uint8Array[] = [];
-  /** The first piece, kept as it came, shares its chunk with no other frame. */
-  #ownsFirst = false;
   #received = 0;
   /** The last piece when it is a gathered one, with room behind `#gatheredBytes`. */
   #gathered: Uint8Array | null = null;
@@ -69,11 +65,6 @@ export class FrameSplitter {
   /** Bytes held for a frame that is not complete, after `next` returned null. */
   get heldBytes(): number {
     return this.#received;
-  }
-
-  /** Bytes that the current frame still lacks, after `next` returned null; 0 when its length is unknown. */
-  get missingBytes(): number {
-    return this.#length < 0 ? 0 : this.#length - this.#received;
   }
 
   /** Gives the next chunk, once `next` has returned null. The splitter keeps views of it. */
@@ -101,7 +92,7 @@ export class FrameSplitter {
     const start = this.#at;
     const end = start + this.#length;
     const length = this.#length;
-    const frame = { bytes: this.#chunk, start, end, rest: NO_PIECES, length, own: NO_PIECES };
+    const frame = { bytes: this.#chunk, start, end, rest: NO_PIECES, length };
     this.#at = end;
     this.#length = -1;
     return frame;
@@ -113,9 +104,7 @@ export class FrameSplitter {
     const pieces = this.#pieces;
     const [first, ...rest] = pieces;
     assert(first !== undefined, "a frame without a piece", this.#length);
-    const sharesLast = this.#at < this.#chunk.length;
-    const own = sharesLast ? pieces.slice(this.#ownsFirst ? 0 : 1, -1) : this.#ownsFirst ? pieces : rest;
-    const frame = { bytes: first, start: 0, end: first.length, rest, length: this.#length, own };
+    const frame = { bytes: first, start: 0, end: first.length, rest, length: this.#length };
     this.#pieces = [];
     this.#received = 0;
     this.#length = -1;
@@ -166,8 +155,6 @@ export class FrameSplitter {
 
   #keepPiece(count: number): void {
     this.#closeGathered();
-    // Its chunk began with this frame, and ends within it.
-    if (this.#pieces.length === 0) this.#ownsFirst = this.#at <= FRAME_PREFIX_BYTES;
     this.#pieces.push(this.#chunk.subarray(this.#at, this.#at + count));
     this.#at += count;
     this.#received += count;
@@ -216,7 +203,7 @@ export function joinFrame(frame: Frame): Frame {
     at += piece.length;
   }
   assert(at === frame.length, "pieces are not the frame", at, frame.length);
-  return { bytes, start: 0, end: at, rest: NO_PIECES, length: at, own: NO_PIECES };
+  return { bytes, start: 0, end: at, rest: NO_PIECES, length: at };
 }
 
 /** Another protocol at this port is the usual cause: its first bytes are read as a length. */
@@ -224,4 +211,11 @@ function guessAt(length: number): string {
   if (length >>> 16 === 0x1603) return " (it looks like TLS, which is not spoken here)";
   const start = String.fromCharCode(length >>> 24, length >>> 16 & 0xff, length >>> 8 & 0xff, length & 0xff);
   return ["GET ", "HEAD", "POST", "HTTP"].includes(start) ? " (it looks like HTTP)" : "";
+}
+
+/** The same frame in memory of its own, in one piece. */
+export function copyFrame(frame: Frame): Frame {
+  if (frame.rest.length > 0) return joinFrame(frame);
+  const bytes = Uint8Array.prototype.slice.call(frame.bytes, frame.start, frame.end);
+  return { bytes, start: 0, end: bytes.length, rest: NO_PIECES, length: bytes.length };
 }

@@ -91,15 +91,6 @@ export class Writer {
     return taken;
   }
 
-  /** What `take` gave out last was copied by whoever sent it: its room is used again. Optional. */
-  reuse(taken: Uint8Array): void {
-    assert(this.length === 0, "room given back after more was written", this.length);
-    const from = taken.byteOffset - this.bytes.byteOffset;
-    if (taken.buffer !== this.bytes.buffer || from + taken.length !== this.at) return;
-    this.#start = from;
-    this.at = from;
-  }
-
   takeSegments(): Segment[] {
     const segments: Segment[] = [];
     const end = this.length;

@@ -130,5 +130,5 @@ function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): 
   });
   const topicData = topicsOf(call, request, fault, false);
   const bytes = encode(produceRequest, call.version, { ...request, topicData });
-  served.serve(relay, { bytes, start: 0, end: bytes.length, length: bytes.length, rest: [], own: [] }, 0);
+  served.serve(relay, { bytes, start: 0, end: bytes.length, length: bytes.length, rest: [] }, 0);
 }

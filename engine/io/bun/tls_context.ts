@@ -1,5 +1,6 @@
 import type * as Crypto from "node:crypto";
 import type * as Tls from "node:tls";
+import type { TlsMaterial } from "../../../native/tls.ts";
 import { expiryOf } from "../../core/model/certificate.ts";
 import type { CertificateExpiry } from "../../core/model/certificate.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -24,6 +25,8 @@ interface Loaded {
   readonly own: OwnKey | null;
   readonly trust: Trust;
   readonly context: TlsContext;
+  /** Made when a listener first asks for it. */
+  readonly material: () => TlsMaterial | null;
   /** Why a store of the settings is not the one in use. */
   readonly problem: string | null;
 }
@@ -68,6 +71,10 @@ export class TlsIdentity {
 
   get context(): TlsContext {
     return this.#current.context;
+  }
+
+  get material(): TlsMaterial | null {
+    return this.#current.material();
   }
 
   /** True: no certificate of a peer may be accepted, whatever TLS says of it. */
@@ -173,7 +180,31 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
   const make = checksPeers ? makeContext : makeShowingContext;
   const withKey = (own: OwnKey | null) => ({ own, context: make(settings, own, trust) });
   const made = attempt(() => withKey(ownKeyFor(settings)), (error) => withKey(substitutes.own(error)));
-  return { ...made, trust, problem: problems.length === 0 ? null : problems.join("; ") };
+  let material: TlsMaterial | null = null;
+  return {
+    ...made,
+    material: () => (material ??= made.own && materialOf(settings, made.own, checksPeers ? trust : "nobody")),
+    trust,
+    problem: problems.length === 0 ? null : problems.join("; "),
+  };
+}
+
+/** For TLS 1.2: all that Bun offers, so that no client is lost between the two libraries. */
+const USUAL_CIPHERS =
+  "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1:kRSA+AESGCM:kRSA+AES+SHA1:!aNULL";
+
+function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trust): TlsMaterial {
+  const wellKnown = () => (require("node:tls") as typeof Tls).getCACertificates("default");
+  return {
+    versionMin: versions[0]!,
+    versionMax: versions.at(-1)!,
+    ciphers: ciphers.length > 0 ? ciphers.join(":") : USUAL_CIPHERS,
+    key: own.key,
+    passphrase: own.passphrase ?? "",
+    chain: own.chain,
+    anchors: trust === "nobody" ? [] : trust === "system" ? wellKnown() : trust,
+    namesAnchors: typeof trust !== "string",
+  };
 }
 
 function ownKeyFor({ keyPassword, keystore }: TlsSettings): OwnKey | null {

@@ -129,11 +129,6 @@ class SimulatedSocket implements Socket {
     return this.write(bytes, 0, bytes.length);
   }
 
-  readonly besideBytes = 0;
-
-  sendFileBeside(): null {
-    return null;
-  }
 
   giveBack(): void {}
 

@@ -463,7 +463,6 @@ class SimulatedServerSocket implements Socket {
   readonly localPort: number;
   readonly remoteAddress: string;
   readonly remotePort: number;
-  readonly besideBytes = 0;
   handler: SocketHandler | null = null;
   readonly #connection: Connection;
   readonly #lane: Lane;
@@ -501,10 +500,6 @@ class SimulatedServerSocket implements Socket {
     bytes.set(head.subarray(0, headBytes));
     if (file.read(bytes, headBytes, length, position) < length) return FILE_TOO_SHORT;
     return this.write(bytes, 0, bytes.length);
-  }
-
-  sendFileBeside(): null {
-    return null;
   }
 
   giveBack(): void {}

@@ -237,6 +237,11 @@ export class Broker implements Services {
     this.logger.end();
   }
 
+  #setNumber(name: "num.network.threads"): number | null {
+    const { config } = this.store;
+    return config.isSetAnywhere(name) ? config.number(name) : null;
+  }
+
   #listen(wanted: ListenerConfig): void {
     const { config } = this.store;
     let bound: BoundListener;
@@ -247,6 +252,7 @@ export class Broker implements Services {
           receiveBytes: config.number("socket.receive.buffer.bytes"),
           isSendGrowing: !config.isSet("socket.send.buffer.bytes"),
         },
+        networkThreads: () => this.#setNumber("num.network.threads"),
         backlog: config.number("socket.listen.backlog.size"),
       });
     } catch (error) {

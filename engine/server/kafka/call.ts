@@ -169,8 +169,6 @@ export interface CallHeader {
   readonly clientId: string | null;
   /** What the request counts for in its connection's budget. */
   readonly frameBytes: number;
-  /** Arrays that hold nothing but its frame: for the socket to use again, once it is answered. */
-  readonly pieces: readonly Uint8Array[];
 }
 
 /** One request of one connection, from its header to its reply. */
@@ -188,6 +186,7 @@ export class Call<S extends NodeServices = Services> implements Exchange {
   isOfConsumer = false;
   /** False: somebody still needs the request's bytes when it is answered. */
   isDoneWithBytes = true;
+  holdsBytes = true;
   /** Where its frame begins among all bytes of its connection. */
   streamAt = 0;
   /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */

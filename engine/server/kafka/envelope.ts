@@ -26,7 +26,7 @@ export function envelopeApi(role: ControllerRole, router: Router<NodeServices>):
     if (active === null) return { errorCode: ErrorCode.NOT_CONTROLLER };
     const bytes = request.requestData;
     const { clientHostAddress, requestPrincipal } = request;
-    const frame = { bytes, start: 0, end: bytes.length, length: bytes.length, own: [], rest: [] };
+    const frame = { bytes, start: 0, end: bytes.length, length: bytes.length, rest: [] };
     const answered = Promise.withResolvers<NodeCall | null>();
     try {
       const client = { address: clientHostAddress, principal: principalOf(requestPrincipal) };

@@ -165,7 +165,6 @@ export class Guard implements Dispatcher, Login {
       correlationId: 0,
       clientId: null,
       frameBytes: frame.length + FRAME_PREFIX_BYTES,
-      pieces: frame.own,
     });
     void this.#take(bytes.subarray(start, end)).then(async (step) => {
       if (step.kind === "failed") await this.#failLate();

@@ -59,7 +59,10 @@ export class KafkaServer extends Server<KafkaConnection> {
   }
 
   /** Throws NetError. */
-  open(wanted: ListenerConfig, tuning: Pick<ListenOptions, "backlog" | "buffers">): BoundListener {
+  open(
+    wanted: ListenerConfig,
+    tuning: Pick<ListenOptions, "backlog" | "buffers" | "networkThreads">,
+  ): BoundListener {
     const { host, name } = wanted;
     const gate = this.gates.get(name);
     const { isDualStack, port } = this.listen(name, {

@@ -65,7 +65,6 @@ export class Router<S extends NodeServices = Services> {
       correlationId: readInt32(bytes, start + 4),
       clientId,
       frameBytes: frame.length + FRAME_PREFIX_BYTES,
-      pieces: frame.own,
     });
     if (!isSupportedVersion) {
       answerUnsupportedVersion(call);

@@ -13,12 +13,6 @@ export const REQUESTS_IN_FLIGHT_MAX = 1024;
  * request is let through: memory then grows with the bytes that arrive.
  */
 export const CONNECTION_REQUEST_BYTES_MAX = 16 * 1024 * 1024;
-/**
- * With no more than this waiting behind an answer that is sent beside the event loop, reading goes on: a
- * client mostly has its next request out before the loop hears that the answer has left.
- */
-export const UNPAUSED_BYTES_MAX = 16 * 1024;
-
 /** The same over all connections: beyond it nobody is read from until some are answered. */
 export const TOTAL_REQUEST_BYTES_MAX = 512 * 1024 * 1024;
 

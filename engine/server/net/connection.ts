@@ -5,7 +5,7 @@ import type { Socket, SocketHandler } from "../../io/net.ts";
 import { DiskFault, describeError } from "../../core/model/errors.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
-import { FrameSplitter } from "../../core/wire/frame_splitter.ts";
+import { FrameSplitter, copyFrame } from "../../core/wire/frame_splitter.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -21,7 +21,6 @@ import {
   REQUESTS_PER_CLOCK_CHECK,
   STALL_MS_MIN,
   TURN_MS_MAX,
-  UNPAUSED_BYTES_MAX,
 } from "./broker_limits.ts";
 import { FileHole, NO_ANSWER } from "./exchange.ts";
 import type { Exchange } from "./exchange.ts";
@@ -61,7 +60,7 @@ export interface ConnectionHost {
  *      for all before it and holds up what follows, so at most one large answer exists per connection
  *  C3  while answers wait for a slow reader, no request is taken up: memory stays bounded
  *  C4  the bytes of a request count until it is answered, those of an unfinished frame until it is whole
- *  C5  only pipelined requests are taken to be done with their bytes when they are answered
+ *  C5  a pipelined request is done with its bytes when it is answered; any other gets bytes of its own
  *
  * Owner: the Server. Concurrency: handlers may answer at any time; what is answered within one turn
  * leaves in one write. Errors: bad bytes, deadlines and broken answers end the connection, nothing else.
@@ -162,7 +161,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
   }
 
   get isSending(): boolean {
-    return !this.#sender.isIdle;
+    return !this.#sender.isIdle || (this.#socket.pendingBytes ?? 0) > 0;
   }
 
   /** Requests taken up and not yet answered. */
@@ -201,22 +200,19 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#run();
   }
 
-  get isReceiving(): boolean {
-    const isWaiting = this.#hasFrames || this.#held !== null || this.#isPaused;
-    return !isWaiting && !this.#isClosed && !this.#isEnding;
-  }
-
-  get missingBytes(): number {
-    return this.#splitter.missingBytes;
-  }
-
   get neededBytes(): number {
-    const from = this.inFlight > 0 ? this.#calls[this.#first]!.streamAt : this.#takenUpBytes;
-    return this.#receivedBytes - from;
+    const calls = this.#calls;
+    let at = this.#first;
+    while (at < calls.length && !calls[at]!.holdsBytes) at++;
+    return this.#receivedBytes - (at < calls.length ? calls[at]!.streamAt : this.#takenUpBytes);
   }
 
   onWritable(): void {
     this.#sender.onWritable();
+  }
+
+  onSendFailed(error: Error): void {
+    this.#broken(error);
   }
 
   onEnd(): void {
@@ -243,10 +239,8 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
 
   answered(call: Call): void {
     if (this.#isClosed) return;
-    const { frameBytes, pieces } = call.header;
-    this.#release(frameBytes);
-    if (call.isDoneWithBytes) for (const piece of pieces) this.#socket.giveBack(piece);
-    else this.#socket.keepReceived?.();
+    this.#release(call.header.frameBytes);
+    if (!call.isDoneWithBytes) this.#socket.keepReceived?.();
     if (this.#isRunning || this.#runPlanned || this.#calls[this.#first] !== call) return;
     this.#runPlanned = true;
     queueMicrotask(this.#runNow);
@@ -300,11 +294,14 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
    * of a request or of an answer is idle as well, and has as long: a process may be halted, a machine asleep.
    */
   sweep(now: MonotonicMs, idleMsMax: number): void {
-    if (this.#endedAt !== null) {
+    const isPending = (this.#socket.pendingBytes ?? 0) > 0;
+    if (this.#endedAt !== null && !isPending) {
       if (now - this.#endedAt > LINGER_MS_MAX) this.close();
       return;
     }
-    const { isBlocked, isIdle, sentBytes } = this.#sender;
+    if (this.#endedAt !== null) this.#endedAt = now;
+    const { sentBytes } = this.#sender;
+    const [isBlocked, isIdle] = [this.#sender.isBlocked || isPending, this.#sender.isIdle && !isPending];
     const hasSent = sentBytes !== this.#sentBytesSeen;
     const hasTakenUp = this.#frames !== this.#framesSeen;
     this.#sentBytesSeen = sentBytes;
@@ -340,6 +337,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     } finally {
       this.#isRunning = false;
     }
+    this.#socket.giveBack?.();
     this.onTurnEnded(beganAt);
     this.#endWhenDone();
     this.#pauseOrResume();
@@ -393,13 +391,14 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
 
   #dispatch(frame: Frame): void {
     const isPipelined = this.isPipelined(frame);
-    const call = this.dispatch(frame);
+    const mustCopy = !isPipelined && this.#socket.isLending === true; // C5
+    const call = this.dispatch(mustCopy ? copyFrame(frame) : frame);
     if (call === null || this.#isClosed) return;
     call.streamAt = this.#takenUpBytes;
     this.#takenUpBytes += call.header.frameBytes;
     if (call.reply === NO_ANSWER) return;
     this.#isBarrier = !isPipelined;
-    if (this.#isBarrier) this.#socket.keepReceived?.(); // C5
+    if (!isPipelined) call.holdsBytes = false; // C5
     this.#calls.push(call);
   }
 
@@ -433,8 +432,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
   /** Reading stops while requests wait or bytes are over a budget, and goes on when that is over. */
   #pauseOrResume(): void {
     if (this.#isClosed) return;
-    const isSoon = this.#sender.isBeside && this.#heldBytes <= UNPAUSED_BYTES_MAX;
-    const waits = (this.#held !== null || this.#hasFrames) && !isSoon;
+    const waits = (this.#held !== null || this.#hasFrames);
     const isFull = this.#heldBytes > CONNECTION_REQUEST_BYTES_MAX && this.inFlight > 0;
     const isStarved = this.#host.isOverBudget;
     if (isStarved) this.#host.waitForBudget(this);
@@ -458,9 +456,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     try {
       while (this.#sender.isIdle && this.#calls[this.#first]?.reply != null) {
         this.#encodeReady(writer);
-        const whole = this.#handOver(writer);
-        this.#sender.send();
-        if (whole !== null && this.#sender.isIdle) writer.reuse(whole);
+        this.#handOver(writer);
         if (this.#isClosed) return;
       }
     } catch (error) {
@@ -486,12 +482,10 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     }
   }
 
-  /** Returns the bytes when they are all in one piece. */
-  #handOver(writer: Writer): Uint8Array | null {
+  #handOver(writer: Writer): void {
     if (writer.holeCount === 0) {
-      const whole = writer.take();
-      this.#sender.add(whole);
-      return whole;
+      this.#sender.sendBytes(writer.bytes, writer.at - writer.length, writer.at);
+      return writer.rollBack(0, 0);
     }
     for (const segment of writer.takeSegments()) {
       if (segment instanceof Uint8Array) this.#sender.add(segment);
@@ -500,7 +494,7 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
         for (const range of segment.ranges) this.#sender.addFile(range);
       }
     }
-    return null;
+    this.#sender.send();
   }
 
   #endWhenDone(): void {

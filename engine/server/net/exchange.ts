@@ -10,14 +10,14 @@ export interface Exchange {
   readonly header: {
     /** What the request counts for in the memory budget. */
     readonly frameBytes: number;
-    /** Arrays that hold only its frame, which the socket can reuse after the response. */
-    readonly pieces: readonly Uint8Array[];
   };
   readonly takenUpAt: MonotonicMs;
   /** Null until the response is ready. */
   readonly reply: object | null;
   /** False: the handler still needs the request's bytes after the response. */
   readonly isDoneWithBytes: boolean;
+  /** False: the handler has decoded all that it needs, and may wait without holding the request's bytes. */
+  holdsBytes: boolean;
   /** Where its frame begins in the byte stream of the connection. */
   streamAt: number;
   /** For a handler that waits: respond now with what there is. */

@@ -3,8 +3,6 @@ import type { Socket, SocketHandler } from "../../io/net.ts";
 
 /** A connection too many: nobody listens to it, and later it is closed. That slows its client down. */
 export class HeldConnection implements SocketHandler {
-  readonly isReceiving = false;
-  readonly missingBytes = 0;
   readonly #socket: Socket;
   readonly #onGone: () => void;
   readonly #cancel: () => void;

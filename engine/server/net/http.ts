@@ -85,8 +85,6 @@ export function textAnswer(status: string, line: string): HttpAnswer {
 type Head = Pick<HttpRequest, "method" | "path" | "headers">;
 
 class HttpConnection implements SocketHandler {
-  readonly isReceiving = false;
-  readonly missingBytes = 0;
   readonly onClose: () => void;
   readonly #socket: Socket;
   readonly #options: HttpOptions;

@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
-import { FILE_TOO_SHORT, SOCKET_CLOSED } from "../../io/net.ts";
-import type { FileSend, Socket } from "../../io/net.ts";
+import { FILE_TOO_SHORT, FileTooShort, SOCKET_CLOSED } from "../../io/net.ts";
+import type { Socket } from "../../io/net.ts";
 import type { FileRange } from "../../storage/segment/read_plan.ts";
 
 /**
@@ -14,16 +14,10 @@ const STEP_BYTES = 2 * 1024 * 1024;
 const READ_ON_BYTES = 64 * 1024;
 
 /**
- * Read beyond a cold range that follows the one before: the disk works while the consumer does
- * (bench/load, "cold").
+ * Read ahead of a consumer that meets the disk while it reads a log in order: the disk works while the
+ * consumer does (bench/load, "cold").
  */
-const READ_ON_SEQUENTIAL_BYTES = 4 * 1024 * 1024;
-
-/** The disk is asked in steps of this size, and so perhaps for one more than that. */
-const READ_ON_STEP_BYTES = 256 * 1024;
-
-/** What follows a range is sent with it when it is no longer than this: the end of an answer mostly. */
-const TAIL_BYTES_MAX = 256;
+const READ_AHEAD_BYTES = 4 * 1024 * 1024;
 
 /** Sent parts are forgotten together, once there are so many. */
 const SENT_PARTS_MAX = 64;
@@ -51,10 +45,11 @@ export interface SenderEvents {
  *
  * Invariants:
  *  T1  parts leave in order, each whole; after the first failure nothing leaves any more
- *  T2  while blocked, warming or sending beside the event loop nothing is offered to the socket
+ *  T2  while blocked or warming nothing is offered to the socket
  *  T3  file bytes are not in memory while they wait, so that a slow reader costs no more than its heads
  *
- * Owner: one connection. Concurrency: one range read or sent off the loop at a time. Errors: onBroken, once.
+ * Owner: one connection. Concurrency: one range is read off the loop at a time, and
+ * one more ahead of it. Errors: onBroken, once.
  */
 export class Sender {
   readonly #socket: Socket;
@@ -65,15 +60,15 @@ export class Sender {
   /** The socket took less than offered: nothing before `onWritable`. */
   #blocked = false;
   #warming = false;
-  /** A range is on its way beside the event loop. */
-  #beside = false;
   #broken = false;
   /** Position up to which the range at hand was found in the page cache, or was read into it. */
   #residentTo = 0;
   /** Where the range before ended: who goes on there reads the log from end to end. */
   #lastFile: DiskFile | null = null;
   #lastEnd = 0;
-  #wasCold = false;
+  /** Up to where `#lastFile` is being read ahead; 0: its reader has not met the disk. */
+  #readAheadTo = 0;
+  #isReadingAhead = false;
   #queuedBytes = 0;
   #sentBytes = 0;
 
@@ -88,17 +83,12 @@ export class Sender {
 
   /** Waiting for the peer to read, not for the disk alone. */
   get isBlocked(): boolean {
-    return this.#blocked || this.#beside;
-  }
-
-  /** What is sent beside the event loop has not all left, as far as the loop has heard. */
-  get isBeside(): boolean {
-    return this.#beside;
+    return this.#blocked;
   }
 
   /** Bytes that ever left: how the connection tells a slow reader from a stuck one. */
   get sentBytes(): number {
-    return this.#sentBytes + (this.#beside ? this.#socket.besideBytes : 0);
+    return this.#sentBytes - (this.#socket.pendingBytes ?? 0);
   }
 
   /** Bytes held in memory: file ranges do not count. */
@@ -118,6 +108,18 @@ export class Sender {
     this.#parts.push(range);
   }
 
+  /** `add` and `send` for a sender that is idle. The array is the caller's again when this returns. */
+  sendBytes(bytes: Uint8Array, start: number, end: number): void {
+    assert(this.isIdle, "bytes that would overtake others");
+    if (start === end || this.#broken) return;
+    const taken = this.#socket.write(bytes, start, end);
+    if (taken === SOCKET_CLOSED) return this.drop();
+    this.#sentBytes += taken;
+    if (taken === end - start) return;
+    this.add(Uint8Array.prototype.slice.call(bytes, start + taken, end));
+    this.#blocked = true;
+  }
+
   /** Sends what the socket takes. */
   send(): void {
     if (this.#isWaiting || this.#broken) return;
@@ -126,8 +128,6 @@ export class Sender {
     } catch (error) {
       this.#fail(error);
       return;
-    } finally {
-      this.#socket.cork?.(false);
     }
     if (this.isIdle) this.#reset();
   }
@@ -135,7 +135,7 @@ export class Sender {
   /** The socket has room again. */
   onWritable(): void {
     this.#blocked = false;
-    if (this.isIdle || this.#beside) return;
+    if (this.isIdle) return;
     this.send();
     if (this.isIdle) this.#events.onIdle();
   }
@@ -147,7 +147,7 @@ export class Sender {
   }
 
   get #isWaiting(): boolean {
-    return this.#blocked || this.#warming || this.#beside;
+    return this.#blocked || this.#warming;
   }
 
   /** Offers the next part, or a head with the file range behind it. False: stop for now. */
@@ -167,53 +167,31 @@ export class Sender {
     const position = range.position + from;
     const length = Math.min(range.length - from, STEP_BYTES);
     const goesOn = range.file === this.#lastFile && position <= this.#lastEnd;
-    const isMissing = !this.#isResident(range, position, length);
-    // What was read on for it is there by now, but the disk has to go on reading.
-    const isReadOn = goesOn && this.#wasCold && length >= READ_ON_BYTES;
-    const isCold = isMissing || (isReadOn && hasToReadOn(range.file, position, length));
-    this.#wasCold = isCold;
-    if (isCold) this.#events.onCold?.();
+    if (!goesOn) this.#readAheadTo = 0;
     this.#lastFile = range.file;
     this.#lastEnd = position + length;
-    const readOnBytes = goesOn ? READ_ON_SEQUENTIAL_BYTES : READ_ON_BYTES;
-    if (this.#sendBeside(head, range, { position, length, isCold, readOnBytes })) return false;
-    if (isMissing) {
+    if (!this.#isResident(range, position, length)) {
+      if (goesOn) this.#readAheadTo = Math.max(this.#readAheadTo, position + length + READ_ON_BYTES);
+      this.#events.onCold?.();
       this.#warm(range, position, length);
       return false;
     }
-    // Else the few bytes behind a range are a packet of their own, for which the reader wakes once more.
-    if (range !== this.#parts.at(-1)) this.#socket.cork?.(true);
+    if (this.#readAheadTo > 0) this.#readAhead(range.file);
     const taken = this.#socket.sendFile(head, head.length, range.file, position, length);
     return this.#advance(taken, head.length + length);
   }
 
-  /** Whether somebody else sends it, and what ends the answer with it. */
-  #sendBeside(head: Uint8Array, range: FileRange, step: Omit<FileSend, "head" | "file" | "tail">): boolean {
-    const { position, length } = step;
-    const next = this.#parts[this.#first + (head.length > 0 ? 2 : 1)];
-    const isLast = position + length === range.position + range.length;
-    const tail = isLast && next instanceof Uint8Array && next.length <= TAIL_BYTES_MAX ? next : EMPTY;
-    const sent = this.#socket.sendFileBeside({ head, file: range.file, tail, ...step });
-    if (sent === null) return false;
-    this.#beside = true;
-    sent.then(
-      (taken) => this.#sentBeside(taken, head.length + length + tail.length),
-      (error: unknown) => this.#fail(error),
-    );
-    return true;
-  }
-
-  #sentBeside(taken: number, offered: number): void {
-    this.#beside = false;
-    if (this.#broken) return;
-    try {
-      this.#advance(taken, offered);
-    } catch (error) {
-      this.#fail(error);
-      return;
-    }
-    this.send();
-    if (this.isIdle && !this.#broken) this.#events.onIdle();
+  /** Until what lies ahead is found in the page cache. A failure shows when those bytes are asked for. */
+  #readAhead(file: DiskFile): void {
+    const from = Math.max(this.#readAheadTo, this.#lastEnd);
+    if (this.#isReadingAhead || from >= this.#lastEnd + READ_AHEAD_BYTES / 2) return;
+    const count = Math.min(file.size() - from, READ_AHEAD_BYTES);
+    const isMissing = count > 0 && !file.isResident(from, count);
+    this.#readAheadTo = isMissing ? from + count : 0;
+    if (!isMissing) return;
+    this.#isReadingAhead = true;
+    const done = () => void (this.#isReadingAhead = false);
+    file.warm(from, count).then(done, done);
   }
 
   #isResident(range: FileRange, position: number, length: number): boolean {
@@ -247,7 +225,7 @@ export class Sender {
       this.drop();
       return false;
     }
-    if (taken === FILE_TOO_SHORT) throw new Error("a file ended before the range to be sent");
+    if (taken === FILE_TOO_SHORT) throw new FileTooShort();
     assert(taken >= 0 && taken <= offered, "more taken than offered", taken, offered);
     this.#sentBytes += taken;
     let rest = taken;
@@ -294,23 +272,12 @@ export class Sender {
   #fail(error: unknown): void {
     if (this.#broken) return;
     this.#warming = false;
-    this.#beside = false;
     this.drop();
     this.#events.onBroken(error);
   }
 }
 
 const EMPTY = new Uint8Array(0);
-
-/**
- * For who goes on at `position`, where a cold range ended: whether anything is missing of what was not
- * read with the range before.
- */
-function hasToReadOn(file: DiskFile, position: number, length: number): boolean {
-  const from = position + READ_ON_SEQUENTIAL_BYTES + READ_ON_STEP_BYTES;
-  const count = Math.min(file.size() - from, length);
-  return count > 0 && !file.isResident(from, count);
-}
 
 function detached(bytes: Uint8Array): Uint8Array {
   return bytes.length * PINNED_RATIO_MAX < bytes.buffer.byteLength ? bytes.slice() : bytes;

@@ -51,20 +51,16 @@ export class WaitingConnection implements SocketHandler {
     this.socket.pause();
   }
 
-  get isReceiving(): boolean {
-    return this.#inner?.isReceiving ?? false;
-  }
-
-  get missingBytes(): number {
-    return this.#inner?.missingBytes ?? 0;
-  }
-
   get neededBytes(): number | undefined {
     return this.#inner?.neededBytes;
   }
 
   onWritable(): void {
     this.#inner?.onWritable();
+  }
+
+  onSendFailed(error: Error): void {
+    this.#inner?.onSendFailed?.(error);
   }
 
   /** Who gives up ends its side; nobody else does before the first answer. */

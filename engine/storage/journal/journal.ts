@@ -216,7 +216,8 @@ export class Journal implements Syncer {
     const { idleMs, sharedSyncsMin, sharingLogsMin } = this.#settings;
     const nowMs = this.#options.clock.monotonicMs();
     // In a lull, a log that synced its own file would write out all that the journal holds of it.
-    if (jobs + this.#ownSyncs < sharingLogsMin) return this.#pair !== null && nowMs - this.#sharedMs < LULL_MS_MAX;
+    const isLull = this.#pair !== null && nowMs - this.#sharedMs < LULL_MS_MAX;
+    if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;
     this.#sharedMs = nowMs;
     if (this.#pair !== null) return true;
     if (nowMs - this.#sharingSinceMs > idleMs) {

@@ -2,7 +2,9 @@ import { alignedBytes } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
 import { totalBytes } from "../segment/pieces.ts";
 import type { AppendedBytes, JournalNote } from "../segment/syncer.ts";
-import { BLOCK_HEADER_BYTES, PAGE_BYTES, encodePlace, pagesUpTo, sealBlock, writeEntryHead } from "./journal_format.ts";
+import {
+  BLOCK_HEADER_BYTES, PAGE_BYTES, encodePlace, pagesUpTo, sealBlock, writeEntryHead,
+} from "./journal_format.ts";
 import type { Crc32c, Use } from "./journal_format.ts";
 
 /** What the place of an entry takes at most: names of directory and file, ids. */

@@ -7,8 +7,9 @@ import type { Use } from "./journal_format.ts";
 import { PAGE_BYTES } from "./journal_format.ts";
 
 /**
- * The first use of a file makes it grow, and each fsync then has to write metadata too. So a block of up to this
- * size takes zeros along, which the next blocks overwrite. For larger ones the zeros cost more than they save.
+ * The first use of a file makes it grow, and each fsync then has to write metadata too. So a block of up to
+ * this size takes zeros along, which the next blocks overwrite. For larger ones the zeros cost more than they
+ * save.
  */
 const ZEROED_BLOCK_BYTES_MAX = 32 * 1024;
 

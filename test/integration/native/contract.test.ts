@@ -6,7 +6,6 @@ import { describe, expect, test } from "bun:test";
 import { BUILDS } from "../../support/native/builds.ts";
 import { bytesContract } from "./contract_bytes.ts";
 import { filesContract } from "./contract_files.ts";
-import { sendersContract } from "./contract_senders.ts";
 import { socketsContract } from "./contract_sockets.ts";
 import { syncsContract } from "./contract_syncs.ts";
 
@@ -24,7 +23,6 @@ for (const { name, native, missing } of BUILDS) {
     filesContract(native);
     syncsContract(native);
     socketsContract(native);
-    sendersContract(native);
     bytesContract(native);
   });
 }

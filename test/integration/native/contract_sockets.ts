@@ -13,8 +13,6 @@ export function socketsContract(native: Native): void {
   if (!native.capabilities.sendfile) {
     test("sockets answer -ENOSYS", () => {
       const bytes = new Uint8Array(1);
-      expect(native.sendfile(0, 0, 0, 1)).toBe(-ENOSYS);
-      expect(native.sendHeadAndFile(0, bytes, 1, 0, 0, 1)).toBe(-ENOSYS);
       expect(native.send(0, bytes, 0, 1)).toBe(-ENOSYS);
       expect(native.recv(0, bytes, 0, 1)).toBe(-ENOSYS);
       expect(native.recvDiscard(0, 1)).toBe(-ENOSYS);
@@ -89,77 +87,11 @@ export function socketsContract(native: Native): void {
       expect(native.recvDiscard(pair.far, 10)).toBe(-EAGAIN);
     });
 
-    test("sendfile sends the range asked for", () => {
-      expect(native.sendfile(pair.near, file, 12_345, 5000)).toBe(5000);
-      expect(receive(5000)).toEqual(content.slice(12_345, 17_345));
-      expect(native.sendfile(pair.near, file, FILE_BYTES, 10)).toBe(0);
-      expect(native.sendfile(pair.near, file, FILE_BYTES - 4, 10)).toBe(4);
-      expect(receive(4)).toEqual(content.slice(FILE_BYTES - 4));
-    });
-
-    test("a full socket cuts short, then answers EAGAIN, and loses nothing", () => {
-      let sent = 0;
-      let result = 0;
-      while ((result = native.sendfile(pair.near, file, sent, FILE_BYTES - sent)) > 0) sent += result;
-      expect(result).toBe(-EAGAIN); // nobody reads: the buffers of loopback hold less than the file
-      expect(sent).toBeLessThan(FILE_BYTES);
-      const received = new Uint8Array(FILE_BYTES);
-      let at = 0;
-      while (at < FILE_BYTES) {
-        const got = native.recv(pair.far, received, at, Math.min(300_000, FILE_BYTES - at));
-        if (got !== -EAGAIN) at += got;
-        result = native.sendfile(pair.near, file, sent, FILE_BYTES - sent);
-        if (result !== -EAGAIN) sent += result;
-      }
-      expect(Buffer.compare(received, content)).toBe(0);
-    });
-
-    test("sendHeadAndFile sends the head, then the file", () => {
-      const head = Uint8Array.of(9, 8, 7, 6, 5, 4);
-      expect(native.sendHeadAndFile(pair.near, head, 4, file, 100, 3000)).toBe(3004);
-      expect(receive(3004)).toEqual(Uint8Array.from([9, 8, 7, 6, ...content.slice(100, 3100)]));
-      expect(native.sendHeadAndFile(pair.near, head, 6, file, 0, 0)).toBe(6);
-      expect(receive(6)).toEqual(head);
-      expect(native.sendHeadAndFile(pair.near, head, 0, file, 7, 20)).toBe(20);
-      expect(receive(20)).toEqual(content.slice(7, 27));
-    });
-
-    test("sendHeadAndFile counts the head when the file falls short", () => {
-      const head = Uint8Array.of(1, 2, 3);
-      expect(native.sendHeadAndFile(pair.near, head, 3, file, FILE_BYTES - 2, 100)).toBe(5);
-      expect(receive(5)).toEqual(Uint8Array.of(1, 2, 3, ...content.slice(-2)));
-      const total = native.sendHeadAndFile(pair.near, head, 3, file, 0, FILE_BYTES);
-      expect(total).toBeGreaterThan(3);
-      expect(total).toBeLessThan(FILE_BYTES);
-      expect(native.sendHeadAndFile(pair.near, head, 3, file, 0, 10)).toBe(-EAGAIN);
-      expect(receive(total).subarray(0, 3)).toEqual(head);
-    });
-
-    test("a head that does not fit is cut, and no file bytes follow it", () => {
-      const head = content.slice(0, FILE_BYTES);
-      const sent = native.sendHeadAndFile(pair.near, head, FILE_BYTES, file, 0, FILE_BYTES);
-      expect(sent).toBeGreaterThan(0);
-      expect(sent).toBeLessThan(FILE_BYTES);
-      expect(Buffer.compare(receive(sent), head.subarray(0, sent))).toBe(0);
-      expect(native.recv(pair.far, new Uint8Array(1), 0, 1)).toBe(-EAGAIN);
-    });
-
-    test("a head that went out counts, even when the file cannot follow", () => {
-      const head = Uint8Array.of(5, 6, 7);
-      const EBADF = 9;
-      expect(native.sendHeadAndFile(pair.near, head, 3, 1 << 30, 0, 10)).toBe(3);
-      expect(native.sendHeadAndFile(pair.near, head, 0, 1 << 30, 0, 10)).toBe(-EBADF);
-      native.shutdownSocket(pair.near, SHUTDOWN_WRITE); // what waited for more goes out
-      expect(receive(3)).toEqual(head);
-    });
-
     test("a peer that is gone answers EPIPE or ECONNRESET, and no signal kills us", () => {
       pair.close();
       const second = tcpPair();
       native.shutdownSocket(second.near, SHUTDOWN_WRITE);
       expect(native.send(second.near, content, 0, 10)).toBe(-EPIPE);
-      expect(native.sendfile(second.near, file, 0, 10)).toBe(-EPIPE);
-      expect(native.sendHeadAndFile(second.near, content, 3, file, 0, 10)).toBe(-EPIPE);
       second.close();
     });
 
@@ -172,8 +104,6 @@ export function socketsContract(native: Native): void {
       expect(native.getReceiveBuffer(pair.far)).toBe(131_072);
       expect(native.setNoDelay(pair.near, true)).toBe(0);
       expect(native.setNoDelay(file, true)).toBeLessThan(0);
-      expect(native.setCork(pair.near, false)).toBe(0);
-      expect(native.setCork(file, true)).toBeLessThan(0);
       expect(native.setReno(pair.near)).toBe(0); // the kernel knows the name, or it would say ENOENT
       expect(native.setReno(file)).toBeLessThan(0);
       expect(() => native.setSendBuffer(pair.near, -1)).toThrow("bad socket option");
@@ -186,7 +116,7 @@ export function socketsContract(native: Native): void {
       const room = 1024 * 1024;
       expect(native.growSendBuffer(own.near, room)).toBe(0);
       expect(native.getSendBuffer(own.near)).toBeGreaterThan(0);
-      const sent = native.sendfile(own.near, file, 0, room);
+      const sent = native.send(own.near, content, 0, room);
       expect(sent).toBeGreaterThan(0);
       const unread = native.unreadBytes(own.near);
       expect(unread).toBeGreaterThan(0);

@@ -235,8 +235,6 @@ const APIS = [1, 18, 52, 53, 54, 55, 59, 80, 81, 82].map((key) => findApi(key)!)
 
 /** Requests of one connection are answered in their order. */
 class Connection implements SocketHandler {
-  readonly isReceiving = true;
-  readonly missingBytes = 0;
   readonly #socket: Socket;
   readonly #requests: QuorumRequests;
   readonly #splitter = new FrameSplitter();

@@ -15,6 +15,7 @@ extern void abort(void);
 
 enum { SYNCS = 4000, CLOSED_FD = 1 << 30, BAD_DESCRIPTOR = -9 };
 
+static u8 page[4096] __attribute__((aligned(4096)));
 static void check(int holds, const char *what) {
   if (holds) return;
   printf("%s\n", what);
@@ -22,7 +23,7 @@ static void check(int holds, const char *what) {
 }
 
 static double begin(double syncs, i32 slot, i32 number, i32 file) {
-  return mr_file_syncs_begin(syncs, slot, number % 3 == 0 ? CLOSED_FD : file);
+  return mr_file_syncs_begin(syncs, slot, number % 3 == 0 ? CLOSED_FD : file, page, number % 3 == 1 ? sizeof page : 0, 4096, 0);
 }
 
 int main(void) {

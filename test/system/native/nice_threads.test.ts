@@ -3,18 +3,20 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";
 
-/** Prints how nice each sender thread is, once they have their names. */
+/** Prints how nice each network thread is, once they have their names. */
 const SCRIPT = `
   import { readFileSync, readdirSync } from "node:fs";
   import { loadNative } from ${JSON.stringify(join(import.meta.dir, "../../../native/native.ts"))};
-  const threads = loadNative().openSenders(2);
+  const calls = loadNative().newReactorCalls();
+  const loop = calls.openShard();
+  const shards = [calls.openShard(loop), calls.openShard(loop), loop];
   const read = (id, name) => readFileSync("/proc/self/task/" + id + "/" + name, "latin1");
-  const senders = () => readdirSync("/proc/self/task").filter((id) => read(id, "comm") === "sender\\n");
+  const threads = () => readdirSync("/proc/self/task").filter((id) => read(id, "comm") === "network\\n");
   const nice = (id) => read(id, "stat").split(") ")[1].split(" ")[16];
   const policy = (id) => read(id, "stat").split(") ")[1].split(" ")[38];
-  while (senders().length < 2 || senders().some((id) => policy(id) !== "3")) await Bun.sleep(1);
-  console.log(senders().map(nice).join());
-  threads.close();
+  while (threads().length < 2 || threads().some((id) => policy(id) !== "3")) await Bun.sleep(1);
+  console.log(threads().map(nice).join());
+  for (const shard of shards) shard.close();
 `;
 
 test.skipIf(!loadNative().capabilities.threads)("threads are as nice as the process", () => {

@@ -33,8 +33,8 @@ int main(void) {
   i32 channel = (i32)mr_file_syncs_channel(syncs);
   i32 words[2];
   fcntl(channel, F_SETFL, 0);
-  check(mr_file_syncs_begin(syncs, 0, file) == -ERR_AGAIN, "a sync without a thread");
-  check(mr_file_syncs_begin(syncs, 0, file) == 0, "begin again");
+  check(mr_file_syncs_begin(syncs, 0, file, 0, 0, 0, 0) == -ERR_AGAIN, "a sync without a thread");
+  check(mr_file_syncs_begin(syncs, 0, file, 0, 0, 0, 0) == 0, "begin again");
   check(asked == 2, "nobody asked for a thread again: the sync would never end");
   check(read(channel, words, sizeof words) == sizeof words && words[1] == 0, "the result");
   printf("ok\n");

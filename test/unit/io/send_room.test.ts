@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { ROOMS_MAX, ROOM_BYTES, SendRoom } from "../../../engine/io/bun/send_room.ts";
-import type { RoomUser } from "../../../engine/io/bun/send_room.ts";
+import { ROOMS_MAX, ROOM_BYTES, SendRoom } from "../../../engine/io/reactor/send_room.ts";
+import type { RoomUser } from "../../../engine/io/reactor/send_room.ts";
 import type { Native } from "../../../native/native.ts";
 
 const USUAL_BYTES = 262_144;

@@ -75,6 +75,7 @@ export const fetch: ServedApi = {
   api: findApi(fetchRequest.apiKey)!,
   isPipelined: true,
   serve(call, frame, bodyAt) {
+    call.holdsBytes = false;
     const whole = joinFrame(frame);
     const at = whole === frame ? bodyAt : bodyAt - frame.start;
     const request = decode(fetchRequest, call.version, whole.bytes, at, whole.end);

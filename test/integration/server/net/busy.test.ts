@@ -1,15 +1,18 @@
-/** A broker under load reads its connections past Bun, into memory that it uses again: nobody can tell. */
-import { afterEach, describe, expect, test } from "bun:test";
-import { readFileSync, readdirSync } from "node:fs";
+/** A broker under load moves its connections between threads, and reuses their memory: nobody can tell. */
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
 import { MAGIC_AT } from "../../../../engine/core/model/record_batch.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { Outbox } from "../../../../engine/io/reactor/outbox.ts";
+import { LoadGauge } from "../../../../engine/io/reactor/placement.ts";
+import type { Lane } from "../../../../engine/io/reactor/reactor.ts";
 import { Chance } from "../../../support/chance.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
+import { threadsNamed } from "../../../support/native/threads.ts";
 
 const PARTITIONS = 4;
 let running: TestBroker;
@@ -45,40 +48,30 @@ async function expectStored(client: Client, { baseOffset, batch, index }: Stored
   expect(Buffer.compare(records.subarray(MAGIC_AT), batch.subarray(MAGIC_AT))).toBe(0);
 }
 
-/** Until one round of requests was all read past Bun. */
-async function makeBusy() {
-  for (let before = Infinity; running.net.busySockets.reads - before < clients.length;) {
-    before = running.net.busySockets.reads;
-    await Promise.all(clients.map((client) => produce(client, 0, batchWith(10))));
-  }
+/** Where the responses to one request of each client were sent from. */
+async function senders(): Promise<Set<Lane>> {
+  using starts = spyOn(Outbox.prototype, "start");
+  await Promise.all(clients.map((client) => produce(client, 0, batchWith(10))));
+  return new Set(starts.mock.calls.map(([lane]) => lane));
 }
 
-function helperCount(): number {
-  return readdirSync("/proc/self/task").filter((id) => {
-    try {
-      return readFileSync(`/proc/self/task/${id}/comm`, "latin1") === "answers\n";
-    } catch {
-      return false; // it has just ended
-    }
-  }).length;
-}
+const followsLoad = native.capabilities.threads && process.env["MILLRACE_IO"] === undefined;
 
-const ring = native.openSendRing();
-ring?.close();
-const canBeHelped = ring !== null && native.capabilities.threads && navigator.hardwareConcurrency > 1;
-
-describe.skipIf(!native.capabilities.sendfile)("a busy broker", () => {
+describe.skipIf(native.build === "off")("a busy broker", () => {
   afterEach(async () => {
     for (const client of clients) client.close();
     await running.stop();
   });
 
   test.each(["os", "commit"])("stores batches of every size as they came, in mode %s", async (mode) => {
-    await start(16, { "flush.mode": mode });
+    await start(16, { "flush.mode": mode, "num.network.threads": "3" });
     const chance = new Chance(1);
+    using _ = spyOn(LoadGauge.prototype, "look").mockImplementation(function (this: LoadGauge) {
+      if (chance.is(0.1)) this.isBusy = !this.isBusy;
+    });
     const stored: Stored[] = [];
     await Promise.all([...clients, ...clients, ...clients, ...clients].map(async (client) => {
-      while (running.net.busySockets.reads < 600) {
+      while (stored.length < 1_200) {
         const bytes = chance.below(chance.is(0.02) ? 300_000 : chance.one([100, 2_000, 16_000, 40_000]));
         const batch = batchWith(bytes, chance.one([Codec.none, Codec.none, Codec.gzip, Codec.lz4]));
         stored.push(await produce(client, chance.below(PARTITIONS), batch));
@@ -90,7 +83,6 @@ describe.skipIf(!native.capabilities.sendfile)("a busy broker", () => {
 
   test("takes all that clients send before they go, and notices that they have gone", async () => {
     await start(16);
-    await makeBusy();
     for (const client of clients) {
       for (let count = 0; count < 20; count++) client.tell(produceRequest, requestOf(1, batchWith(900), 0), 9);
       client.close();
@@ -99,28 +91,24 @@ describe.skipIf(!native.capabilities.sendfile)("a busy broker", () => {
     expect<number>(running.store.partitions.find("t", 1)!.log.logEndOffset).toBe(16 * 20);
   });
 
-  test("leaves its connections to Bun again when they become quiet", async () => {
-    await start(16);
-    await makeBusy();
-    await until(async () => {
-      const before = running.net.busySockets.reads;
-      await produce(clients[0]!, 0, batchWith(10));
-      return running.net.busySockets.reads === before;
-    }, "Bun reads");
-    await makeBusy();
+  test.skipIf(!followsLoad)("uses num.network.threads threads, and none of them when it is quiet", async () => {
+    await start(16, { "num.network.threads": "5" });
+    let isBusy = true;
+    using _ = spyOn(LoadGauge.prototype, "look").mockImplementation(function (this: LoadGauge) {
+      this.isBusy = isBusy;
+    });
+    const areThreads = async () => Array.from(await senders(), ({ shard }) => shard.isThread).join();
+    await until(async () => await areThreads() === "true,true,true,true,true", "five threads serve");
+    expect(threadsNamed("network").length).toBeGreaterThanOrEqual(5);
+    isBusy = false;
+    await until(async () => await areThreads() === "false", "the loop serves");
   });
 
-  test.skipIf(!canBeHelped)("has a thread send answers, each to who asked, and ends it with the last client", async () => {
+  test("sends many responses of some size in one turn, each to who asked", async () => {
     await start(64);
-    const others = helperCount();
     const stored = await Promise.all(clients.map((client) => produce(client, 0, batchWith(15_000))));
-    for (let life = 0; life < 2; life++) {
-      for (let helped = 0; helped < 30; helped += helperCount() - others) {
-        await Promise.all(clients.map((client, at) => expectStored(client, stored[(at + helped) % stored.length]!)));
-      }
-      for (const client of clients) client.close();
-      await until(() => helperCount() === others, "the thread has ended");
-      clients = await Promise.all(clients.map(() => running.connect()));
+    for (let round = 0; round < 30; round++) {
+      await Promise.all(clients.map((client, at) => expectStored(client, stored[(at + round) % stored.length]!)));
     }
   });
 });

@@ -14,9 +14,10 @@ import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import { NetError, SOCKET_CLOSED } from "../../../../engine/io/net.ts";
 import type { Listener, Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import type { SystemNet } from "../../../../engine/io/bun/net_system.ts";
 import { FrameSplitter, joinFrame } from "../../../../engine/core/wire/frame_splitter.ts";
 import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
+import { NETS, REACTOR_NETS } from "../../../support/nets.ts";
 
 const FILE_BYTES = 8 * 1024 * 1024;
 const BUFFERS = { sendBytes: 102_400, receiveBytes: -1 };
@@ -42,8 +43,6 @@ function serve(net: SystemNet, accept: (socket: Socket) => SocketHandler | null)
 }
 
 const IDLE: SocketHandler = {
-  isReceiving: false,
-  missingBytes: 0,
   onData() {},
   onWritable() {},
   onEnd() {},
@@ -80,13 +79,11 @@ async function readSlowly(port: number, wanted: number): Promise<Uint8Array> {
   return received.subarray(0, have);
 }
 
-for (const build of [undefined, "off"] as const) {
-  const native = loadNative(build);
-  describe(build === "off" ? "portable" : `sendfile (${native.build})`, () => {
-    const disk = new NodeDisk({ native, descriptors: new DescriptorPool(16), readOnly: false });
-    const net = new SystemNet(native);
-    const file = makeFile(disk, `data-${build ?? "best"}`);
+const disk = new NodeDisk({ native: loadNative(), descriptors: new DescriptorPool(16), readOnly: false });
+const file = makeFile(disk, "data");
 
+for (const [name, net] of NETS) {
+  describe(name, () => {
     test("sends heads, file ranges and tails in order to a slow reader", async () => {
       const expected: number[] = [];
       const parts: (Uint8Array | { file: DiskFile; position: number; length: number })[] = [];
@@ -99,8 +96,6 @@ for (const build of [undefined, "off"] as const) {
         expected.push(head.length, length);
       }
       const listener = serve(net, (socket) => {
-        // By the event loop, whatever their size: net_beside.test.ts is about the threads.
-        Object.defineProperty(socket, "sendFileBeside", { value: () => null });
         const sender = new Sender(socket, { onIdle() {}, onBroken: (error) => { throw error; } });
         for (const part of parts) {
           if (part instanceof Uint8Array) sender.add(part);
@@ -127,7 +122,7 @@ for (const build of [undefined, "off"] as const) {
     });
 
     test("a file that ends too early breaks the answer instead of sending less", async () => {
-      const short = makeFile(disk, `short-${build ?? "best"}`);
+      const short = makeFile(disk, `short, ${name}`);
       truncateSync(short.path, 1000);
       const broken = Promise.withResolvers<unknown>();
       const listener = serve(net, (socket) => {
@@ -141,7 +136,7 @@ for (const build of [undefined, "off"] as const) {
         sender.add(Uint8Array.of(1, 2, 3));
         sender.addFile({ file: short, position: 0, length: 5000 });
         queueMicrotask(() => sender.send());
-        return { ...IDLE, onWritable: () => sender.onWritable() };
+        return { ...IDLE, onWritable: () => sender.onWritable(), onSendFailed: broken.resolve };
       });
       const received = await readSlowly(listener.port, 5003);
       listener.stop();
@@ -151,24 +146,48 @@ for (const build of [undefined, "off"] as const) {
   });
 }
 
-test("a write that meets a peer who has gone closes the connection, be it paused at once", async () => {
-  const closed = Promise.withResolvers<void>();
-  const results: number[] = [];
-  const listener = serve(new SystemNet(loadNative()), (socket) => ({
+test.each(NETS)("%s: a write that meets a peer who has gone closes the connection, be it paused at once", async (_, net) => {
+  const closed = Promise.withResolvers<Socket>();
+  const listener = serve(net, (socket) => ({
     ...IDLE,
     onData(bytes) {
       peer.terminate();
       // The first one brings the news that nobody is there, before the event loop hears of anything.
-      for (let round = 0; round < 2; round++) results.push(socket.write(bytes, 0, bytes.length));
+      for (let round = 0; round < 2; round++) socket.write(bytes, 0, bytes.length);
       socket.pause();
     },
-    onClose: () => closed.resolve(),
+    onClose: () => closed.resolve(socket),
   }));
   const peer = await Bun.connect({ hostname: "127.0.0.1", port: listener.port, socket: { data() {} } });
   peer.write("a request");
-  await closed.promise;
+  expect((await closed.promise).write(Uint8Array.of(1), 0, 1)).toBe(SOCKET_CLOSED);
   listener.stop();
-  expect(results.at(-1)).toBe(SOCKET_CLOSED);
+});
+
+test.each(NETS)("%s: a paused socket delivers nothing, and then all in order", async (_, net) => {
+  let [isPaused, early, reads] = [false, 0, 0];
+  const accepted = Promise.withResolvers<Receiver>();
+  const listener = serve(net, (socket) => {
+    const receiver = new Receiver(socket, FILE_BYTES, false);
+    accepted.resolve(receiver);
+    const onData = (bytes: Uint8Array) => {
+      if (isPaused) early++;
+      receiver.onData(bytes);
+      if (++reads % 3 !== 0) return;
+      isPaused = true;
+      socket.pause();
+      setTimeout(() => {
+        isPaused = false;
+        socket.resume();
+      }, 1);
+    };
+    return { ...IDLE, onData };
+  });
+  await sendPattern(listener.port, FILE_BYTES);
+  const receiver = await accepted.promise;
+  await receiver.done.promise;
+  listener.stop();
+  expect([receiver.received, receiver.wrongAt, early]).toEqual([FILE_BYTES, -1, 0]);
 });
 
 /** Takes in one stream as a large request of `total` bytes, and checks every byte where it lands. */
@@ -177,12 +196,9 @@ class Receiver implements SocketHandler {
   readonly #total: number;
   readonly #keep: boolean;
   readonly done = Promise.withResolvers<void>();
-  readonly isReceiving = true;
   received = 0;
   wrongAt = -1;
-  /** Arrays handed out twice while the first use was not over. */
-  doubles = 0;
-  readonly #held = new Set<ArrayBufferLike>();
+  readonly kept: Uint8Array[] = [];
 
   constructor(socket: Socket, total: number, keep: boolean) {
     this.#socket = socket;
@@ -190,18 +206,17 @@ class Receiver implements SocketHandler {
     this.#keep = keep;
   }
 
-  get missingBytes(): number {
-    return this.#total - this.received;
+  get neededBytes(): number {
+    return this.#keep ? this.received : 0;
   }
 
   onData(bytes: Uint8Array): void {
-    if (this.#held.has(bytes.buffer)) this.doubles++;
     for (let at = 0; at < bytes.length && this.wrongAt < 0; at++) {
       if (bytes[at] !== byteAt(this.received + at)) this.wrongAt = this.received + at;
     }
     this.received += bytes.length;
-    if (this.#keep) this.#held.add(bytes.buffer);
-    else this.#socket.giveBack(bytes);
+    if (this.#keep) this.kept.push(bytes);
+    this.#socket.giveBack?.();
     if (this.received >= this.#total) this.done.resolve();
   }
 
@@ -227,9 +242,8 @@ async function sendPattern(port: number, total: number): Promise<void> {
   });
 }
 
-describe("large requests", () => {
+describe.each(NETS)("large requests, by %s", (_, net) => {
   test.each([true, false])("arrive whole, with arrays kept: %p", async (keep) => {
-    const net = new SystemNet(loadNative());
     const receivers: Receiver[] = [];
     const accepted = Promise.withResolvers<Receiver>();
     const listener = serve(net, (socket) => {
@@ -242,11 +256,11 @@ describe("large requests", () => {
     const receiver = await accepted.promise;
     await receiver.done.promise;
     listener.stop();
-    expect([receiver.received, receiver.wrongAt, receiver.doubles]).toEqual([FILE_BYTES, -1, 0]);
+    expect([receiver.received, receiver.wrongAt]).toEqual([FILE_BYTES, -1]);
+    expect(Buffer.concat(receiver.kept).findIndex((byte, at) => byte !== byteAt(at))).toBe(-1);
   });
 
   test("an end in their middle closes the connection as any other does", async () => {
-    const net = new SystemNet(loadNative());
     const ended = Promise.withResolvers<number>();
     const listener = serve(net, (socket) => {
       const receiver = new Receiver(socket, FILE_BYTES * 2, false);
@@ -269,30 +283,33 @@ describe("large requests", () => {
 class Framer implements SocketHandler {
   readonly #socket: Socket;
   readonly #splitter = new FrameSplitter();
-  readonly #held: { readonly frame: Frame; readonly index: number }[] = [];
+  readonly #held: { readonly frame: Frame; readonly index: number; readonly streamAt: number }[] = [];
+  #receivedBytes = 0;
+  #framedBytes = 0;
   #count = 0;
   readonly #total: number;
   readonly done = Promise.withResolvers<void>();
-  /** Of the frames looked at: how many, which were damaged, and arrays that went back. */
+  /** Of the frames looked at: how many, which were damaged, and how many were seen during a loan. */
   seen = 0;
   damaged: number[] = [];
-  returned = 0;
+  lent = 0;
 
   constructor(socket: Socket, total: number) {
     this.#socket = socket;
     this.#total = total;
   }
 
-  readonly isReceiving = true;
 
-  get missingBytes(): number {
-    return this.#splitter.missingBytes;
+  get neededBytes(): number {
+    return this.#receivedBytes - (this.#held[0]?.streamAt ?? this.#framedBytes);
   }
 
   onData(bytes: Uint8Array): void {
+    this.#receivedBytes += bytes.length;
     this.#splitter.push(bytes);
     for (let frame = this.#splitter.next(); frame !== null; frame = this.#splitter.next()) {
-      this.#held.push({ frame, index: this.#count++ });
+      this.#held.push({ frame, index: this.#count++, streamAt: this.#framedBytes });
+      this.#framedBytes += 4 + frame.length;
       if (this.#held.length > HELD_FRAMES) this.#look(this.#count % 4 === 0 ? 0 : 1);
       if (this.#count < this.#total) continue;
       while (this.#held.length > 0) this.#look(0);
@@ -301,7 +318,7 @@ class Framer implements SocketHandler {
   }
 
   #look(at: number): void {
-    const [{ frame, index }] = this.#held.splice(at, 1) as [{ frame: Frame; index: number }];
+    const [{ frame, index }] = this.#held.splice(at, 1);
     this.#lookAt(frame, index);
   }
 
@@ -310,8 +327,8 @@ class Framer implements SocketHandler {
     const isWhole = bytes.subarray(start, end).every((byte) => byte === index % 251);
     if (!isWhole || frame.length !== frameLength(index)) this.damaged.push(index);
     this.seen++;
-    this.returned += frame.own.length;
-    for (const piece of frame.own) this.#socket.giveBack(piece);
+    if (this.#socket.isLending === true) this.lent++;
+    this.#socket.giveBack?.();
   }
 
   onWritable(): void {}
@@ -327,7 +344,7 @@ function frameLength(index: number): number {
   return index % 3 === 1 ? 9 + index : index % 5 === 4 ? 65_500 + index : 300_000 + index * 977;
 }
 
-test("frames stay as they came until their arrays are given back, whatever follows them", async () => {
+test.each(REACTOR_NETS)("%s: frames stay as they came while they are needed, whatever follows them", async (_, net) => {
   const total = 60;
   const frames = Array.from({ length: total }, (_, index) => {
     const frame = Buffer.alloc(4 + frameLength(index), index % 251);
@@ -335,7 +352,7 @@ test("frames stay as they came until their arrays are given back, whatever follo
     return frame;
   });
   const accepted = Promise.withResolvers<Framer>();
-  const listener = serve(new SystemNet(loadNative()), (socket) => {
+  const listener = serve(net, (socket) => {
     const framer = new Framer(socket, total);
     accepted.resolve(framer);
     return framer;
@@ -347,12 +364,10 @@ test("frames stay as they came until their arrays are given back, whatever follo
   peer.destroy();
   listener.stop();
   expect([framer.seen, framer.damaged]).toEqual([total, []]);
-  expect(framer.returned).toBeGreaterThan(0);
+  expect(framer.lent).toBeGreaterThan(0);
 });
 
-describe("sockets", () => {
-  const net = new SystemNet(loadNative());
-
+describe.each(NETS)("sockets of %s", (_, net) => {
   test("tell the addresses at both ends and take bytes until they are closed", async () => {
     const accepted = Promise.withResolvers<Socket>();
     const closed = Promise.withResolvers<void>();
@@ -412,6 +427,22 @@ describe("sockets", () => {
       socket: { data() {}, close: () => closed.resolve() },
     });
     await closed.promise;
+    listener.stop();
+  });
+
+  test.each([["::1", "::1"], ["", "127.0.0.1"]])("on host %p tell the address %s in its usual form", async (host, hostname) => {
+    const accepted = Promise.withResolvers<Socket>();
+    const listener = net.listen({ host, port: 0, buffers: BUFFERS, accept: (socket) => (accepted.resolve(socket), null) });
+    await Bun.connect({ hostname, port: listener.port, socket: { data() {} } });
+    expect(await accepted.promise).toMatchObject({ localAddress: hostname, remoteAddress: hostname });
+    listener.stop();
+  });
+
+  test("an exception of a handler ends its connection", async () => {
+    const closed = Promise.withResolvers<boolean>();
+    const listener = serve(net, () => ({ ...IDLE, onData: () => expect.unreachable(), onClose: () => closed.resolve(true) }));
+    (await Bun.connect({ hostname: "127.0.0.1", port: listener.port, socket: { data() {} } })).write("x");
+    expect(await closed.promise).toBe(true);
     listener.stop();
   });
 

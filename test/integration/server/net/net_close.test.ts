@@ -5,14 +5,11 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import type { Socket as Peer } from "node:net";
-import { loadNative } from "../../../../native/native.ts";
 import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
 import type { Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import { NETS } from "../../../support/nets.ts";
 
 const IDLE: SocketHandler = {
-  isReceiving: false,
-  missingBytes: 0,
   onData() {},
   onWritable() {},
   onEnd() {},
@@ -40,11 +37,9 @@ function visit(port: number, sent: Uint8Array, onConnect: (peer: Peer) => void =
   return seen.promise;
 }
 
-for (const build of [undefined, "off"] as const) {
-  const net = new SystemNet(loadNative(build));
+for (const [name, net] of NETS) {
   const listen = (accept: (socket: Socket) => SocketHandler | null) =>
     net.listen({ host: "127.0.0.1", port: 0, buffers: SYSTEM_BUFFERS, accept });
-  const name = build === "off" ? "portable" : "native";
 
   test(`${name}: a closed connection ends, with unread bytes and unread answers`, async () => {
     let closed = 0;
@@ -71,8 +66,7 @@ for (const build of [undefined, "off"] as const) {
   });
 }
 
-test("a peer that does not close its side is let go of, and one that goes on sending is cut off", async () => {
-  const net = new SystemNet(loadNative());
+test.each(NETS)("%s: a peer that does not close its side and goes on sending is cut off", async (_, net) => {
   const listener = net.listen({
     host: "127.0.0.1",
     port: 0,

@@ -2,52 +2,19 @@
  * Small answers to many connections, which leave together: each reader gets its own bytes, whole, in order and then
  * the end of the stream, however slowly it reads.
  */
-import { afterAll, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { SOCKET_CLOSED } from "../../../../engine/io/net.ts";
 import type { Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
-import { loadNative } from "../../../../native/native.ts";
-import type { Native } from "../../../../native/native.ts";
-import type { SendRing } from "../../../../native/send_ring.ts";
-
-const native = loadNative();
-const probe = native.openSendRing();
-probe?.close();
+import { NETS } from "../../../support/nets.ts";
 
 const READERS = 8;
 const TOTAL_BYTES = 1_500_000;
-
-const seen = { calls: 0, missed: 0 };
-
-/** Counts what leaves by the ring, and what does not leave whole. */
-function watched(): Native {
-  const openSendRing = (): SendRing | null => {
-    const ring = native.openSendRing();
-    if (ring === null) return null;
-    const send = (bytes: Uint8Array, jobs: Int32Array, count: number): number => {
-      const missed = ring.send(bytes, jobs, count);
-      seen.calls++;
-      seen.missed += missed;
-      return missed;
-    };
-    return { send, close: () => ring.close() } as unknown as SendRing;
-  };
-  return new Proxy(native, {
-    get(target, key) {
-      if (key === "openSendRing") return openSendRing;
-      const value = Reflect.get(target, key, target) as unknown;
-      return typeof value === "function" ? (value as () => unknown).bind(target) : value;
-    },
-  });
-}
 
 /** Byte `index` of what reader `of` is sent. */
 const byteAt = (of: number, index: number): number => (index * 31 + (index >>> 8) + of * 7) % 251;
 
 /** Writes answers of all sizes, one in a turn, and goes on when there is room; then `last`. */
 class Answering implements SocketHandler {
-  readonly isReceiving = false;
-  readonly missingBytes = 0;
   readonly #socket: Socket;
   readonly #last: (socket: Socket) => void;
   #reader = -1;
@@ -120,24 +87,23 @@ async function read(port: number, reader: number): Promise<{ have: number; wrong
   return { end: await done.promise, have, wrong };
 }
 
-const net = new SystemNet(watched());
 const buffers = { sendBytes: 8192, receiveBytes: -1 };
 
 for (const how of ["end", "close"] as const) {
-  test(`every reader has all of it when the broker then calls ${how}`, async () => {
+  test.each(NETS)(`%s: every reader has all of it when the broker then calls ${how}`, async (_, net) => {
     const accept = (socket: Socket) => new Answering(socket, (own) => own[how]());
     const listener = net.listen({ host: "127.0.0.1", port: 0, buffers, accept });
-    const readers = Array.from({ length: READERS }, (_, reader) => read(listener.port, reader));
+    const readers = Array.from({ length: READERS }, (__, reader) => read(listener.port, reader));
     const results = await Promise.all(readers);
     listener.stop();
     expect(results).toEqual(results.map(() => ({ end: "end", have: TOTAL_BYTES, wrong: -1 })));
   });
 }
 
-test("whoever goes away in the middle disturbs nobody", async () => {
+test.each(NETS)("%s: whoever goes away in the middle disturbs nobody", async (_, net) => {
   const accept = (socket: Socket) => new Answering(socket, (own) => own.end());
   const listener = net.listen({ host: "127.0.0.1", port: 0, buffers, accept });
-  const leaving = Array.from({ length: 40 }, async (_, index) => {
+  const leaving = Array.from({ length: 40 }, async (__, index) => {
     const gone = Promise.withResolvers<void>();
     let chunks = 0;
     await Bun.connect({
@@ -151,15 +117,9 @@ test("whoever goes away in the middle disturbs nobody", async () => {
     });
     return gone.promise;
   });
-  const readers = Array.from({ length: READERS }, (_, reader) => read(listener.port, reader));
+  const readers = Array.from({ length: READERS }, (__, reader) => read(listener.port, reader));
   const results = await Promise.all(readers);
   await Promise.all(leaving);
   listener.stop();
   expect(results).toEqual(results.map(() => ({ end: "end", have: TOTAL_BYTES, wrong: -1 })));
-});
-
-afterAll(() => {
-  if (probe === null) return;
-  expect(seen.calls).toBeGreaterThan(0);
-  expect(seen.missed).toBeGreaterThan(0);
 });

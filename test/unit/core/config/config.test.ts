@@ -121,7 +121,7 @@ describe("broker configs", () => {
       "node.id": "-1",
       "log.dirs": "/a, /b, /a",
       "zookeeper.connect": "localhost:2181",
-      "num.network.threads": "3",
+      "background.threads": "3",
       "client.quota.callback.class": "com.example.Quotas",
     });
     expect(parsed.config).toBeNull();
@@ -132,7 +132,7 @@ describe("broker configs", () => {
       "client.quota.callback.class=com.example.Quotas: Java classes cannot be loaded",
     ]);
     expect(parsed.unknown).toEqual(["zookeeper.connect"]);
-    expect(parsed.withoutEffect).toEqual(["num.network.threads"]);
+    expect(parsed.withoutEffect).toEqual(["background.threads"]);
   });
 
   test("take Kafka's own example of a combined node", () => {

@@ -105,27 +105,6 @@ test("large chunks of one frame stay as they came", () => {
   expect(frame!.rest.map((piece) => piece.length)).toEqual([FRAME_PIECE_BYTES_MAX, FRAME_PIECE_BYTES_MAX, 4]);
 });
 
-test("a frame tells which of its arrays hold nothing else", () => {
-  const splitter = new FrameSplitter();
-  const prefixed = (length: number, chunk: number): Uint8Array => {
-    const bytes = new Uint8Array(chunk);
-    new DataView(bytes.buffer).setInt32(0, length);
-    return bytes;
-  };
-  splitter.push(prefixed(150_000, 100_000));
-  expect(splitter.next()).toBeNull();
-  const shared = new Uint8Array(200_000);
-  new DataView(shared.buffer).setInt32(50_004, 200_000);
-  splitter.push(shared);
-  const alone = splitter.next()!;
-  expect(alone.own.map((piece) => piece.length)).toEqual([99_996]);
-  expect(splitter.next()).toBeNull();
-  splitter.push(new Uint8Array(200_000 - 149_992));
-  const behind = splitter.next()!;
-  expect(behind.bytes.buffer).toBe(shared.buffer);
-  expect(behind.own.map((piece) => piece.length)).toEqual([200_000 - 149_992]);
-});
-
 test("memory follows the bytes that came, not the length declared", () => {
   const splitter = new FrameSplitter();
   const stream = framed(new Uint8Array(2 * FRAME_PIECE_BYTES_MAX));

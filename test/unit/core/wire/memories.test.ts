@@ -4,7 +4,6 @@ import { METADATA_TOPIC_ID, uuidFromBytes, uuidToBytes, ZERO_UUID } from "../../
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { internString } from "../../../../engine/core/wire/string_cache.ts";
 import { internUuid, writeUuid } from "../../../../engine/core/wire/uuid_text.ts";
-import { Writer } from "../../../../engine/core/wire/writer.ts";
 import { Dice } from "../../../support/wire/random_values.ts";
 
 // Goal: what is remembered is what decoding afresh would give, whatever collides with it.
@@ -23,27 +22,6 @@ test("ids of all kinds, met in any order, both ways", () => {
     expect(Buffer.compare(written.subarray(4, 20), bytes.subarray(4, 20))).toBe(0);
     expect([written[3], written[20]]).toEqual([0, 0]);
   }
-});
-
-test("room that comes back is used again, and nothing else is overwritten", () => {
-  const writer = new Writer(64);
-  const write = (value: number) => {
-    for (let count = 0; count < 3; count++) writer.int32(value);
-    return writer.take();
-  };
-  const kept = write(1);
-  const sent = write(2);
-  writer.reuse(sent);
-  const next = write(3);
-  expect(next.byteOffset).toBe(sent.byteOffset);
-  writer.reuse(kept); // too late: others have written behind it
-  const last = write(4);
-  expect([kept, next, last].map((bytes) => bytes[3])).toEqual([1, 3, 4]);
-  const old = write(5);
-  writer.reserve(1000); // moves to new memory
-  writer.reuse(old);
-  expect(write(6)[3]).toBe(6);
-  expect(old[3]).toBe(5);
 });
 
 test("reserved ids", () => {

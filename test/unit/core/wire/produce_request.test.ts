@@ -25,7 +25,7 @@ function frameOf(body: Uint8Array, cuts: readonly number[]): Frame {
   const [first, ...rest] = pieces;
   // Bytes around the first piece belong to other frames.
   const bytes = Buffer.concat([Buffer.alloc(3, 0xff), first!, Buffer.alloc(9, 0xff)]);
-  return { bytes, start: 3, end: 3 + first!.length, rest, length: whole.length, own: rest };
+  return { bytes, start: 3, end: 3 + first!.length, rest, length: whole.length };
 }
 
 function decodePieces(version: number, frame: Frame): PiecedProduceRequest {

@@ -153,7 +153,7 @@ test("KafkaJS asks produce v7, and reads the answer", async () => {
   const { request, response } = await kafkaJs("produce", 7, options);
   const { buffer } = await request.encode();
   expectRequest("Produce", 7, buffer, { acks: -1, timeoutMs: 30_000, topicData: [{ name: "t" }] });
-  const frame = { bytes: buffer, start: 0, end: buffer.length, rest: [], own: [], length: buffer.length };
+  const frame = { bytes: buffer, start: 0, end: buffer.length, rest: [], length: buffer.length };
   const { records } = decodeProduce(7, frame, 0).topicData[0]!.partitionData[0]!;
   expect(records![0]![16]).toBe(2);
 

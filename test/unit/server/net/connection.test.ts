@@ -3,7 +3,7 @@
  * they come in, one write a turn, and neither a flood nor a slow reader makes it hold more than its
  * bounds. The handlers here are doubles whose answers the test gives when it wants.
  */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { assert } from "../../../../engine/core/base/assert.ts";
 import { readInt16, readInt32, writeInt16, writeInt32 } from "../../../../engine/core/base/int64.ts";
 import {
@@ -89,7 +89,6 @@ class Host implements ConnectionHost {
       correlationId: readInt32(frame.bytes, frame.start + 4),
       clientId: null,
       frameBytes: frame.length + 4,
-      pieces: frame.rest,
     });
     this.calls.push(call);
     this.onCall(call);
@@ -169,7 +168,7 @@ describe("bytes that came", () => {
     expect(needed).toEqual([350, 150, 50]);
   });
 
-  test.each([[PIPELINED, true, 0], [PIPELINED, false, 1], [ALONE, true, 1]])(
+  test.each([[PIPELINED, true, 0], [PIPELINED, false, 1]])(
     "with key %p, done with: %p, are kept %p times", (key, isDone, expected) => {
       const { host, peer, socket } = open();
       let kept = 0;
@@ -180,6 +179,25 @@ describe("bytes that came", () => {
       expect(kept).toBe(expected);
     },
   );
+
+  test("are not needed by a request that has decoded them, or that is not pipelined", () => {
+    const { connection, host, peer } = open();
+    host.onCall = (call) => void (call.correlationId === 1 && (call.holdsBytes = false));
+    peer.send(joined(request(PIPELINED, 1, 96), request(PIPELINED, 2, 96)));
+    expect(connection.neededBytes).toBe(100);
+    const other = open();
+    other.peer.send(request(ALONE, 1, 96));
+    expect(other.connection.neededBytes).toBe(0);
+  });
+
+  test.each([[PIPELINED, true], [ALONE, false]])("with key %p, stay in the socket's memory: %p", (key, isShared) => {
+    const { connection, host, socket } = open();
+    using dispatched = spyOn(host, "dispatch");
+    const bytes = request(key, 1);
+    Object.assign(socket, { isLending: true });
+    connection.onData(bytes);
+    expect(dispatched.mock.calls[0]![1].bytes.buffer === bytes.buffer).toBe(isShared);
+  });
 });
 
 describe("answers", () => {
@@ -254,7 +272,7 @@ describe("a sender", () => {
         sender = made;
         const nothing = (): void => {};
         return {
-          isReceiving: false, missingBytes: 0, onData: nothing, onEnd: nothing, onClose: nothing,
+          onData: nothing, onEnd: nothing, onClose: nothing,
           onWritable: () => made.onWritable(),
         };
       },

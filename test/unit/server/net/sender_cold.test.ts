@@ -1,52 +1,47 @@
-/** A reader that meets a gap in the page cache is one of cold ranges for as long as the disk has to read on. */
+/** A reader that meets a gap in the page cache waits for the disk, which then reads ahead of it. */
 import { expect, test } from "bun:test";
 import { Sender } from "../../../../engine/server/net/sender.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
-import type { FileSend, Socket } from "../../../../engine/io/net.ts";
+import type { Socket } from "../../../../engine/io/net.ts";
 
 const MIB = 1024 * 1024;
 const FILE_BYTES = 64 * MIB;
 
-/** As native/senders.c asks the disk. */
-const STEP_BYTES = MIB / 4;
-
-/** Which of the 64 answers of 1 MiB were sent as cold ones, when these bytes are not in the page cache. */
-async function coldOf(missingFrom: number, missingTo: number): Promise<number[]> {
+/** Which of the 64 responses of 1 MiB waited for the disk, and up to where that has read, in MiB. */
+async function read(missingFrom: number, missingTo: number): Promise<{ cold: number[]; readTo: number }> {
   let readTo = 0;
   const cold: number[] = [];
+  const isResident = (at: number, length: number) => at + length <= Math.max(readTo, missingFrom) || at >= missingTo;
   const file = {
     size: () => FILE_BYTES,
-    isResident: (at: number, length: number) =>
-      at + length <= Math.max(readTo, missingFrom) || at >= missingTo,
+    isResident,
+    warm: (at: number, length: number) => Promise.resolve().then(() => void (readTo = Math.max(readTo, at + length))),
   } as unknown as DiskFile;
   const socket = {
-    besideBytes: 0,
-    async sendFileBeside({ position, length, isCold, readOnBytes }: FileSend) {
-      if (!isCold) return length;
-      cold.push(position / MIB);
-      readTo = Math.ceil((position + length + readOnBytes) / STEP_BYTES) * STEP_BYTES;
+    sendFile(_head: Uint8Array, _headBytes: number, _file: DiskFile, at: number, length: number) {
+      expect(isResident(at, length)).toBe(true);
       return length;
     },
   } as unknown as Socket;
-  for (let at = 0, sender = new Sender(socket, { onIdle() {}, onBroken() {} }); at < FILE_BYTES; at += MIB) {
+  let at = 0;
+  const sender = new Sender(socket, { onIdle() {}, onBroken: (error) => expect.unreachable(String(error)), onCold: () => cold.push(at / MIB) });
+  for (; at < FILE_BYTES; at += MIB) {
     sender.addFile({ file, position: at, length: MIB });
     sender.send();
-    while (!sender.isIdle) await Promise.resolve();
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(sender.isIdle).toBe(true);
   }
-  return cold;
+  return { cold, readTo: Math.floor(readTo / MIB) };
 }
 
-test("one missing page makes no cold reader of who reads on in memory", async () => {
-  expect(await coldOf(10 * MIB, 10 * MIB + 4096)).toEqual([10]);
+test("one missing page starts no read-ahead for a reader that goes on in memory", async () => {
+  expect(await read(10 * MIB, 10 * MIB + 4096)).toEqual({ cold: [10], readTo: 11 });
 });
 
-test("who reads what lies on disk stays one until the disk is done", async () => {
-  const cold = await coldOf(10 * MIB, 40 * MIB);
-  // Four more were read on with the last one.
-  expect(cold).toEqual(Array.from({ length: 26 }, (_, index) => 10 + index));
+test("a reader of what lies on disk waits once, and the read-ahead ends with the gap", async () => {
+  expect(await read(10 * MIB, 40 * MIB)).toEqual({ cold: [10], readTo: 43 });
 });
 
-test("at the end of a file there is nothing to read on", async () => {
-  const cold = await coldOf(10 * MIB, FILE_BYTES);
-  expect(cold).toEqual(Array.from({ length: 50 }, (_, index) => 10 + index));
+test("nothing is read beyond the end of the file", async () => {
+  expect(await read(10 * MIB, FILE_BYTES)).toEqual({ cold: [10], readTo: 64 });
 });

@@ -23,7 +23,7 @@ export interface RoomUser {
  *
  * A room passes to another connection once all that was sent there has been read.
  *
- * Owner: SystemNet. Errors: none; who gets no room sends as before.
+ * Owner: the reactor. Errors: none; who gets no room sends as before.
  */
 export class SendRoom {
   readonly #native: Native;

@@ -1,19 +1,20 @@
+/**
+ * Connections over Bun's own sockets, plain or encrypted, where the reactor cannot serve. See net_system.ts.
+ */
 import type { Socket as BunSocket, SocketHandler as BunHandlers } from "bun";
+import type { Native } from "../../../native/native.ts";
 import { assert } from "../../core/base/assert.ts";
 import { subjectOf } from "../../core/model/distinguished_name.ts";
-import { SOCKET_CLOSED, plainAddress } from "../net.ts";
-import type { ListenOptions, PeerIdentity, Socket, SocketHandler, TlsListening } from "../net.ts";
-import { sendCopied } from "../send_copied.ts";
 import type { DiskFile } from "../disk.ts";
+import { HANDSHAKE_MS_MAX, LEAVING_BYTES_MAX, LEAVING_MS_MAX } from "../leaving.ts";
+import type { LeavingCount } from "../leaving.ts";
+import { NOT_TRUSTED, NO_HANDSHAKE, SOCKET_CLOSED, plainAddress } from "../net.ts";
+import type {
+  ListenOptions, PeerIdentity, Socket, SocketAddresses, SocketHandler, TlsListening,
+} from "../net.ts";
+import { sendCopied } from "../send_copied.ts";
 
-/** How long a stranger may take until the connection is encrypted. */
-const HANDSHAKE_MS_MAX = 15_000;
-
-/** How long a peer may take to close its side, and how much it may still send meanwhile. */
-const LEAVING_MS_MAX = 2_000;
-const LEAVING_BYTES_MAX = 16 * 1024 * 1024;
-
-/** Bytes of a file that are read and encrypted in one step. */
+/** Bytes of a file that are read and written in one step. */
 const COPY_BYTES = 256 * 1024;
 /** Filled and written within one call, by all connections. */
 let copyBuffer: Uint8Array | null = null;
@@ -32,15 +33,54 @@ interface ServerUpgrade {
   readonly socket: BunHandlers<undefined>;
 }
 
-/**
- * Takes an accepted connection over, encrypted from its first byte. The handler is asked for at once, so that
- * limits of connections hold for those, too, who never finish; it gets no bytes before the handshake is over.
- */
-export function acceptTls(
-  plain: BunSocket<undefined>,
+/** For Bun.listen. */
+export function handlersFor(
   options: ListenOptions,
+  native: Native,
+  leaving: LeavingCount,
+): BunHandlers<undefined> {
+  const sockets = new WeakMap<BunSocket<undefined>, PortableSocket>();
+  return {
+    ...eventsOf((bun) => sockets.get(bun)),
+    open(bun) {
+      const { buffers: { receiveBytes, sendBytes }, tls } = options;
+      const { fd } = bun as unknown as { readonly fd: number }; // Bun has it, its types do not
+      bun.setNoDelay(true);
+      if (sendBytes > 0) native.setSendBuffer(fd, sendBytes);
+      if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);
+      const addresses = {
+        localAddress: plainAddress(bun.localAddress), localPort: bun.localPort,
+        remoteAddress: plainAddress(bun.remoteAddress), remotePort: bun.remotePort,
+      };
+      const own = tls === undefined ? bun : upgraded(bun, tls, () => socket);
+      const socket: PortableSocket = new PortableSocket(own, addresses, leaving, tls !== undefined);
+      if (tls === undefined) sockets.set(bun, socket);
+      // Before any handshake, so that limits of connections hold for clients that never finish one.
+      socket.handler = options.accept(socket);
+      if (socket.handler === null) socket.close();
+    },
+  };
+}
+
+type SocketOf = (bun: BunSocket<undefined>) => PortableSocket | undefined;
+
+function eventsOf(socketOf: SocketOf): BunHandlers<undefined> {
+  return {
+    data: (bun, bytes) => socketOf(bun)?.received(bytes),
+    drain: (bun) => socketOf(bun)?.handler?.onWritable(),
+    end: (bun) => socketOf(bun)?.peerEnded(),
+    close: (bun) => socketOf(bun)?.closed(),
+    // Bun closes the socket itself after a system error; an exception of ours must not leave it open.
+    error: (bun) => socketOf(bun)?.cut(),
+  };
+}
+
+/** The same connection, encrypted from its first byte. */
+function upgraded(
+  plain: BunSocket<undefined>,
   listening: TlsListening,
-): void {
+  socketOf: () => PortableSocket,
+): BunSocket<undefined> {
   const { clientAuth, identity, onRefused } = listening;
   const { context, trustsNobody } = identity;
   const upgrade: ServerUpgrade = {
@@ -52,7 +92,9 @@ export function acceptTls(
       rejectUnauthorized: clientAuth === "required",
     },
     socket: {
+      ...eventsOf(socketOf),
       handshake: (_, isDone, error) => {
+        const socket = socketOf();
         const problem = socket.secured(isDone, clientAuth === "required", trustsNobody);
         if (problem === null) return;
         const code = (error as { code?: string } | null)?.code ?? "no code";
@@ -60,60 +102,44 @@ export function acceptTls(
         if (code === "ECONNRESET") return;
         onRefused?.(socket.remoteAddress, `${problem} (${code})`);
       },
-      data: (_, bytes) => socket.received(bytes),
-      drain: () => socket.handler?.onWritable(),
-      end: () => socket.peerEnded(),
-      close: () => socket.closed(),
-      error: () => socket.cut(),
     },
-  };
-  const address = {
-    localAddress: plainAddress(plain.localAddress),
-    localPort: plain.localPort,
-    remoteAddress: plainAddress(plain.remoteAddress),
-    remotePort: plain.remotePort,
   };
   const [, bun] = plain.upgradeTLS<undefined>(upgrade as unknown as Bun.TLSUpgradeOptions<undefined>);
   LATEST.set(listening, bun);
-  const socket: TlsSocket = new TlsSocket(bun, address);
-  const handler = options.accept(socket);
-  if (handler === null) socket.cut();
-  else socket.handler = handler;
+  return bun;
 }
 
-interface Addresses {
-  readonly localAddress: string;
-  readonly localPort: number;
-  readonly remoteAddress: string;
-  readonly remotePort: number;
-}
-
-/**
- * One encrypted connection. What leaves is encrypted in this process: so ranges of files are read, in pieces,
- * and nothing is sent beside the event loop. It is closed in two steps, as in net_system.ts.
- */
-class TlsSocket implements Socket {
+/** One connection. File ranges are read and written in pieces. It is closed in two steps: see leaving.ts. */
+class PortableSocket implements Socket {
+  readonly #leaving: LeavingCount;
   readonly #bun: BunSocket<undefined>;
   readonly localAddress: string;
   readonly localPort: number;
   readonly remoteAddress: string;
   readonly remotePort: number;
-  readonly besideBytes = 0;
   handler: SocketHandler | null = null;
-  identity: PeerIdentity | null = null;
+  identity: PeerIdentity | null | undefined;
   #isOpen = true;
   #hasEnded = false;
   #isLeaving = false;
   #droppedBytes = 0;
   /** Until the handshake is over, and then until the peer has closed its side. */
-  #timer: ReturnType<typeof setTimeout> | null;
+  #timer: ReturnType<typeof setTimeout> | null = null;
 
-  constructor(bun: BunSocket<undefined>, addresses: Addresses) {
+  constructor(
+    bun: BunSocket<undefined>,
+    addresses: SocketAddresses,
+    leaving: LeavingCount,
+    isEncrypted: boolean,
+  ) {
+    this.#leaving = leaving;
     this.#bun = bun;
     this.localAddress = addresses.localAddress;
     this.localPort = addresses.localPort;
     this.remoteAddress = addresses.remoteAddress;
     this.remotePort = addresses.remotePort;
+    if (!isEncrypted) return;
+    this.identity = null;
     this.#timer = setTimeout(() => this.cut(), HANDSHAKE_MS_MAX);
     this.#timer.unref();
   }
@@ -126,8 +152,7 @@ class TlsSocket implements Socket {
     const isWelcome = certificate === null ? !needsCertificate : this.#bun.authorized && !trustsNobody;
     if (!isDone || !isWelcome) {
       this.cut();
-      if (isDone) return "its certificate is not trusted";
-      return "it does not use TLS, shares no protocol or cipher, or does not trust this certificate";
+      return isDone ? NOT_TRUSTED : NO_HANDSHAKE;
     }
     const subject = certificate === null ? null : subjectOf(certificate);
     this.identity = { subject, serverName: this.#bun.getServername() || null };
@@ -161,12 +186,6 @@ class TlsSocket implements Socket {
     return sendCopied(range, buffer, (...bytes) => this.write(...bytes));
   }
 
-  sendFileBeside(): null {
-    return null;
-  }
-
-  giveBack(): void {}
-
   pause(): void {
     if (this.#isOpen) this.#bun.pause();
   }
@@ -188,8 +207,10 @@ class TlsSocket implements Socket {
 
   close(): void {
     if (!this.#isOpen) return;
-    if (this.identity === null) return this.cut(); // before the handshake there is no answer to lose
+    // Before the handshake there is no response to lose.
+    if (this.identity === null || !this.#leaving.begin()) return this.cut();
     this.#isLeaving = true;
+    this.#bun.unref();
     this.#bun.resume();
     this.#bun.shutdown();
     this.#stopTimer();
@@ -204,6 +225,8 @@ class TlsSocket implements Socket {
   }
 
   closed(): void {
+    if (this.#isLeaving) this.#leaving.end();
+    this.#isLeaving = false;
     this.#stopTimer();
     this.#detach();
   }

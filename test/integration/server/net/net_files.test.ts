@@ -1,9 +1,9 @@
 /**
- * Ranges that go beside the event loop: large ones and cold ones, of many readers at once. Every reader gets
- * its own bytes, whatever becomes of the others; descriptors, file handles and threads are given back.
+ * File ranges through the reactor: large ones and cold ones, of many readers at once. Every reader gets
+ * its own bytes, whatever becomes of the others; descriptors and file handles are given back.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, readdirSync, rmSync, truncateSync } from "node:fs";
+import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Socket as BunSocket } from "bun";
@@ -14,9 +14,10 @@ import type { DiskFile } from "../../../../engine/io/disk.ts";
 import { DescriptorPool, processDescriptorLimit } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import type { Listener, Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import type { SystemNet } from "../../../../engine/io/bun/net_system.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { until } from "../../../support/broker/harness.ts";
+import { REACTOR_NETS } from "../../../support/nets.ts";
 
 const FILE_BYTES = 6 * 1024 * 1024;
 const HEAD_BYTES = 21;
@@ -35,27 +36,6 @@ beforeAll(() => {
   file.write([content], 0);
 });
 afterAll(() => rmSync(folder, { recursive: true }));
-
-/** Names of this process's sender threads. */
-function senderThreads(): string[] {
-  return readdirSync("/proc/self/task").filter((id) => {
-    try {
-      return readFileSync(`/proc/self/task/${id}/comm`, "utf8") === "sender\n";
-    } catch {
-      return false; // it ended meanwhile
-    }
-  });
-}
-
-/** Of tests that ran before in this process, and left a connection open. */
-const others = new Set<string>();
-beforeAll(() => {
-  for (const id of senderThreads()) others.add(id);
-});
-
-function threadCount(): number {
-  return senderThreads().filter((id) => !others.has(id)).length;
-}
 
 /** What the reader of connection `index` is sent: a head of its own, a range of its own, a tail. */
 function rangeOf(index: number, isShort: boolean): { head: Uint8Array; position: number; length: number } {
@@ -78,18 +58,15 @@ interface Served {
 }
 
 /** A listener that sends each connection its range, in the order in which they come. */
-function serve(source: () => DiskFile, isShort = false): { listener: Listener; served: Served[]; net: SystemNet } {
-  const net = new SystemNet(native);
+function serve(net: SystemNet, source: () => DiskFile, isShort = false): { listener: Listener; served: Served[] } {
   const served: Served[] = [];
   const accept = (socket: Socket): SocketHandler => {
     const { promise, resolve } = Promise.withResolvers<string>();
-    const sender = new Sender(socket, {
-      onIdle: () => resolve("sent"),
-      onBroken(error) {
-        resolve(String(error));
-        socket.close();
-      },
-    });
+    const onBroken = (error: unknown) => {
+      resolve(String(error));
+      socket.close();
+    };
+    const sender = new Sender(socket, { onIdle() {}, onBroken });
     const { head, position, length } = rangeOf(served.length, isShort);
     sender.add(head);
     sender.addFile({ file: source(), position, length });
@@ -97,11 +74,10 @@ function serve(source: () => DiskFile, isShort = false): { listener: Listener; s
     served.push({ socket, sender, over: promise });
     queueMicrotask(() => sender.send());
     return {
-      missingBytes: 0,
-      isReceiving: true,
       onData() {},
       onWritable: () => sender.onWritable(),
-      onEnd() {},
+      onSendFailed: onBroken,
+      onEnd: () => socket.close(),
       onClose() {
         sender.drop();
         resolve("closed");
@@ -109,7 +85,7 @@ function serve(source: () => DiskFile, isShort = false): { listener: Listener; s
     };
   };
   const buffers = { sendBytes: 102_400, receiveBytes: 102_400 };
-  return { listener: net.listen({ host: "127.0.0.1", port: 0, buffers, accept }), served, net };
+  return { listener: net.listen({ host: "127.0.0.1", port: 0, buffers, accept }), served };
 }
 
 /** Reads everything, with pauses; or nothing at all until `go`. */
@@ -163,35 +139,21 @@ async function expectAll(readers: readonly Reader[], from = 0, isShort = false):
 async function expectNothingLeft(readers: readonly Reader[]): Promise<void> {
   for (const { socket } of readers) socket!.terminate();
   await until(() => descriptors.pinned === 0, "file handles are given back");
-  await until(() => threadCount() === 0, "threads have ended");
 }
 
-describe.skipIf(!native.capabilities.threads)("beside the event loop", () => {
+describe.each(REACTOR_NETS)("%s", (netName, net) => {
   test("many readers get their own bytes, whether they are fast or slow", async () => {
-    const { listener, served } = serve(() => file);
+    const { listener, served } = serve(net, () => file);
     const readers = await readersOf(listener.port, 12);
-    await until(() => threadCount() > 0, "a thread has its name");
     await expectAll(readers);
-    for (const { over } of served) expect(await over).toBe("sent");
+    await until(() => served.every(({ sender, socket }) => sender.isIdle && socket.pendingBytes === 0), "all has left");
     listener.stop();
-    await expectNothingLeft(readers);
-  });
-
-  test("connections that are turned away do not keep the threads", async () => {
-    const { listener, net } = serve(() => file);
-    const buffers = { sendBytes: -1, receiveBytes: -1 };
-    const closed = net.listen({ host: "127.0.0.1", port: 0, buffers, accept: () => null });
-    await new Promise<void>((resolve) =>
-      void Bun.connect({ hostname: "127.0.0.1", port: closed.port, socket: { data() {}, close: () => resolve() } }));
-    const readers = await readersOf(listener.port, 1);
-    await expectAll(readers);
-    for (const each of [listener, closed]) each.stop();
     await expectNothingLeft(readers);
   });
 
   test("a thousand readers at once", async () => {
     const count = processDescriptorLimit() > 4000 ? 1000 : 200; // both ends are in this process
-    const { listener } = serve(() => file, true);
+    const { listener } = serve(net, () => file, true);
     const readers = await readersOf(listener.port, count);
     await expectAll(readers, 0, true);
     listener.stop();
@@ -201,7 +163,7 @@ describe.skipIf(!native.capabilities.threads)("beside the event loop", () => {
   test("ranges that are not in the page cache come whole", async () => {
     file.syncNow();
     file.dropCache(0, FILE_BYTES);
-    const { listener } = serve(() => file);
+    const { listener } = serve(net, () => file);
     const readers = await readersOf(listener.port, 3);
     await expectAll(readers);
     listener.stop();
@@ -209,14 +171,14 @@ describe.skipIf(!native.capabilities.threads)("beside the event loop", () => {
   });
 
   test("readers that vanish, or are closed, in the middle leave the others alone", async () => {
-    const { listener, served } = serve(() => file);
+    const { listener, served } = serve(net, () => file);
     const stuck: Reader[] = [];
     for (let index = 0; index < 8; index++) {
       const reader = await new Reader(false).connect(listener.port);
       reader.socket!.pause();
       stuck.push(reader);
     }
-    await until(() => served.slice(1).every(({ sender }) => sender.isBlocked), "all are full");
+    await until(() => served.length === 8 && served.slice(1).every(({ socket }) => socket.pendingBytes! > 0), "all are full");
     for (let index = 0; index < 4; index++) stuck[index]!.socket!.terminate();
     for (const { socket } of served.slice(4)) socket.close();
     for (const { over } of served) expect(await over).toBe("closed");
@@ -229,7 +191,7 @@ describe.skipIf(!native.capabilities.threads)("beside the event loop", () => {
 
   test("a file that was cut breaks the answer, one that was removed does not", async () => {
     const copy = (name: string): DiskFile => {
-      const made = disk.file(join(folder, name));
+      const made = disk.file(join(folder, `${name}, ${netName}`));
       made.create();
       made.write([content], 0);
       return made;
@@ -237,14 +199,14 @@ describe.skipIf(!native.capabilities.threads)("beside the event loop", () => {
     const cut = copy("cut");
     const removed = copy("removed");
     const files = [file, removed, cut]; // the first one stays as it is
-    const { listener, served } = serve(() => files[served.length]!);
+    const { listener, served } = serve(net, () => files[served.length]!);
     const readers: Reader[] = [];
     for (const _ of files) {
       const reader = await new Reader(false).connect(listener.port);
       reader.socket!.pause();
       readers.push(reader);
     }
-    await until(() => served[1]!.sender.isBlocked && served[2]!.sender.isBlocked, "all are full");
+    await until(() => served.length === 3 && served.slice(1).every(({ socket }) => socket.pendingBytes! > 0), "all are full");
     removed.remove();
     truncateSync(cut.path, 1000);
     for (const { socket } of readers) socket!.resume();
@@ -258,7 +220,7 @@ describe.skipIf(!native.capabilities.threads)("beside the event loop", () => {
     const borrow = (): number => {
       throw new DiskFault("read", "closed", FILE_CLOSED);
     };
-    const { listener, served } = serve(() => ({ isResident: () => true, borrow }) as unknown as DiskFile);
+    const { listener, served } = serve(net, () => ({ isResident: () => true, borrow }) as unknown as DiskFile);
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     await Bun.connect({ hostname: "127.0.0.1", port: listener.port, socket: { data() {}, close: () => resolve() } });
     await ended;

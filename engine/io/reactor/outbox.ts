@@ -1,0 +1,105 @@
+import { JobKind } from "../../../native/reactor.ts";
+import type { Slot } from "../../../native/reactor.ts";
+import { Command } from "../../../native/shard.ts";
+import type { DiskFile } from "../disk.ts";
+import type { Lane, Reactor } from "./reactor.ts";
+import { SendJob } from "./send_job.ts";
+
+/** Under TLS, more than this gets a larger write buffer. */
+const SMALL_BYTES_MAX = 32 * 1024;
+/** From so many bytes on, a job is worth a thread: for 16 KiB the detour costs a fifth more. */
+export const BULK_BYTES_MIN = 128 * 1024;
+/**
+ * So many bulk jobs after a small response make room for the next. Readers alone would lose a tenth by that.
+ */
+const YIELDING_JOBS = 64;
+
+/**
+ * Outbox: the two jobs of one socket: the one that a shard runs, and the next, which takes the writes.
+ *
+ * The end of a job is reported only if something waits for it: a small response then costs no event, and
+ * wakes nobody.
+ *
+ * Owner: one socket.
+ */
+export class Outbox {
+  next: SendJob;
+  readonly #reactor: Reactor;
+  readonly #slot: Slot;
+  #running: SendJob;
+  /** Null: no job runs, as far as the loop has looked. */
+  #lane: Lane | null = null;
+  #isWatched = false;
+
+  constructor(reactor: Reactor, slot: Slot) {
+    this.#reactor = reactor;
+    this.#slot = slot;
+    this.next = new SendJob(reactor.jobs);
+    this.#running = new SendJob(reactor.jobs);
+  }
+
+  /** Bytes that were taken, and that the kernel does not have yet. */
+  get pendingBytes(): number {
+    const running = this.#lane === null ? 0 : this.#running.sendBytes - this.#slot.jobSentBytes;
+    return running + this.next.sendBytes;
+  }
+
+  /** For an error of the job that runs. */
+  get files(): readonly DiskFile[] {
+    return this.#running.files;
+  }
+
+  /** False: `next` is full. Throws the DiskFault of `borrow`. */
+  addFile(file: DiskFile, position: number, length: number): boolean {
+    const { files, filesMax } = this.#reactor.jobs;
+    const hasFile = this.next.files.length + this.#running.files.length > 0;
+    return !(hasFile && files >= filesMax) && this.next.addFile(file, position, length);
+  }
+
+  /** True: a job runs, and its end will be reported. */
+  watch(): boolean {
+    if (this.#lane === null || this.#isWatched) return this.#isWatched;
+    if (this.#slot.watchJob()) return (this.#isWatched = true);
+    this.ended();
+    return false;
+  }
+
+  /** The loop's shard has had its go: what a job holds is given back now, or when its end is reported. */
+  reclaim(): void {
+    if (this.#lane?.shard.isThread === false) this.watch();
+  }
+
+  /** Hands `next` to a shard. No job may run. */
+  start(lane: Lane, isAwaited: boolean): void {
+    const job = this.next;
+    const reactor = this.#reactor;
+    this.next = this.#running;
+    this.#running = job;
+    this.#lane = lane;
+    this.#isWatched = isAwaited || (lane.shard.isThread && !job.isLight);
+    let kind: JobKind = job.sendBytes > SMALL_BYTES_MAX ? JobKind.LARGE : JobKind.SMALL;
+    if (job.fileBytes === 0) reactor.yieldingJobs = YIELDING_JOBS;
+    if (job.sendBytes >= BULK_BYTES_MIN) {
+      lane.largeJobs++;
+      if (reactor.yieldingJobs > 0) kind = JobKind.YIELDING;
+      reactor.yieldingJobs = Math.max(0, reactor.yieldingJobs - 1);
+    }
+    this.#slot.setJob(job.address, kind, this.#isWatched);
+    reactor.command(lane, Command.SEND, this.#slot, job.seal());
+  }
+
+  /** The shard is done with the job. */
+  ended(): void {
+    if (this.#lane !== null && this.#running.sendBytes >= BULK_BYTES_MIN) this.#lane.largeJobs--;
+    this.#running.clear();
+    this.#lane = null;
+    this.#isWatched = false;
+  }
+
+  /** Drops what has not left. True: a shard will confirm that with ShardEvent.STOPPED. */
+  cancel(): boolean {
+    this.next.clear();
+    if (this.#lane !== null) this.#reactor.command(this.#lane, Command.CANCEL, this.#slot);
+    return this.#lane !== null;
+  }
+}

@@ -1,0 +1,288 @@
+import type { Doorbell } from "../../../native/doorbell.ts";
+import { NativeError } from "../../../native/errno.ts";
+import type { Native } from "../../../native/native.ts";
+import type { ReactorCalls, Slot } from "../../../native/reactor.ts";
+import { Command, ShardEvent } from "../../../native/shard.ts";
+import type { OnEvent, Shard } from "../../../native/shard.ts";
+import { LoadGauge } from "./placement.ts";
+import type { IoMode } from "./placement.ts";
+import { JobResources } from "./send_job.ts";
+import { SendRoom } from "./send_room.ts";
+import { SlabPool } from "./slabs.ts";
+import type { Slab } from "./slabs.ts";
+
+/** What a shard can receive before the loop has looked at any of it. Up to SLABS_MAX of reactor.h. */
+const SLABS_A_SHARD = 6;
+/** Responses that are ready leave together, but no more than so many wait for the rest of a turn. */
+const SENDERS_A_FLUSH = 32;
+/** Nor more than so many copied bytes, which then are still in the processor's cache. */
+const BYTES_A_FLUSH = 96 * 1024;
+/** After so long, memory that load has left behind and threads without a socket are given back. */
+const TIDY_MS = 1_000;
+
+/** A socket or a listener. */
+export interface Member {
+  onData(slab: Slab, at: number, count: number): void;
+  /** Any other event of its slot. */
+  onEvent(kind: ShardEvent, value: number): void;
+  /** Called once after `Reactor.flushSoon`, before commands are submitted. */
+  flush(): void;
+  /** Called after that, when the loop's shard has run the commands. */
+  flushed(): void;
+}
+
+/** A shard, and what the loop knows about it. */
+export interface Lane {
+  readonly shard: Shard;
+  readonly onEvent: OnEvent;
+  readonly slabs: Set<Slab>;
+  /** The slab that bytes came in last, unless it is full. */
+  current: Slab | null;
+  /** Large jobs that it runs. */
+  largeJobs: number;
+}
+
+export interface ReactorOptions {
+  readonly native: Native;
+  readonly calls: ReactorCalls;
+  readonly mode: IoMode;
+  /** Descriptors of files that responses may hold beyond one for each socket. */
+  readonly filesMax: number;
+}
+
+/**
+ * Reactor: the shards of reactor.c and their members. The event loop has one, for all its listeners.
+ *
+ *   turn    the doorbell rings -> the loop's shard reads -> the events of all shards go to their members
+ *   flush   after the JavaScript that follows: members hand over their jobs -> commands are submitted
+ *
+ * It holds descriptors and threads only while it has members. Errors: `join` throws NativeError.
+ */
+export class Reactor {
+  readonly native: Native;
+  readonly calls: ReactorCalls;
+  readonly slabs: SlabPool;
+  readonly jobs: JobResources;
+  readonly sendRoom: SendRoom;
+  /** Whose bytes came last, and how often in a row. */
+  served: Member | null = null;
+  servedInRow = 0;
+  /** Large jobs that are still to yield, because somebody got a small response and may soon ask again. */
+  yieldingJobs = 0;
+  /** Bytes that were copied into jobs since the doorbell last rang. */
+  turnBytes = 0;
+  #flushedBytes = 0;
+  readonly #mode: IoMode;
+  readonly #gauge = new LoadGauge(processCpuMs);
+  /** By the id of their slot. */
+  readonly #members: (Member | null)[] = [];
+  /** The loop's, then those of threads. */
+  readonly #lanes: Lane[] = [];
+  #doorbell: Doorbell | null = null;
+  #memberCount = 0;
+  #socketCount = 0;
+  #holds = 0;
+  #nextThread = 0;
+  #dirty: Member[] = [];
+  #isFlushPlanned = false;
+  #isFlushing = false;
+  #tidying: ReturnType<typeof setTimeout> | null = null;
+
+  constructor({ calls, filesMax, mode, native }: ReactorOptions) {
+    this.native = native;
+    this.calls = calls;
+    this.#mode = mode;
+    this.slabs = new SlabPool(calls);
+    this.jobs = new JobResources(filesMax);
+    this.sendRoom = new SendRoom(native);
+  }
+
+  get loop(): Lane {
+    return this.#lanes[0]!;
+  }
+
+  /** Whether sockets belong on threads now. */
+  get isSpread(): boolean {
+    return this.#mode === "threads" || this.#gauge.isBusy;
+  }
+
+  /** The descriptor is the reactor's once this has returned. The new member holds the process alive. */
+  join(member: Member, fd: number, isListener: boolean): Slot {
+    if (this.#doorbell === null) this.#open();
+    const slot = this.calls.takeSlot(fd, isListener);
+    this.#members[slot.id] = member;
+    this.#memberCount++;
+    if (!isListener) this.#socketCount++;
+    this.#holds++;
+    this.#doorbell!.hold(true);
+    return slot;
+  }
+
+  /** A member no longer keeps the process alive. Once, and before `leave`. */
+  letGo(): void {
+    this.#doorbell!.hold(--this.#holds > 0);
+  }
+
+  /** No shard has the slot any more. */
+  leave(slot: Slot, isListener: boolean): void {
+    if (this.served === this.#members[slot.id]) this.served = null;
+    this.#members[slot.id] = null;
+    this.calls.freeSlot(slot);
+    this.#memberCount--;
+    if (!isListener && --this.#socketCount === 0 && this.#lanes.length > 1) this.#tidySoon();
+  }
+
+  /** The next of `count` threads in turn; the loop if there is none. */
+  nextThread(count: number): Lane {
+    return count === 0 ? this.loop : this.#thread(this.#nextThread++ % count);
+  }
+
+  /** Of `count` threads, one with the fewest large jobs; the loop if there is none. */
+  idlestThread(count: number): Lane {
+    let idlest = count === 0 ? this.loop : this.#thread(0);
+    for (let index = 1; index < count && idlest.largeJobs > 0; index++) {
+      const lane = this.#thread(index);
+      if (lane.largeJobs < idlest.largeJobs) idlest = lane;
+    }
+    return idlest;
+  }
+
+  command(lane: Lane, kind: Command, slot: Slot, value = 0): void {
+    lane.shard.command(kind, slot.address, value);
+    this.#planFlush();
+  }
+
+  /** At most once until the member's `flush` is called. */
+  flushSoon(member: Member): void {
+    const waitingBytes = this.turnBytes - this.#flushedBytes;
+    if (this.#dirty.length >= SENDERS_A_FLUSH || waitingBytes >= BYTES_A_FLUSH) this.#submit();
+    this.#dirty.push(member);
+    this.#planFlush();
+  }
+
+  #open(): void {
+    const loop = this.#addLane(this.calls.openShard());
+    try {
+      this.#doorbell = this.calls.openDoorbell(loop.shard, this.#turn);
+    } catch (error) {
+      this.#closeLanes(0);
+      throw error;
+    }
+  }
+
+  /** A thread that the system refuses is replaced by the last one that there is, or by the loop. */
+  #thread(index: number): Lane {
+    try {
+      while (this.#lanes.length <= index + 1) this.#addLane(this.calls.openShard(this.loop.shard));
+    } catch (error) {
+      if (!(error instanceof NativeError)) throw error;
+    }
+    return this.#lanes[index + 1] ?? this.#lanes.at(-1)!;
+  }
+
+  #addLane(shard: Shard): Lane {
+    const onEvent: OnEvent = (kind, slotId, slabId, at, value) => {
+      if (kind === ShardEvent.SLAB_FULL) return this.#replaceSlab(lane, this.slabs.byId(slabId));
+      const member = this.#members[slotId]!;
+      if (kind !== ShardEvent.DATA) return member.onEvent(kind, value);
+      this.servedInRow = this.served === member ? this.servedInRow + 1 : 1;
+      this.served = member;
+      member.onData(lane.current = this.slabs.byId(slabId), at, value);
+    };
+    const lane: Lane = { shard, onEvent, slabs: new Set(), current: null, largeJobs: 0 };
+    this.#lanes.push(lane);
+    while (lane.slabs.size < SLABS_A_SHARD) this.#giveSlab(lane);
+    shard.submit();
+    return lane;
+  }
+
+  #giveSlab(lane: Lane): void {
+    const slab = this.slabs.take();
+    lane.slabs.add(slab);
+    lane.shard.command(Command.TAKE_SLAB, slab.address, slab.id);
+  }
+
+  #replaceSlab(lane: Lane, full: Slab): void {
+    lane.current = null;
+    lane.slabs.delete(full);
+    this.slabs.filled(full);
+    this.#giveSlab(lane);
+    this.#planFlush();
+    this.#tidySoon();
+  }
+
+  readonly #turn = (): void => {
+    const { current, shard } = this.loop;
+    this.turnBytes = this.#flushedBytes = 0;
+    this.#gauge.look(performance.now());
+    shard.poll(current !== null && current.loans === 0 && !current.isKept);
+    for (const lane of this.#lanes) lane.shard.collect(lane.onEvent);
+    this.#closeIfUnused();
+  };
+
+  /** What a flush itself leads to waits for the loop to turn: a fast reader must not keep it for ever. */
+  #planFlush(): void {
+    if (this.#isFlushPlanned) return;
+    this.#isFlushPlanned = true;
+    if (this.#isFlushing) setImmediate(this.#flush);
+    else process.nextTick(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    if (this.#doorbell === null) return void (this.#isFlushPlanned = false);
+    const isSubmitted = this.#submit();
+    this.#isFlushPlanned = false;
+    this.#isFlushing = true;
+    try {
+      if (!isSubmitted) this.#planFlush();
+      this.loop.shard.collect(this.loop.onEvent);
+    } finally {
+      this.#isFlushing = false;
+    }
+    this.#closeIfUnused();
+  };
+
+  /** Calls no handler. False: a ring was full. */
+  #submit(): boolean {
+    const dirty = this.#dirty;
+    if (dirty.length > 0) this.#dirty = [];
+    for (const member of dirty) member.flush();
+    let isSubmitted = true;
+    // Threads first: they work while the loop does.
+    for (let index = this.#lanes.length - 1; index >= 0; index--) {
+      if (!this.#lanes[index]!.shard.submit()) isSubmitted = false;
+    }
+    for (const member of dirty) member.flushed();
+    this.#flushedBytes = this.turnBytes;
+    return isSubmitted;
+  }
+
+  #tidySoon(): void {
+    this.#tidying ??= setTimeout(() => {
+      this.#tidying = null;
+      if (this.#socketCount === 0) this.#closeLanes(1);
+      if (this.slabs.trim()) this.#tidySoon();
+    }, TIDY_MS).unref();
+  }
+
+  #closeIfUnused(): void {
+    if (this.#memberCount > 0) return;
+    this.#doorbell?.close();
+    this.#doorbell = null;
+    this.#closeLanes(0);
+    this.#tidySoon();
+  }
+
+  /** Threads first: they ring the loop's bell. */
+  #closeLanes(from: number): void {
+    for (const { shard, slabs } of this.#lanes.splice(from).reverse()) {
+      shard.close();
+      for (const slab of slabs) this.slabs.filled(slab);
+    }
+  }
+}
+
+function processCpuMs(): number {
+  const { system, user } = process.cpuUsage();
+  return (system + user) / 1_000;
+}

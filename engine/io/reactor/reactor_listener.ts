@@ -1,0 +1,115 @@
+import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
+import type { Endpoint, Slot } from "../../../native/reactor.ts";
+import { Command, ShardEvent } from "../../../native/shard.ts";
+import { addressOfBytes } from "../../core/base/ip_address.ts";
+import type { LeavingCount } from "../leaving.ts";
+import type { ListenOptions } from "../net.ts";
+import type { ThreadCounts } from "./placement.ts";
+import type { Member, Reactor } from "./reactor.ts";
+import { ReactorSocket } from "./reactor_socket.ts";
+import type { SocketHome } from "./reactor_socket.ts";
+import type { TlsAcceptor } from "./tls_acceptor.ts";
+
+const ACCEPTS_A_TURN = 64;
+/** Without a descriptor or memory for a connection, the listener stays readable: the loop would spin. */
+const RETRY_MS = 100;
+const EXHAUSTED: ReadonlySet<string> = new Set(["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"]);
+
+export interface ListenerHome extends Omit<SocketHome, "threads"> {
+  /** Asked whenever a client connects. */
+  readonly threadsNow: () => ThreadCounts;
+}
+
+/** ReactorListener: accepts connections on the loop's shard. Owner: whoever listens, until `stop`. */
+export class ReactorListener implements Member, SocketHome {
+  readonly reactor: Reactor;
+  readonly leaving: LeavingCount;
+  readonly tls: TlsAcceptor | null;
+  threads: ThreadCounts;
+  readonly #threadsNow: () => ThreadCounts;
+  readonly #options: ListenOptions;
+  readonly #fd: number;
+  readonly #slot: Slot;
+  #isStopped = false;
+
+  /** Takes over the listening socket `fd`, unless it throws NativeError. */
+  constructor(home: ListenerHome, options: ListenOptions, fd: number) {
+    const reactor = this.reactor = home.reactor;
+    this.leaving = home.leaving;
+    this.tls = home.tls;
+    this.#options = options;
+    this.#fd = fd;
+    this.#threadsNow = home.threadsNow;
+    this.threads = this.#threadsNow();
+    this.#slot = reactor.join(this, fd, true);
+    reactor.command(reactor.loop, Command.READ, this.#slot);
+  }
+
+  /** The port is free when this returns. */
+  stop(): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    const { reactor } = this;
+    reactor.command(reactor.loop, Command.STOP_AND_TELL, this.#slot);
+    reactor.loop.shard.submit();
+    reactor.native.close(this.#fd);
+    reactor.letGo();
+    this.tls?.stop();
+  }
+
+  onEvent(kind: ShardEvent): void {
+    if (kind === ShardEvent.STOPPED) return this.reactor.leave(this.#slot, true);
+    this.threads = this.#threadsNow();
+    for (let count = 0; count < ACCEPTS_A_TURN && !this.#isStopped; count++) {
+      const accepted = this.reactor.calls.accept(this.#fd);
+      if (accepted === -EAGAIN) return;
+      if (typeof accepted !== "number") this.#serve(accepted.fd, accepted.local, accepted.remote);
+      else if (EXHAUSTED.has(errnoName(accepted))) return this.#rest();
+    }
+  }
+
+  onData(): void {}
+
+  flush(): void {}
+
+  flushed(): void {}
+
+  #rest(): void {
+    const { reactor } = this;
+    reactor.command(reactor.loop, Command.STOP, this.#slot);
+    setTimeout(() => {
+      if (!this.#isStopped) reactor.command(reactor.loop, Command.READ, this.#slot);
+    }, RETRY_MS).unref();
+  }
+
+  #serve(fd: number, local: Endpoint, remote: Endpoint): void {
+    const { native } = this.reactor;
+    const { isSendGrowing, receiveBytes, sendBytes } = this.#options.buffers;
+    native.setNoDelay(fd, true);
+    // A kernel that refuses a size keeps its own: slower, never wrong.
+    if (sendBytes > 0) native.setSendBuffer(fd, sendBytes);
+    if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);
+    const room = sendBytes > 0 && isSendGrowing === true ? { descriptor: fd, sendBytes } : null;
+    const addresses = {
+      localAddress: addressText(local.ip), localPort: local.port,
+      remoteAddress: addressText(remote.ip), remotePort: remote.port,
+    };
+    let socket: ReactorSocket | null = null;
+    try {
+      socket = new ReactorSocket(this, addresses, fd, room);
+      socket.attach(this.#options.accept(socket));
+    } catch (error) {
+      if (socket !== null) return socket.cut();
+      native.close(fd);
+      if (!(error instanceof NativeError)) throw error;
+    }
+  }
+}
+
+/** An IPv4 client of an IPv6 socket gets its own form; IPv6 the short one of RFC 5952. */
+function addressText(ip: Uint8Array): string {
+  const text = addressOfBytes(ip);
+  if (ip.length === 4) return text;
+  if (text.startsWith("0:0:0:0:0:ffff:")) return addressOfBytes(ip.subarray(12));
+  return new URL(`http://[${text}]`).hostname.slice(1, -1);
+}

@@ -1,0 +1,390 @@
+import { errnoName } from "../../../native/errno.ts";
+import type { Slot } from "../../../native/reactor.ts";
+import { Command, ShardEvent } from "../../../native/shard.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { DiskFile } from "../disk.ts";
+import { LEAVING_BYTES_MAX, LEAVING_MS_MAX, HANDSHAKE_MS_MAX } from "../leaving.ts";
+import type { LeavingCount } from "../leaving.ts";
+import { FileTooShort, SOCKET_CLOSED } from "../net.ts";
+import type { PeerIdentity, Socket, SocketAddresses, SocketHandler } from "../net.ts";
+import { Inbox } from "./inbox.ts";
+import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
+import type { ThreadCounts } from "./placement.ts";
+import type { Lane, Member, Reactor } from "./reactor.ts";
+import { ROOM_BYTES } from "./send_room.ts";
+import type { RoomUser } from "./send_room.ts";
+import type { Slab } from "./slabs.ts";
+import type { TlsAcceptor } from "./tls_acceptor.ts";
+
+/**
+ * A socket counts as the only one that is served after so many reads in a row. To send 1 MiB takes the loop
+ * 0.2 to 0.4 ms: a client that sends a hundred requests a second beside a reader shall not meet that.
+ */
+const ALONE_MIN = 32;
+
+/**
+ * Once a turn has made so many bytes of responses, a thread sends the larger ones while the loop makes more.
+ */
+const HELPED_TURN_BYTES_MIN = 192 * 1024;
+const HELPED_BYTES_MIN = 4096;
+
+/** What the sockets of one listener share. */
+export interface SocketHome {
+  readonly reactor: Reactor;
+  readonly leaving: LeavingCount;
+  readonly tls: TlsAcceptor | null;
+  readonly threads: ThreadCounts;
+}
+
+/**
+ *   open      the handler is attached
+ *   leaving   closed by its owner: what was taken still leaves, what arrives is dropped (see leaving.ts)
+ *   closing   shards are asked to let go of it; then the descriptor is closed
+ */
+type Phase = "open" | "leaving" | "closing";
+
+/**
+ * ReactorSocket: one accepted connection. Its input is with one lane, which also runs its jobs, except for
+ * bulk sends of a plain socket. It moves to another lane only while no job runs, and once the old one has
+ * confirmed.
+ *
+ * Owner: its listener's handler, until `close` or `onClose`. Errors: an exception of the handler cuts it.
+ */
+export class ReactorSocket implements Socket, Member {
+  readonly localAddress: string;
+  readonly localPort: number;
+  readonly remoteAddress: string;
+  readonly remotePort: number;
+  /** Undefined without TLS, and null until the handshake is over. */
+  identity: PeerIdentity | null | undefined;
+  readonly #home: SocketHome;
+  readonly #reactor: Reactor;
+  readonly #fd: number;
+  readonly #slot: Slot;
+  readonly #inbox: Inbox;
+  readonly #outbox: Outbox;
+  /** Null: its send buffer keeps its size. */
+  readonly #room: RoomUser | null;
+  #handler: SocketHandler | null = null;
+  #phase: Phase = "open";
+  #lane: Lane;
+  /** ShardEvent.STOPPED that are still to come. */
+  #stops = 0;
+  #isReading = false;
+  #isPaused = false;
+  #isDirty = false;
+  #wantsWritable = false;
+  /** The loop has sent no bulk job since bytes came. */
+  #isFirst = false;
+  #hasEnded = false;
+  #peerEnd: "open" | "untold" | "told" = "open";
+  #hasTls = false;
+  #isRefused = false;
+  #droppedBytes = 0;
+  #timer: ReturnType<typeof setTimeout> | null = null;
+
+  /** Throws NativeError; the descriptor is the caller's then. */
+  constructor(home: SocketHome, addresses: SocketAddresses, fd: number, room: RoomUser | null) {
+    const { reactor, threads, tls } = home;
+    this.localAddress = addresses.localAddress;
+    this.localPort = addresses.localPort;
+    this.remoteAddress = addresses.remoteAddress;
+    this.remotePort = addresses.remotePort;
+    this.identity = tls === null ? undefined : null;
+    this.#home = home;
+    this.#reactor = reactor;
+    this.#fd = fd;
+    this.#room = room;
+    this.#slot = reactor.join(this, fd, false);
+    this.#inbox = new Inbox(reactor.slabs);
+    this.#outbox = new Outbox(reactor, this.#slot);
+    // A handshake takes a millisecond: it never runs on the loop.
+    this.#lane = tls === null ? this.#wantedLane(reactor.loop) : reactor.nextThread(threads.forSockets);
+  }
+
+  /** Null turns the connection away. */
+  attach(handler: SocketHandler | null): void {
+    if (handler === null) return this.close();
+    if (this.#phase !== "open") return;
+    this.#handler = handler;
+    if (this.#home.tls !== null) {
+      this.#hasTls = this.#home.tls.begin(this.#slot, this.remoteAddress);
+      if (!this.#hasTls) return this.cut();
+      this.#timer = setTimeout(() => this.cut(), HANDSHAKE_MS_MAX).unref();
+    }
+    this.#syncReading();
+  }
+
+  // Receiving
+
+  onData(slab: Slab, at: number, count: number): void {
+    if (this.#phase !== "open") return this.#drop(count);
+    const mustWait = this.#isPaused || this.identity === null || this.#inbox.isHolding;
+    if (mustWait) return this.#inbox.hold(slab, at, count);
+    this.#isFirst = true;
+    if (this.#lane.shard.isThread !== this.#belongsOnThread) this.#move();
+    try {
+      this.#inbox.deliver(this.#handler!, slab, at, count);
+    } catch {
+      this.cut();
+    }
+  }
+
+  get isLending(): boolean {
+    return this.#inbox.isLending;
+  }
+
+  giveBack(): void {
+    if (this.#inbox.isLending) this.#inbox.giveBack(this.#handler!.neededBytes!);
+  }
+
+  keepReceived(): void {
+    this.#inbox.keep();
+  }
+
+  pause(): void {
+    this.#isPaused = this.#phase === "open";
+    this.#syncReading();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#inbox.isHolding || this.#peerEnd === "untold") queueMicrotask(() => this.#catchUp());
+    else this.#syncReading();
+  }
+
+  /** Tells the handler what arrived while it was not to be called. */
+  #catchUp(): void {
+    const mayTell = () => this.#phase === "open" && !this.#isPaused && this.identity !== null;
+    this.#guarded(() => {
+      while (mayTell() && this.#inbox.isHolding) this.#inbox.deliverHeld(this.#handler!);
+      if (!mayTell() || this.#peerEnd !== "untold") return;
+      this.#peerEnd = "told";
+      this.#handler!.onEnd();
+    });
+    this.#syncReading();
+    this.#closeIfDone();
+  }
+
+  #syncReading(): void {
+    const isWanted = !this.#isPaused && this.#peerEnd === "open";
+    const hasStarted = this.#handler !== null || this.#phase === "leaving";
+    if (isWanted === this.#isReading || this.#stops > 0 || this.#phase === "closing" || !hasStarted) return;
+    this.#isReading = isWanted;
+    this.#reactor.command(this.#lane, isWanted ? Command.READ : Command.STOP, this.#slot);
+  }
+
+  // Sending
+
+  get pendingBytes(): number {
+    return this.#outbox.pendingBytes;
+  }
+
+  write(bytes: Uint8Array, start: number, end: number): number {
+    if (this.#phase !== "open" || this.#hasEnded) return SOCKET_CLOSED;
+    const taken = this.#outbox.next.addBytes(bytes, start, end);
+    this.#wrote(taken === end - start);
+    this.#reactor.turnBytes += taken;
+    return taken;
+  }
+
+  sendFile(head: Uint8Array, headBytes: number, file: DiskFile, position: number, length: number): number {
+    const taken = this.write(head, 0, headBytes);
+    if (taken < headBytes) return taken;
+    const isTaken = this.#outbox.addFile(file, position, length);
+    this.#wrote(isTaken);
+    return isTaken ? taken + length : taken;
+  }
+
+  #wrote(isWhole: boolean): void {
+    this.#wantsWritable ||= !isWhole;
+    if (this.#isDirty) return;
+    this.#reactor.flushSoon(this);
+    this.#isDirty = true;
+  }
+
+  flush(): void {
+    this.#isDirty = false;
+    this.#startJob(this.#wantsWritable || this.#hasEnded);
+  }
+
+  /** If there is something to send, and nothing in its way. */
+  #startJob(isAwaited: boolean): void {
+    const outbox = this.#outbox;
+    if (outbox.next.length === 0 || this.#stops > 0 || this.identity === null || outbox.watch()) return;
+    outbox.start(this.#laneFor(outbox.next.sendBytes), isAwaited);
+  }
+
+  flushed(): void {
+    this.#outbox.reclaim();
+  }
+
+  /**
+   * A single reader is served best by the loop: with a thread it waits twice, for the job's start and for its
+   * end. That holds while nobody else would wait meanwhile, and the kernel takes the whole job at once.
+   */
+  #laneFor(bytes: number): Lane {
+    const reactor = this.#reactor;
+    const isBulk = bytes >= BULK_BYTES_MIN;
+    const hasRoom = isBulk && this.#room !== null && reactor.sendRoom.take(this.#room);
+    if (this.#hasTls || this.#lane.shard.isThread) return this.#lane;
+    const { forBulk } = this.#home.threads;
+    if (!isBulk) {
+      const isHelped = bytes >= HELPED_BYTES_MIN && reactor.turnBytes >= HELPED_TURN_BYTES_MIN;
+      return isHelped ? reactor.nextThread(Math.min(1, forBulk)) : this.#lane;
+    }
+    const isAlone = reactor.served === this && reactor.servedInRow >= ALONE_MIN;
+    const isForLoop = hasRoom && isAlone && this.#isFirst && bytes <= ROOM_BYTES;
+    this.#isFirst = false;
+    return isForLoop ? this.#lane : reactor.idlestThread(forBulk);
+  }
+
+  #sent(): void {
+    this.#outbox.ended();
+    if (this.#phase === "closing") return;
+    this.#startJob(true);
+    if (this.#wantsWritable) {
+      this.#wantsWritable = false;
+      this.#guarded(() => this.#handler?.onWritable());
+    }
+    this.#closeIfDone();
+  }
+
+  // Lanes
+
+  get #belongsOnThread(): boolean {
+    return this.#home.threads.forSockets > 0 && this.#reactor.isSpread;
+  }
+
+  #wantedLane(current: Lane): Lane {
+    if (!this.#belongsOnThread) return this.#reactor.loop;
+    return current.shard.isThread ? current : this.#reactor.nextThread(this.#home.threads.forSockets);
+  }
+
+  /** Where the system gives no thread, this costs two commands for each read of a busy socket. */
+  #move(): void {
+    if (this.#stops === 0 && !this.#outbox.watch()) this.#stopAndAsk();
+  }
+
+  #stopAndAsk(): void {
+    this.#stops++;
+    this.#isReading = false;
+    this.#reactor.command(this.#lane, Command.STOP_AND_TELL, this.#slot);
+  }
+
+  /** No shard has the socket. */
+  #stopped(): void {
+    if (this.#phase === "closing") return this.#free();
+    if (this.identity === null) {
+      this.#stopTimer();
+      this.identity = this.#home.tls!.admit(this.#slot, this.remoteAddress);
+      if (this.identity === null) return this.cut();
+    }
+    this.#lane = this.#wantedLane(this.#lane);
+    this.#startJob(true);
+    this.#catchUp();
+  }
+
+  onEvent(kind: ShardEvent, value: number): void {
+    if (kind === ShardEvent.SENT) return this.#sent();
+    if (kind === ShardEvent.STOPPED) return --this.#stops === 0 ? this.#stopped() : undefined;
+    if (this.#phase === "closing") return;
+    if (kind === ShardEvent.SECURED) return this.#stopAndAsk();
+    if (kind === ShardEvent.ENDED) {
+      if (this.#peerEnd === "open") this.#peerEnd = "untold";
+      return this.#catchUp();
+    }
+    this.#isRefused = kind === ShardEvent.REFUSED;
+    const code = this.#isRefused ? "" : errnoName(value);
+    const path = this.#outbox.files[0]?.path ?? "";
+    const fault = code === "EIO" ? new DiskFault("sendfile", path, code) : null;
+    if (code === "ENODATA" || fault !== null) {
+      this.#guarded(() => this.#handler?.onSendFailed?.(fault ?? new FileTooShort()));
+    }
+    this.cut();
+  }
+
+  // Ending
+
+  end(): void {
+    if (this.#phase === "closing" || this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#outbox.next.addEnd();
+    this.#wrote(true);
+  }
+
+  close(): void {
+    if (this.#phase !== "open") return;
+    // Before the handshake there is no response to lose.
+    if (this.identity === null || !this.#home.leaving.begin()) return this.cut();
+    // A peer that was told the end has had time to close.
+    const wasTold = this.#hasEnded && this.pendingBytes === 0;
+    this.end();
+    this.#phase = "leaving";
+    this.#isPaused = false;
+    this.#syncReading();
+    this.#timer = setTimeout(() => this.#release(), wasTold ? 0 : LEAVING_MS_MAX).unref();
+    this.#detach();
+    this.#closeIfDone();
+  }
+
+  /** At once, whatever the peer sees of it. */
+  cut(): void {
+    if (this.#phase === "closing") return;
+    // A reset could overtake the alert that tells the peer why.
+    if (!this.#isRefused) this.#reactor.calls.resetOnClose(this.#fd);
+    this.#release();
+  }
+
+  #drop(count: number): void {
+    this.#droppedBytes += count;
+    if (this.#droppedBytes > LEAVING_BYTES_MAX) this.#release();
+  }
+
+  #closeIfDone(): void {
+    const isHeard = this.#peerEnd === "told" || (this.#peerEnd === "untold" && this.#phase === "leaving");
+    if (this.#hasEnded && isHeard && this.#outbox.next.length === 0 && !this.#outbox.watch()) this.#release();
+  }
+
+  #release(): void {
+    const phase = this.#phase;
+    if (phase === "closing") return;
+    this.#phase = "closing";
+    this.#stopTimer();
+    if (this.#outbox.cancel()) this.#stops++;
+    this.#stopAndAsk();
+    if (phase === "leaving") this.#home.leaving.end();
+    else this.#detach();
+  }
+
+  #detach(): void {
+    const handler = this.#handler;
+    this.#handler = null;
+    this.#inbox.close();
+    this.#reactor.letGo();
+    this.#guarded(() => handler?.onClose());
+  }
+
+  #free(): void {
+    const reactor = this.#reactor;
+    this.#outbox.ended();
+    if (this.#isRefused) this.#home.tls!.tellRefusal(this.#slot, this.remoteAddress);
+    if (this.#hasTls) this.#home.tls!.end(this.#slot);
+    if (this.#room !== null) reactor.sendRoom.leave(this.#room);
+    reactor.native.close(this.#fd);
+    reactor.leave(this.#slot, false);
+  }
+
+  #stopTimer(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+  }
+
+  #guarded(tell: () => void): void {
+    try {
+      tell();
+    } catch {
+      this.cut();
+    }
+  }
+}

@@ -1,0 +1,177 @@
+import { addressOf } from "../../../native/builtins.ts";
+import type { DiskFile } from "../disk.ts";
+
+/** As `struct segment` in reactor.h. */
+const HEADER_BYTES = 16;
+const [SEGMENT_BYTES, SEGMENT_END] = [-1, -2];
+
+/** A job that outgrows its buffer moves to the next size, if one is to be had. */
+const SIZES = [512, 32 * 1024, 256 * 1024] as const;
+/** By size. A client that does not read holds up to two buffers, so few get the largest. */
+const IN_USE_MAX = [Infinity, Infinity, 64] as const;
+const SPARE_MAX = [1_024, 128, 8] as const;
+
+/** So few bytes are copied sooner than a view of them is made. */
+const LOOPED_BYTES_MAX = 96;
+
+/** A job takes no further file range after so much. */
+const FILE_BYTES_MAX = 4 * 1024 * 1024;
+
+class JobBuffer {
+  readonly sizeIndex: number;
+  readonly bytes: Uint8Array;
+  readonly words: Int32Array;
+  readonly doubles: Float64Array;
+  readonly address: number;
+
+  constructor(sizeIndex: number) {
+    const memory = new ArrayBuffer(SIZES[sizeIndex]!);
+    this.sizeIndex = sizeIndex;
+    this.bytes = new Uint8Array(memory);
+    this.words = new Int32Array(memory);
+    this.doubles = new Float64Array(memory);
+    this.address = addressOf(memory);
+  }
+}
+
+/** The buffers and borrowed descriptors of all jobs of a reactor. */
+export class JobResources {
+  /** Files that jobs have borrowed. Beyond `filesMax`, a socket gets one at a time. */
+  files = 0;
+  readonly filesMax: number;
+  readonly #spare: JobBuffer[][] = SIZES.map(() => []);
+  readonly #inUse: number[] = SIZES.map(() => 0);
+
+  constructor(filesMax: number) {
+    this.filesMax = filesMax;
+  }
+
+  /** The smallest that holds `bytes`, else the largest to be had. Null: none is larger than `current`. */
+  larger(current: JobBuffer | null, bytes: number): JobBuffer | null {
+    let index = 0;
+    while (SIZES[index]! < bytes && this.#inUse[index + 1]! < IN_USE_MAX[index + 1]!) index++;
+    if (index <= (current?.sizeIndex ?? -1)) return null;
+    this.#inUse[index]!++;
+    return this.#spare[index]!.pop() ?? new JobBuffer(index);
+  }
+
+  giveBack(buffer: JobBuffer): void {
+    const spare = this.#spare[buffer.sizeIndex]!;
+    this.#inUse[buffer.sizeIndex]!--;
+    if (spare.length < SPARE_MAX[buffer.sizeIndex]!) spare.push(buffer);
+  }
+}
+
+/**
+ * SendJob: what one socket sends in one go, laid out for reactor.c: copied bytes, file ranges, and the end of
+ * the stream. There is always room for the end.
+ *
+ * Owner: one socket. While a shard runs the job, nothing here may be changed.
+ */
+export class SendJob {
+  /** Of the list. */
+  length = 0;
+  /** What goes to the peer, and how much of that comes from files. */
+  sendBytes = 0;
+  fileBytes = 0;
+  readonly files: DiskFile[] = [];
+  readonly #resources: JobResources;
+  #buffer: JobBuffer | null = null;
+  /** The header of the last segment if that holds bytes, else -1. */
+  #openAt = -1;
+
+  constructor(resources: JobResources) {
+    this.#resources = resources;
+  }
+
+  get address(): number {
+    return this.#buffer!.address;
+  }
+
+  /** It holds nothing that others might be waiting for. */
+  get isLight(): boolean {
+    return this.files.length === 0 && this.#buffer!.sizeIndex === 0;
+  }
+
+  /** Returns how many were taken. */
+  addBytes(bytes: Uint8Array, start: number, end: number): number {
+    const at = this.#openAt >= 0 ? this.length : padded(this.length) + HEADER_BYTES;
+    const buffer = this.#reserve(at + end - start);
+    const count = Math.min(end - start, buffer.bytes.length - HEADER_BYTES - at);
+    if (count <= 0) return 0;
+    if (this.#openAt < 0) this.#openAt = this.#addHeader(SEGMENT_BYTES, 0, 0);
+    copy(buffer.bytes, at, bytes, start, count);
+    buffer.words[this.#openAt / 4 + 1]! += count;
+    this.length += count;
+    this.sendBytes += count;
+    return count;
+  }
+
+  /** False: the job is full. Throws the DiskFault of `borrow`. */
+  addFile(file: DiskFile, position: number, length: number): boolean {
+    const end = padded(this.length) + HEADER_BYTES;
+    const hasRoom = end + HEADER_BYTES <= this.#reserve(end).bytes.length;
+    if (!hasRoom || this.fileBytes >= FILE_BYTES_MAX) return false;
+    this.#addHeader(file.borrow(), length, position);
+    this.files.push(file);
+    this.#resources.files++;
+    this.sendBytes += length;
+    this.fileBytes += length;
+    return true;
+  }
+
+  addEnd(): void {
+    this.#reserve(0);
+    this.#addHeader(SEGMENT_END, 0, 0);
+  }
+
+  /** The length for Command.SEND. */
+  seal(): number {
+    return padded(this.length);
+  }
+
+  /** Gives back its files and its buffer, and is empty again. */
+  clear(): void {
+    while (this.files.length > 0) {
+      this.files.pop()!.giveBack();
+      this.#resources.files--;
+    }
+    if (this.#buffer !== null) this.#resources.giveBack(this.#buffer);
+    this.#buffer = null;
+    this.#openAt = -1;
+    this.length = this.sendBytes = this.fileBytes = 0;
+  }
+
+  #addHeader(file: number, length: number, position: number): number {
+    const { doubles, words } = this.#buffer!;
+    const at = padded(this.length);
+    words[at / 4] = file;
+    words[at / 4 + 1] = length;
+    doubles[at / 8 + 1] = position;
+    this.length = at + HEADER_BYTES;
+    this.#openAt = -1;
+    return at;
+  }
+
+  /** The buffer, for a list that is to end at `end`. It may be too small all the same. */
+  #reserve(end: number): JobBuffer {
+    const current = this.#buffer;
+    if (current !== null && end + HEADER_BYTES <= current.bytes.length) return current;
+    const larger = this.#resources.larger(current, end + HEADER_BYTES);
+    if (larger === null) return current!;
+    if (current !== null) {
+      larger.bytes.set(current.bytes.subarray(0, this.length));
+      this.#resources.giveBack(current);
+    }
+    return (this.#buffer = larger);
+  }
+}
+
+function copy(target: Uint8Array, at: number, source: Uint8Array, start: number, count: number): void {
+  if (count > LOOPED_BYTES_MAX) return target.set(source.subarray(start, start + count), at);
+  for (let index = 0; index < count; index++) target[at + index] = source[start + index]!;
+}
+
+function padded(length: number): number {
+  return (length + 7) & ~7;
+}

@@ -1,0 +1,80 @@
+import type { Slot } from "../../../native/reactor.ts";
+import type { NativeTls, TlsMaterial } from "../../../native/tls.ts";
+import { subjectOf } from "../../core/model/distinguished_name.ts";
+import { NOT_TRUSTED, NO_HANDSHAKE } from "../net.ts";
+import type { PeerIdentity, TlsListening } from "../net.ts";
+
+/**
+ * TlsAcceptor: the OpenSSL context of one listener, rebuilt when its keys change, and the verdict on each
+ * handshake.
+ *
+ * Owner: one ReactorListener. `admit`, `tellRefusal` and `end` need a slot that no shard has.
+ */
+export class TlsAcceptor {
+  readonly #tls: NativeTls;
+  readonly #listening: TlsListening;
+  #material: TlsMaterial | null = null;
+  #context: number | null = null;
+
+  private constructor(tls: NativeTls, listening: TlsListening) {
+    this.#tls = tls;
+    this.#listening = listening;
+  }
+
+  /** Null: OpenSSL does not take the listener's keys. */
+  static open(tls: NativeTls, listening: TlsListening): TlsAcceptor | null {
+    const acceptor = new TlsAcceptor(tls, listening);
+    return acceptor.#currentContext() === null ? null : acceptor;
+  }
+
+  /** False: the connection cannot be served. */
+  begin(slot: Slot, peer: string): boolean {
+    const context = this.#currentContext();
+    if (context !== null) return this.#tls.begin(slot.address, context, this.#listening.clientAuth);
+    this.#listening.onRefused?.(peer, "OpenSSL cannot use the new key store: restart this node");
+    return false;
+  }
+
+  /** After a handshake. Null: the peer is not let in. */
+  admit(slot: Slot, peer: string): PeerIdentity | null {
+    const { clientAuth, identity, onRefused } = this.#listening;
+    const certificate = this.#tls.tell(slot.address, "certificate");
+    // The rules may have changed since the handshake began, or since a session that it resumed.
+    if (certificate === null ? clientAuth === "required" : identity.trustsNobody) {
+      onRefused?.(peer, NOT_TRUSTED);
+      return null;
+    }
+    const serverName = this.#tls.tell(slot.address, "serverName")?.toString() ?? null;
+    return { subject: certificate === null ? null : subjectOf(certificate), serverName };
+  }
+
+  /**
+   * Load balancers and controllers connect and hang up to see whether the port is open: that has no error.
+   */
+  tellRefusal(slot: Slot, peer: string): void {
+    const distrust = this.#tls.tell(slot.address, "verifyError");
+    const error = this.#tls.tell(slot.address, "error");
+    if (error === null || error.includes("unexpected eof")) return;
+    const isAboutCertificate = distrust !== null || error.includes("did not return a certificate");
+    const reason = `${isAboutCertificate ? NOT_TRUSTED : NO_HANDSHAKE} (${(distrust ?? error).toString()})`;
+    this.#listening.onRefused?.(peer, reason);
+  }
+
+  end(slot: Slot): void {
+    this.#tls.end(slot.address);
+  }
+
+  /** Connections keep the context that they began with. */
+  stop(): void {
+    if (this.#context !== null) this.#tls.freeContext(this.#context);
+    this.#context = null;
+  }
+
+  #currentContext(): number | null {
+    const { material } = this.#listening.identity;
+    if (material === this.#material) return this.#context;
+    this.stop();
+    this.#material = material;
+    return (this.#context = material && this.#tls.newContext(material));
+  }
+}

@@ -1,0 +1,98 @@
+/* What the reactor shares with JavaScript. reactor.ts has the same numbers and offsets. */
+#ifndef MILLRACE_REACTOR_H
+#define MILLRACE_REACTOR_H
+
+#include "threads.c"
+
+#if HAS_THREADS
+#define LOAD(place) __atomic_load_n(&(place), __ATOMIC_SEQ_CST)
+#define STORE(place, value) __atomic_store_n(&(place), value, __ATOMIC_SEQ_CST)
+#define RELEASE(place, value) __atomic_store_n(&(place), value, __ATOMIC_RELEASE)
+#define EXCHANGE(place, value) __atomic_exchange_n(&(place), value, __ATOMIC_SEQ_CST)
+#else
+#define LOAD(place) (place)
+#define STORE(place, value) ((place) = (value))
+#define RELEASE STORE
+#define EXCHANGE(place, value) exchange(&(place), value)
+static i32 exchange(i32 *place, i32 value) {
+  i32 before = *place;
+  *place = value;
+  return before;
+}
+#endif
+
+#define ERR_NODATA 61
+#define ERR_CONNRESET 104
+#define ERR_CANCELED 125
+
+#define RING_ENTRIES 4096
+#define SLAB_BYTES (256 << 10)
+#define SLABS_MAX 8
+#define READY_MAX 256
+/* A part of a file that is read at once, to be encrypted. */
+#define SCRATCH_BYTES (64 << 10)
+
+enum { DO_READ, DO_STOP, DO_STOP_AND_TELL, DO_SEND, DO_CANCEL, DO_TAKE_SLAB, DO_QUIT };
+enum { IS_DATA, IS_SLAB_FULL, IS_ENDED, IS_FAILED, IS_SENT, IS_STOPPED, IS_ACCEPTABLE, IS_SECURED, IS_REFUSED };
+enum { SEND_IDLE, SEND_RUNNING, SEND_WATCHED };
+/* After a job of the third kind, a thread leaves its processor to clients that wait for small responses. */
+enum { JOB_SMALL, JOB_LARGE, JOB_YIELDING };
+enum { SEGMENT_BYTES = -1, SEGMENT_END = -2 };
+
+struct command {
+  i32 kind, value;
+  double address; /* of a slot, or of a slab */
+};
+
+struct event {
+  u16 kind, slab;
+  i32 slot, at, value;
+};
+
+/* A job is a list of these. Behind SEGMENT_BYTES stand its bytes, padded to 8. */
+struct segment {
+  i32 file; /* a descriptor, or SEGMENT_* */
+  i32 length;
+  double position;
+};
+
+/* One socket. JavaScript zeroes it, and fills the first two groups. */
+struct slot {
+  i32 id, fd, is_listener;
+  /* The job. JavaScript writes these only while `send_state` is SEND_IDLE. */
+  i32 send_state, job_kind, job_sent;
+  double job;
+  /* Of the shard that runs the job. */
+  i32 job_at, job_end, segment_done, is_blocked, is_corked;
+  /* Of the shard that reads. */
+  u32 interest;
+  i32 is_secured, tls_has_more;
+  void *tls;
+  u64 tls_error;
+  u8 unused[48];
+};
+
+struct slab {
+  u8 *bytes;
+  i32 id;
+};
+
+struct shard {
+  struct command commands[RING_ENTRIES];
+  struct event events[RING_ENTRIES];
+  /* Counts since the start; an entry's place is its count modulo RING_ENTRIES. */
+  u32 commands_done, commands_given, events_given, events_done;
+  i32 sleep, has_rung;
+  /* The rest belongs to whoever runs the shard. */
+  u32 events_made;
+  i32 readers, writers; /* epoll sets; the second, and `bell`, stand in the first */
+  i32 bell, loop_bell;  /* eventfds: of this shard, and of the loop's (-1: this is the loop's) */
+  i32 ready_at, ready_count, is_quitting, yields;
+  i32 slab_count, slab_at;
+  struct slab slab, slabs[SLABS_MAX];
+  struct epoll_event ready[READY_MAX];
+  u64 thread;
+  u8 scratch[SCRATCH_BYTES];
+};
+
+#endif
