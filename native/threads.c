@@ -10,6 +10,9 @@
 
 #include "shim.h"
 
+#define FUTEX_WAIT_PRIVATE 128
+#define FUTEX_WAKE_PRIVATE 129
+
 #if defined(__TINYC__)
 #define HAS_THREADS 0
 #else
@@ -73,8 +76,6 @@ static void join_thread(thread_id id) { pthread_join(id, 0); }
 #define SOCK_CLOEXEC 02000000
 #define F_SETFL 4
 #define O_NONBLOCK 04000
-#define FUTEX_WAIT_PRIVATE 128
-#define FUTEX_WAKE_PRIVATE 129
 
 /* By which threads tell the event loop of results: ends[0] is read there, ends[1] is written by them. */
 static i64 open_channel(i32 *ends) {

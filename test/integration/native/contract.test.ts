@@ -26,3 +26,7 @@ for (const { name, native, missing } of BUILDS) {
     bytesContract(native);
   });
 }
+
+test.skipIf(process.platform !== "linux" || process.arch !== "x64")("TinyCC compiles the shim, so that its tests are not skipped", () => {
+  expect(BUILDS.find(({ name }) => name === "tcc")!.missing).toBe("");
+});

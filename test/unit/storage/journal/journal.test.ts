@@ -58,7 +58,7 @@ async function world(count: number, journal: Partial<JournalSettings> = EAGER_JO
 
 describe("logs share a sync", () => {
   test("when several want one at a time, again and again", async () => {
-    const { disk, settled, syncs } = await world(3, { sharingLogsMin: 3, sharedSyncsMin: 6 });
+    const { clock, disk, settled, syncs } = await world(3, { sharingLogsMin: 3, sharedSyncsMin: 6 });
     await settled(2);
     expect(syncs()).toHaveLength(2); // too few logs
     await settled();
@@ -68,6 +68,9 @@ describe("logs share a sync", () => {
     expect(syncs()).toEqual([JOURNAL, DATA, `${JOURNAL}/0`]);
     await settled();
     expect(syncs()).toEqual([`${JOURNAL}/0`]);
+    await settled(2);
+    expect(syncs()).toEqual([`${JOURNAL}/0`]); // a lull
+    clock.advance(50);
     await settled(2);
     expect(syncs()).toHaveLength(2);
   });

@@ -178,11 +178,8 @@ test("a block that failed is not replayed once the journal was retired", async (
   const disk = new SimulatedDisk();
   const journal = smallJournal(disk);
   const tail = new Tail(disk, "t");
-  let writes = 0;
-  disk.plan = ({ kind, path }) => {
-    if (kind !== "write" || path !== `${JOURNAL}/0` || ++writes === 1) return "go"; // zeros come first
-    return "ENOSPC"; // half of the page is written, and the block is shorter than that
-  };
+  // Half of the write is done, and the block is shorter than that.
+  disk.plan = ({ kind, path }) => (kind === "write" && path === `${JOURNAL}/0` ? "ENOSPC" : "go");
   expect(await tail.append(journal)).toBeUndefined();
   disk.plan = null;
   await journal.retire();

@@ -63,6 +63,7 @@ test("share.heartbeat.interval.ms is what members are told", async () => {
 test("share.session.timeout.ms is how long a silent member stays", async () => {
   const members = await readers({ "share.session.timeout.ms": "60000" });
   clock.leap(50_000);
+  await new Promise<void>((resolve) => clock.after(0, resolve)); // expired members are removed together, in the next turn
   const codes = await Promise.all(members.map(async (member) => (await member.heartbeat()).errorCode));
   expect(codes).toEqual([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.NONE]);
 });
