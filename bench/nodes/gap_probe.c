@@ -1,7 +1,9 @@
 /*
  * An application on librdkafka that writes all the time, idempotent and with acks=all, to every partition of a topic.
  *
- *   gap_probe SERVERS TOPIC
+ *   gap_probe SERVERS TOPIC [KEY=VALUE...]
+ *
+ * Apart from idempotence and the settings given, librdkafka runs at its defaults.
  *
  * After SIGUSR1 it waits until each partition has acknowledged a record sent after the signal. Then it prints
  * "report N: MS FAILED": the longest time that a partition went without an acknowledgement since the last report, and
@@ -10,6 +12,7 @@
 #include <rdkafka.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 enum { PARTITIONS = 3, EVERY_MS = 5, VALUE_BYTES = 100 };
@@ -37,19 +40,16 @@ static void delivered(rd_kafka_t *producer, const rd_kafka_message_t *message, v
 }
 
 int main(int count, char **words) {
-  if (count != 3) return fputs("gap_probe SERVERS TOPIC\n", stderr), 2;
-  const char *settings[][2] = {
-      {"bootstrap.servers", words[1]}, {"enable.idempotence", "true"}, {"linger.ms", "0"}, {"log_level", "2"},
-      {"retry.backoff.ms", "20"}, {"retry.backoff.max.ms", "100"},
-      {"reconnect.backoff.ms", "20"}, {"reconnect.backoff.max.ms", "100"},
-      /* Or it would wait half a minute for a frozen broker, whoever leads by then. */
-      {"request.timeout.ms", "1000"}, {"socket.timeout.ms", "1000"}, {"socket.connection.setup.timeout.ms", "1000"},
-      {"topic.metadata.refresh.interval.ms", "1000"},
-  };
+  if (count < 3) return fputs("gap_probe SERVERS TOPIC [KEY=VALUE...]\n", stderr), 2;
+  const char *settings[][2] = {{"bootstrap.servers", words[1]}, {"enable.idempotence", "true"}, {"log_level", "2"}};
   char problem[512], value[VALUE_BYTES] = {0};
   rd_kafka_conf_t *conf = rd_kafka_conf_new();
   for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
     if (rd_kafka_conf_set(conf, settings[i][0], settings[i][1], problem, sizeof problem)) return puts(problem), 1;
+  }
+  for (int i = 3; i < count; i++) {
+    const char *key = strsep(&words[i], "=");
+    if (rd_kafka_conf_set(conf, key, words[i], problem, sizeof problem)) return puts(problem), 1;
   }
   rd_kafka_conf_set_dr_msg_cb(conf, delivered);
   rd_kafka_t *producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, problem, sizeof problem);

@@ -8,6 +8,13 @@ import type { Trio } from "./trio.ts";
 const REPORT_MS_MAX = 60_000;
 const BEFORE_MS = 500;
 
+/** At its defaults librdkafka waits half a minute for a frozen broker, whoever leads by then. */
+export const IMPATIENT: readonly string[] = [
+  "linger.ms=0", "retry.backoff.ms=20", "retry.backoff.max.ms=100", "reconnect.backoff.ms=20", "reconnect.backoff.max.ms=100",
+  "request.timeout.ms=1000", "socket.timeout.ms=1000", "socket.connection.setup.timeout.ms=1000",
+  "topic.metadata.refresh.interval.ms=1000",
+];
+
 async function build(dir: string): Promise<string> {
   const program = join(dir, "gap_probe");
   if (existsSync(program)) return program;
@@ -20,8 +27,13 @@ async function build(dir: string): Promise<string> {
 }
 
 /** Seconds, from before `event` until every partition of `topic` takes records after it. Rejects when a record failed. */
-export async function longestGap(trio: Trio, topic: string, event: () => Promise<void> | void): Promise<number> {
-  const probe = Program.start([await build(trio.dir), trio.nodes.map(({ port }) => `127.0.0.1:${port}`).join(), topic]);
+export async function longestGap(
+  trio: Trio,
+  topic: string,
+  event: () => Promise<void> | void,
+  settings: readonly string[] = [],
+): Promise<number> {
+  const probe = Program.start([await build(trio.dir), trio.nodes.map(({ port }) => `127.0.0.1:${port}`).join(), topic, ...settings]);
   const report = async (number: number) => {
     probe.signal("SIGUSR1");
     const [, ms, failed] = await probe.waitFor(new RegExp(`^report ${number}: (\\d+) (\\d+)\n`, "m"), REPORT_MS_MAX);

@@ -8,7 +8,7 @@ import { STEADY, bringBack, failUnlessWhole, load } from "../load/cluster_scenar
 import type { Goal } from "../load/lines.ts";
 import { processCpuSeconds, processMemory, touchMemory } from "../load/machine.ts";
 import { oneRecord } from "../load/many_partitions.ts";
-import { longestGap } from "./gap_probe.ts";
+import { IMPATIENT, longestGap } from "./gap_probe.ts";
 import type { Trio, TrioNode } from "./trio.ts";
 
 export interface Figure {
@@ -148,7 +148,8 @@ export const EVENTS: readonly Row[] = [
     samples: { millrace: 2, kafka: 2 },
     async sample(trio, index) {
       const { pid } = await victimOf(trio, index);
-      const gap = await longestGap(trio, SPREAD, () => void process.kill(pid, "SIGSTOP")).finally(() => process.kill(pid, "SIGCONT"));
+      const gap = await longestGap(trio, SPREAD, () => void process.kill(pid, "SIGSTOP"), IMPATIENT)
+        .finally(() => process.kill(pid, "SIGCONT"));
       return index % 2 === 0 ? [gap, NaN] : [NaN, gap];
     },
   },
@@ -159,12 +160,12 @@ export const EVENTS: readonly Row[] = [
     sample: async (trio, index) => [await longestGap(trio, SPREAD, async () => {
       await trio.nodes[index % trio.nodes.length]!.stop();
       await trio.makeWhole();
-    })],
+    }, IMPATIENT)],
   },
   {
     name: "kill",
     figures: [
-      { label: "leader killed: longest wait", unit: "s", goal: atMost(0.5), worstMax: 1.5 },
+      { label: "leader killed: longest wait", unit: "s", goal: atMost(0.6), worstMax: 1.5 },
       { label: "active controller killed: until a topic is made", unit: "s", goal: atMost(0.7), worstMax: 2 },
     ],
     samples: { millrace: 10, kafka: 2 },

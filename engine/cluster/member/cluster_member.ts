@@ -14,6 +14,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
+import { LostLeaders } from "../replication/lost_leaders.ts";
 import type { FetcherSettings } from "../replication/replica_fetcher.ts";
 import { Replication } from "../replication/replication.ts";
 import type { FollowedMetadata } from "../store/followed_metadata.ts";
@@ -107,7 +108,7 @@ export class ClusterMember {
 
   constructor(options: MemberOptions) {
     this.#options = options;
-    this.#peers = new Peers(options.connect);
+    this.#peers = new Peers(options.connect, new LostLeaders(options.clock));
   }
 
   get epoch(): number {
@@ -153,6 +154,7 @@ export class ClusterMember {
       const replication = new Replication({
         node, clock, logger, settings, connect,
         cutter: directory,
+        lostLeaders: this.#peers.lostLeaders,
         brokerEpoch: () => this.#epoch,
         alterPartitions: (proposals) => controller.alterPartitions(nodeId, this.#epoch, proposals),
       });

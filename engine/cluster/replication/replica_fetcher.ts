@@ -16,6 +16,7 @@ import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { cutOffset, rangeStep } from "./log_cut.ts";
+import type { LostLeaders } from "./lost_leaders.ts";
 
 /** replica.fetch.* and its kind. */
 export interface FetcherSettings {
@@ -36,6 +37,7 @@ export interface FetcherOptions {
   readonly leaderId: number;
   /** Where the leader listens by now. Rejects when it cannot be reached. */
   readonly connect: () => Promise<Client>;
+  readonly lostLeaders: LostLeaders;
   /** What came for the partition is dealt with: another fetcher may take it over now. */
   readonly took?: (partition: FollowedPartition) => void;
 }
@@ -135,6 +137,7 @@ export class ReplicaFetcher {
 
   stop(): void {
     this.#isStopped = true;
+    this.#options.lostLeaders.remove(this.#options.leaderId);
     this.#followed.clear();
     this.#byKey.clear();
     this.#client?.close();
@@ -205,8 +208,9 @@ export class ReplicaFetcher {
   }
 
   #lost(error: Error): void {
-    const { leaderId, logger } = this.#options;
+    const { leaderId, logger, lostLeaders } = this.#options;
     if (this.#backoffMs === 0 && !this.#isStopped) {
+      if (error instanceof ConnectionLost) lostLeaders.add(leaderId);
       logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
     }
     this.#backoffMs = this.#longer(this.#backoffMs);
@@ -218,8 +222,9 @@ export class ReplicaFetcher {
   async #connect(): Promise<void> {
     this.#session.reset();
     const client = await this.#options.connect();
-    if (this.#isStopped) client.close();
-    else this.#client = client;
+    if (this.#isStopped) return client.close();
+    this.#client = client;
+    this.#options.lostLeaders.remove(this.#options.leaderId);
   }
 
   async #fetch(client: Client, ready: readonly Followed[], dueMs: number): Promise<void> {

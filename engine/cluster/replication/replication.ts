@@ -9,6 +9,7 @@ import { Follower } from "./follower.ts";
 import type { LogCutter } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
 import { FetchLanes } from "./fetch_lanes.ts";
+import type { LostLeaders } from "./lost_leaders.ts";
 import type { FetcherSettings } from "./replica_fetcher.ts";
 
 export interface ReplicationOptions {
@@ -22,6 +23,7 @@ export interface ReplicationOptions {
   readonly brokerEpoch: () => number;
   /** A new connection to another broker. Rejects with ConnectionLost. */
   readonly connect: (brokerId: number) => Promise<Client>;
+  readonly lostLeaders: LostLeaders;
   readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrAnswer[]>;
 }
 
@@ -102,9 +104,9 @@ export class Replication {
   #fetcherOf(leaderId: number): FetchLanes {
     const known = this.#fetchers.get(leaderId);
     if (known !== undefined) return known;
-    const { brokerEpoch, clock, connect, logger, node: { nodeId }, settings } = this.#options;
+    const { brokerEpoch, clock, connect, logger, lostLeaders, node: { nodeId }, settings } = this.#options;
     const fetcher = new FetchLanes({
-      brokerEpoch, clock, logger, nodeId, settings, leaderId, connect: () => connect(leaderId),
+      brokerEpoch, clock, logger, lostLeaders, nodeId, settings, leaderId, connect: () => connect(leaderId),
     });
     this.#fetchers.set(leaderId, fetcher);
     return fetcher;

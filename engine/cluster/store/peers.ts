@@ -3,6 +3,7 @@ import { ConnectionLost } from "../client/connection_lost.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import type { LostLeaders } from "../replication/lost_leaders.ts";
 
 export type ConnectPeer = (brokerId: number) => Promise<Client>;
 
@@ -14,11 +15,13 @@ export type ConnectPeer = (brokerId: number) => Promise<Client>;
  * Owner: one Store. Errors: KafkaError with COORDINATOR_NOT_AVAILABLE when there is no answer.
  */
 export class Peers {
+  readonly lostLeaders: LostLeaders;
   readonly #connect: ConnectPeer;
   readonly #clients = new Map<number, Map<string, Promise<Client>>>();
   #isStopped = false;
 
-  constructor(connect: ConnectPeer) {
+  constructor(connect: ConnectPeer, lostLeaders: LostLeaders) {
+    this.lostLeaders = lostLeaders;
     this.#connect = connect;
   }
 

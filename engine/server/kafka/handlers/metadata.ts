@@ -8,6 +8,7 @@
  *   deletion so do we: who asks may want to see that the topic is gone.
  * - From version 12 on topics can be asked for by id alone; an id in an older version is
  *   INVALID_REQUEST.
+ * - A response that would name a leader which has just died waits for its replacement: see LostLeaders.
  * - The address told for this node is the one that belongs to the listener the client came by.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -48,6 +49,14 @@ export const metadata = servedApi(
 );
 
 function handle(request: Request, call: Call): Response | Promise<Response> {
+  const response = describe(request, call);
+  const lost = call.services.store.peers?.lostLeaders;
+  if (lost === undefined || lost.isEmpty || response instanceof Promise) return response;
+  const leaders = response.topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId));
+  return lost.outcomeOf(new Set(leaders))?.then(() => describe(request, call)) ?? response;
+}
+
+function describe(request: Request, call: Call): Response | Promise<Response> {
   const { topics } = request;
   if (topics === null || (topics.length === 0 && call.version === 0)) {
     const all = sortedTopics(call.services).map((topic) => describeTopic(topic, request, call));

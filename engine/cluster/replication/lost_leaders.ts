@@ -1,0 +1,54 @@
+import type { Cancel, Clock } from "../../io/clock.ts";
+
+/**
+ * Long enough for the controller to replace a killed leader, and to be elected first if it was killed too.
+ * Responses leave a connection in order, so a longer wait would delay the healthy partitions noticeably.
+ */
+export const HOLD_MS_MAX = 500;
+
+interface Loss {
+  readonly over: PromiseWithResolvers<void>;
+  readonly cancel: Cancel;
+}
+
+/**
+ * LostLeaders: the leaders to which this broker has just lost its connection, and which are probably about to
+ * be replaced.
+ *
+ * A client notices a killed broker at the same moment and asks for metadata. If librdkafka hears of the dead
+ * leader again, it does not ask for another second or two. So Metadata responses wait for the replacement.
+ *
+ * Owner: ClusterMember. Errors: none.
+ */
+export class LostLeaders {
+  readonly #clock: Clock;
+  readonly #losses = new Map<number, Loss>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#losses.size === 0;
+  }
+
+  add(brokerId: number): void {
+    if (this.#losses.has(brokerId)) return;
+    const cancel = this.#clock.after(HOLD_MS_MAX, () => this.remove(brokerId));
+    this.#losses.set(brokerId, { over: Promise.withResolvers(), cancel });
+  }
+
+  /** It responds again, or leads nothing that this broker follows. */
+  remove(brokerId: number): void {
+    const loss = this.#losses.get(brokerId);
+    this.#losses.delete(brokerId);
+    loss?.cancel();
+    loss?.over.resolve();
+  }
+
+  /** Resolves when none of these is in doubt any more; null if none is now. */
+  outcomeOf(brokerIds: ReadonlySet<number>): Promise<unknown> | null {
+    const waits = [...this.#losses].filter(([id]) => brokerIds.has(id)).map(([, { over }]) => over.promise);
+    return waits.length === 0 ? null : Promise.all(waits);
+  }
+}

@@ -1,0 +1,42 @@
+/** A broker that has just lost its connection to a leader waits for the replacement before it answers Metadata. */
+import { expect, test } from "bun:test";
+import { HOLD_MS_MAX } from "../../engine/cluster/replication/lost_leaders.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { ClusterHarness } from "./cluster_harness.ts";
+
+const METADATA = { request: metadataRequest, response: metadataResponse };
+
+function withLostLeader(before: (harness: ClusterHarness) => void = () => {}) {
+  const harness = new ClusterHarness(72, 3);
+  harness.createTopic("t", [[1, 2, 3]]);
+  harness.createTopic("healthy", [[2, 3]]);
+  expect(harness.produce("t", "one").errorCode).toBe(0);
+  before(harness);
+  harness.node(1).kill();
+  const { lostLeaders } = harness.node(3).store!.peers!;
+  harness.until(() => !lostLeaders.isEmpty);
+  const leaderOf = (name: string) => harness.call(3, METADATA, { topics: [{ name }] }).topics[0]!.partitions[0]!.leaderId;
+  return { harness, leaderOf, lostLeaders };
+}
+
+test("the response names the new leader", () => {
+  const { harness, leaderOf } = withLostLeader();
+  expect(harness.node(3).store!.image.topic("t")!.partitions[0]!.leader).toBe(1);
+  expect(leaderOf("t")).toBe(2);
+});
+
+test("a topic that others lead does not wait", () => {
+  const { leaderOf, lostLeaders } = withLostLeader();
+  expect([leaderOf("healthy"), lostLeaders.isEmpty]).toEqual([2, false]);
+});
+
+test("without news from the controller the wait is bounded, and happens once", () => {
+  const { harness, leaderOf } = withLostLeader(({ world }) => world.network.cut("n3", "controller"));
+  const msOf = () => {
+    const begunMs = harness.world.time.nowMs;
+    expect(leaderOf("t")).toBe(1);
+    return harness.world.time.nowMs - begunMs;
+  };
+  expect(msOf()).toBeWithin(HOLD_MS_MAX / 2, HOLD_MS_MAX + 50);
+  expect(msOf()).toBeLessThan(50);
+});
