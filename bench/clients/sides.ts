@@ -5,6 +5,7 @@ import type { Kind } from "../nodes/trio.ts";
 import { createTopic, deleteTopic } from "../load/admin.ts";
 import { bundledEntry, newDir, startKafka, startMillrace } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
+import { SIDE_NAMES } from "./table.ts";
 
 export const PARTITIONS = 6;
 
@@ -27,8 +28,6 @@ export interface SidesOptions {
 }
 
 type Brokers = Omit<Side, "name" | "peer">;
-
-export const SIDE_NAMES = { commit: "Millrace", os: "Millrace, `--flush os`", kafka: "Apache Kafka" } as const;
 
 /** Deleted topics leave the disk at once, on both sides. */
 const COMMON = { "log.segment.delete.delay.ms": "100" };

@@ -26,6 +26,8 @@ export interface ClientRow {
   readonly sides: readonly SideSamples[];
 }
 
+export const SIDE_NAMES = { commit: "Millrace", os: "Millrace, `--flush os`", kafka: "Apache Kafka" } as const;
+
 const HEAD = ["", "result", "ratio (95% interval)", "broker CPU, s/GiB", "CPU ratio", "event loop, s/GiB"];
 
 export function medianOf({ samples }: SideSamples, figure: keyof Sample): number {

@@ -1,6 +1,7 @@
 /** The few figures of a release that the README shows. */
+import { SIDE_NAMES, medianOf } from "../clients/table.ts";
 import { markdownTable } from "./markdown.ts";
-import { valueText } from "./table.ts";
+import { clientRows, valueText } from "./table.ts";
 import type { Release } from "./release_file.ts";
 
 interface Headline {
@@ -29,5 +30,14 @@ export function headlineTable(release: Release): string {
     const line = release.measurements[scenario]?.lines.find((each) => each.figure === figure);
     return line === undefined ? [] : [[title, valueText(line.millrace, line.unit), valueText(line.kafka, line.unit)]];
   });
-  return markdownTable(["", "Millrace", "Apache Kafka"], rows);
+  const generated = markdownTable(["Load generator, same durability on both sides", "Millrace", "Apache Kafka"], rows);
+  return [...clientHeadlines(release), generated].join("\n\n");
+}
+
+function clientHeadlines(release: Release): string[] {
+  const names = [SIDE_NAMES.commit, SIDE_NAMES.os, SIDE_NAMES.kafka];
+  const rows = clientRows(release).filter(({ nodes }) => nodes === 1).map(({ sides, title, unit }) =>
+    [title, ...names.map((name) => valueText(medianOf(sides.find((side) => side.name === name)!, "value"), unit))]);
+  const head = ["Real clients at their defaults", "Millrace (fsync before the ack)", SIDE_NAMES.os, "Apache Kafka (no fsync)"];
+  return rows.length === 0 ? [] : [markdownTable(head, rows)];
 }

@@ -1,6 +1,8 @@
 /** A release's figures as Markdown: the short table for docs/benchmarks.md, and one with every line. */
 import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { clientsTable } from "../clients/table.ts";
+import type { ClientRow } from "../clients/table.ts";
 import type { EmbeddedTable } from "../load/embedded_scenario.ts";
 import type { Line } from "../load/lines.ts";
 import { DISTURBED, NOT_WARM } from "../load/network_run.ts";
@@ -73,8 +75,19 @@ export function figuresText(release: Release, plots: readonly string[], folder: 
     // The first is twice as wide as the others, which stand in pairs.
     return `<img src="${folder}${name}" width="${name === "speed.svg" ? 100 : 49}%" alt="${about}">`;
   });
-  const parts = [images.join("\n"), shortTable(release), embeddedTable(release), machineLine(release, folder)];
+  const { clients, ...generated } = release.measurements;
+  const first = clients === undefined ? [] : [
+    "### Real clients", clientsTable(clientRows(release)), `${machineText(clients)}clients and brokers share the machine.`,
+    "### Load generator",
+  ];
+  const machine = machineLine(release, Object.values(generated), folder);
+  const parts = [...first, images.join("\n"), shortTable(release), embeddedTable(release), machine];
   return parts.filter((part) => part !== "").join("\n\n");
+}
+
+/** As `bun bench/clients.ts --publish` stored them. */
+export function clientRows(release: Release): readonly ClientRow[] {
+  return release.measurements["clients"]?.details["rows"] as ClientRow[] | undefined ?? [];
 }
 
 /** What a program on Bun may keep records in: records a second. */
@@ -85,15 +98,17 @@ export function embeddedTable(release: Release): string {
   return markdownTable(["Embedded log, 100 B records/s", ...table.stores.map((store) => `\`${store}\``)], rows);
 }
 
-/** Where and how: of the newest row, which stands for all that were measured in one run. */
-function machineLine(release: Release, folder: string): string {
-  const newest = Object.values(release.measurements).sort((one, other) =>
-    other.machine.date.localeCompare(one.machine.date))[0];
-  if (newest === undefined) return "";
-  const { processor, processors, memoryGib, kernel, bun, date, conditions } = newest.machine;
+function machineText({ machine }: Measurement): string {
+  const { processor, processors, memoryGib, kernel, bun, date, conditions } = machine;
   const state = conditions === undefined ? "" : `${conditionsText(conditions)}; `;
-  return `${processor}, ${processors} CPUs, ${memoryGib} GiB, Linux ${kernel}, Bun ${bun}, ${date.slice(0, 10)}; ` +
-    state +
+  return `${processor}, ${processors} CPUs, ${memoryGib} GiB, Linux ${kernel}, Bun ${bun}, ${date.slice(0, 10)}; ${state}`;
+}
+
+/** Where and how: of the newest row, which stands for all that were measured in one run. */
+function machineLine(release: Release, measurements: readonly Measurement[], folder: string): string {
+  const newest = measurements.toSorted((one, other) => other.machine.date.localeCompare(one.machine.date))[0];
+  if (newest === undefined) return "";
+  return machineText(newest) +
     `load generator and broker share the machine. All results: [${release.version}.md]` +
     `(${folder}${release.version}.md); raw data: [${release.version}.json](${folder}${release.version}.json).`;
 }

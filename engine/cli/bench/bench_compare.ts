@@ -83,7 +83,8 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
   const world = { ...benchWorld(flags, securityOf(flags)), onSample: null };
   // What is started here is reached in the clear.
   const inTheClear = { ...world, connect: connectLoad, security: {} };
-  const progress = (line: string): void => void (terminal.interactive && terminal.error(`${line}\n`));
+  const isQuiet = flags.switch("json") && !terminal.interactive;
+  const progress = (line: string): void => void (isQuiet || terminal.error(`${line}\n`));
   const starting: StartOptions = {
     host,
     clock: world.clock,
@@ -97,7 +98,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
   try {
     for (const name of [first, second]) {
       if (world.interrupted.aborted) throw new UsageError("interrupted");
-      progress(`opening ${name}`);
+      if (terminal.interactive) progress(`opening ${name}`);
       const opened: Opened = { side: await openSide(name, starting), session: null };
       open.push(opened);
       const { side } = opened;
@@ -112,18 +113,20 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
     const sides = [factsOf(open[0]!.side), factsOf(open[1]!.side)] as const;
     const firstWarmupMs = firstWarmupOf(flags, names);
     progress(`warming up, ${firstWarmupMs / 1000} s each`);
+    const pairs = flags.number("pairs", 1) ?? PAIRS;
     const comparison = await compareSides({
       plan,
       sides,
       floor: floor?.facts ?? null,
-      pairs: flags.number("pairs", 1) ?? PAIRS,
+      pairs,
       rule: ruleOf(flags),
       firstWarmupMs,
       measure: (index, times) =>
         index === FLOOR ? floor!.measure(times) : open[index]!.session!.measure(times),
       touchMemory: flags.switch("no-touch") ? async () => {} : () => touchMemory(host, world.machine),
       calibrate: () => calibrationMs(world.crc32c, world.clock),
-      onSlice: (slice) => progress(sliceText({ sides, floor: floor?.facts ?? null }, slice)),
+      onSlice: (slice, done) =>
+        progress(`[${done}/${pairs} pairs]${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`),
     });
     const json = (): string => `${JSON.stringify({ facts, comparison, leads: leadsOf(comparison) })}\n`;
     terminal.out(flags.switch("json") ? json() : compareText(comparison, facts));

@@ -6,7 +6,7 @@ import type { Figures, LoadResult } from "./load_result.ts";
 import { figuresOf, foreignShare } from "./load_result.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { Interval } from "./statistics.ts";
-import { medianRatio } from "./statistics.ts";
+import { INTERVAL_COUNT_MIN, medianRatio } from "./statistics.ts";
 import { shortNumber } from "../shell/units.ts";
 
 /** Shares of all processors' time in a slice's window, above which it does not count. */
@@ -51,6 +51,8 @@ export interface Comparison {
   readonly pairsWanted: number;
   /** Rounds both of whose slices count. */
   readonly pairs: number;
+  /** Too few pairs were quiet, so the figures include the slices that the machine disturbed. */
+  readonly isNoisy: boolean;
   /** Why it ended before its time; what was measured by then counts all the same. */
   readonly failure: string | null;
   readonly slices: readonly Slice[];
@@ -68,7 +70,8 @@ export interface CompareOptions {
   readonly touchMemory: () => Promise<void>;
   /** Does the fixed piece of work and returns how long it took. */
   readonly calibrate: () => number;
-  readonly onSlice: (slice: Slice) => void;
+  /** `pairs`: how many count so far. */
+  readonly onSlice: (slice: Slice, pairs: number) => void;
   readonly pairs: number;
   readonly firstWarmupMs: number;
   readonly rule: RejectRule;
@@ -92,20 +95,30 @@ export async function compareSides(options: CompareOptions): Promise<Comparison>
         const calibrationMs = options.calibrate();
         const result = await measure(side, { warmupMs, durationMs });
         slices = judged([...slices, { side, round, result, calibrationMs, thrownOut: null }], rule);
-        options.onSlice(slices.at(-1)!);
+        options.onSlice(slices.at(-1)!, pairsOf(slices, [0, 1]).length);
       }
       if (pairsOf(slices, [0, 1]).length >= pairsWanted) break;
     }
   } catch (error) {
-    if (!(error instanceof Error) || pairsOf(slices, [0, 1]).length === 0) throw error;
+    const hasFigures = pairsOf(usedSlices({ slices, isNoisy: true }), [0, 1]).length > 0;
+    if (!(error instanceof Error) || !hasFigures) throw error;
     failure = error.message;
   }
-  const counted = pairsOf(slices, [0, 1]);
-  const ratios = ratiosOf(counted, plan.seed);
-  const toFloor = (side: SideIndex): Ratios => ratiosOf(pairsOf(slices, [side, FLOOR]), plan.seed);
+  const pairs = pairsOf(slices, [0, 1]).length;
+  const isNoisy = pairs < Math.min(pairsWanted, INTERVAL_COUNT_MIN) &&
+    pairsOf(usedSlices({ slices, isNoisy: true }), [0, 1]).length > pairs;
+  const used = usedSlices({ slices, isNoisy });
+  const ratios = ratiosOf(pairsOf(used, [0, 1]), plan.seed);
+  const toFloor = (side: SideIndex): Ratios => ratiosOf(pairsOf(used, [side, FLOOR]), plan.seed);
   const floorRatios = [toFloor(0), toFloor(1)] as const;
-  const pairs = counted.length;
-  return { plan, sides, floor, rule, pairsWanted, pairs, failure, slices, ratios, floorRatios };
+  return { plan, sides, floor, rule, pairsWanted, pairs, isNoisy, failure, slices, ratios, floorRatios };
+}
+
+/** The slices that the figures rest on. One in which a request failed is never among them. */
+export function usedSlices({ isNoisy, slices }: Pick<Comparison, "isNoisy" | "slices">): Slice[] {
+  if (!isNoisy) return slices.filter(({ thrownOut }) => thrownOut === null);
+  const sound = slices.filter(({ result }) => result.check.problem === null);
+  return sound.map((slice) => ({ ...slice, thrownOut: null }));
 }
 
 /** All of them again: how fast the machine is at best may have been learnt only now. */

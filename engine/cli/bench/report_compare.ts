@@ -1,4 +1,4 @@
-import { FLOOR, ruleText } from "./compare.ts";
+import { FLOOR, ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideFacts, SideIndex, Slice } from "./compare.ts";
 import { conditionNotes } from "./conditions_text.ts";
 import { figuresOf } from "./load_result.ts";
@@ -81,8 +81,8 @@ export function intervalText(interval: Interval): string {
 }
 
 /** Of the rounds on which the ratio rests, too. */
-export function countedOf({ slices }: Comparison, side: SideIndex): LoadResult[] {
-  const counting = slices.filter((slice) => slice.thrownOut === null);
+export function countedOf(comparison: Comparison, side: SideIndex): LoadResult[] {
+  const counting = usedSlices(comparison);
   const rounds = (of: SideIndex): Set<number> =>
     new Set(counting.filter((slice) => slice.side === of).map(({ round }) => round));
   const both = rounds(0).intersection(rounds(1));
@@ -116,19 +116,30 @@ export function compareText(comparison: Comparison, facts: RunFacts): string {
   const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
   const table = rows.map((row) => row.map((cell, column) =>
     column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!)).join("  "));
+  const [one, other] = comparison.sides;
   return [
-    planText(comparison.plan),
-    ...sideLines(comparison),
+    `A is ${one.name}, B is ${other.name}`,
     "",
     ...table,
     "",
+    ...warningLines(comparison),
     ...leadLines(comparison),
+    "",
+    planText(comparison.plan),
+    ...sideLines(comparison),
     countText(comparison),
     ruleText(comparison.rule),
     machineText(facts),
     ...conditionNotes(facts.conditions).map((note) => `note: ${note}`),
     `millrace ${facts.version}, ${facts.startedAt}, seed ${comparison.plan.seed}: ${facts.commandLine}`,
   ].map((line) => `${line}\n`).join("");
+}
+
+export function warningLines(comparison: Comparison): string[] {
+  if (!comparison.isNoisy) return [];
+  const all = countedOf(comparison, 0).length;
+  return [`Warning: the machine was busy during ${all - comparison.pairs} of these ${all} pairs, so the ` +
+    "figures are approximate. Run again on an idle machine."];
 }
 
 function sideLines(comparison: Comparison): string[] {

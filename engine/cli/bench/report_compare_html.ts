@@ -1,4 +1,4 @@
-import { ruleText } from "./compare.ts";
+import { ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideIndex } from "./compare.ts";
 import { figuresOf } from "./load_result.ts";
 import type { Figures, LoadResult, RunFacts } from "./load_result.ts";
@@ -6,7 +6,7 @@ import { detailsHtml, htmlPage, paragraph, plotsHtml, tableHtml, tilesHtml } fro
 import type { Tile } from "./page.ts";
 import { barPlot, linePlot } from "./plot.ts";
 import { COMPARED, comparedHead, comparedRows, compareText, countText, countedOf } from "./report_compare.ts";
-import { figuresOfSide, intervalText, leadLines, sliceText } from "./report_compare.ts";
+import { figuresOfSide, intervalText, leadLines, sliceText, warningLines } from "./report_compare.ts";
 import { curveOf, latencyPlot, throughputPlot } from "./report_html.ts";
 import { machineText, planText } from "./report_text.ts";
 import { hasBounds, median } from "./statistics.ts";
@@ -25,10 +25,10 @@ export function compareHtml(comparison: Comparison, facts: RunFacts): string {
   });
   const lines = comparison.slices.map((slice) => sliceText(comparison, slice)).join("\n");
   return htmlPage(`${one.name} and ${other.name}, side by side`, [
+    tilesHtml(tilesOf(comparison)),
+    ...[...warningLines(comparison), ...leadLines(comparison)].map((line) => paragraph(line)),
     paragraph(planText(comparison.plan)),
     paragraph(`A is ${one.name}, B is ${other.name}. ${machineText(facts)}.`),
-    tilesHtml(tilesOf(comparison)),
-    ...leadLines(comparison).map((line) => paragraph(line)),
     plotsHtml([
       roundsPlot(comparison, names),
       latencyOf(middle),
@@ -84,7 +84,7 @@ function roundsPlot(comparison: Comparison, names: readonly string[]): string {
   const key = isOpenLoop ? "p99Ms" : "megabytesPerSecond";
   const series = names.map((name, index) => ({
     name,
-    points: comparison.slices.filter((slice) => slice.side === index && slice.thrownOut === null)
+    points: usedSlices(comparison).filter((slice) => slice.side === index)
       .map((slice) => [slice.round + 1, figuresOf(slice.result)[key]] as const),
   }));
   const rounds = comparison.slices.at(-1)?.round ?? 0;

@@ -34,7 +34,7 @@ export interface Interval {
 }
 
 /** Of fewer values a median has no 95 % interval: all five lie on one side of it in 6 of 100 cases. */
-const INTERVAL_COUNT_MIN = 6;
+export const INTERVAL_COUNT_MIN = 6;
 
 /** Whether `low` and `high` mean something. */
 export function hasBounds({ count }: Interval): boolean {

@@ -17,6 +17,7 @@ const comparison: Comparison = {
   floor: { name: "floor (receive)", address: "127.0.0.1:3", commandLine: "floor", startMs: 1 },
   pairsWanted: 10,
   pairs: 1,
+  isNoisy: false,
   failure: null,
   slices: [
     { side: 0, round: 0, result: loadResult({ usage: { brokerCpuSeconds: 0.5 } }), calibrationMs: 2, thrownOut: null },

@@ -1,5 +1,6 @@
 /** The statistics of `millrace bench compare`: medians of pairs, their intervals, and what does not count. */
 import { describe, expect, test } from "bun:test";
+import { warningLines } from "../../../../engine/cli/bench/report_compare.ts";
 import { compareSides, reasonToThrowOut } from "../../../../engine/cli/bench/compare.ts";
 import type { SideIndex, Slice } from "../../../../engine/cli/bench/compare.ts";
 import type { LoadResult } from "../../../../engine/cli/bench/load_result.ts";
@@ -128,5 +129,22 @@ describe("comparing", () => {
     const { comparison, slices } = await compared(() => true);
     expect([comparison.pairs, slices.length]).toEqual([0, 24]);
     expect(comparison.ratios).toEqual({});
+  });
+
+  test("on a machine that is always busy, gives figures with a warning", async () => {
+    const comparison = await compareSides({
+      plan: DEFAULT_PLANS.produce,
+      sides: [side("one"), side("other")],
+      floor: null,
+      measure: (index) => Promise.resolve(loadResult({ records: [300, 100][index]!, usage: { stealSeconds: 1 } })),
+      calibrate: () => 1,
+      touchMemory: () => Promise.resolve(),
+      onSlice: () => {},
+      pairs: 2,
+      firstWarmupMs: 1,
+      rule: RULE,
+    });
+    expect(comparison).toMatchObject({ pairs: 0, isNoisy: true, ratios: { recordsPerSecond: { median: 3, count: 6 } } });
+    expect(warningLines(comparison)).toEqual([expect.stringContaining("busy during 6 of these 6 pairs")]);
   });
 });
