@@ -117,7 +117,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: "",
     also: { // there is a journal from the first sync on
       file: "engine/storage/journal/journal.ts",
-      right: "if (jobs + this.#ownSyncs < sharingLogsMin) return false;",
+      right: "if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;",
       wrong: "return true;",
     },
   },
@@ -196,6 +196,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/storage/partition/partition.ts",
     right: "this.#commits.commitWhenSettled();",
     wrong: "this.#commits.committed(this.highWatermark);",
+    isOfSequenceOnly: true,
   },
   "late-fetch": {
     what: "a late fetch sets a follower's offset back, and its session never reports the idle partition again",

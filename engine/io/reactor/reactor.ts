@@ -86,7 +86,7 @@ export class Reactor {
   #dirty: Member[] = [];
   #isFlushPlanned = false;
   #isFlushing = false;
-  #tidying: ReturnType<typeof setTimeout> | null = null;
+  #willTidy = false;
 
   constructor({ calls, filesMax, mode, native }: ReactorOptions) {
     this.native = native;
@@ -258,8 +258,10 @@ export class Reactor {
   }
 
   #tidySoon(): void {
-    this.#tidying ??= setTimeout(() => {
-      this.#tidying = null;
+    if (this.#willTidy) return;
+    this.#willTidy = true;
+    setTimeout(() => {
+      this.#willTidy = false;
       if (this.#socketCount === 0) this.#closeLanes(1);
       if (this.slabs.trim()) this.#tidySoon();
     }, TIDY_MS).unref();

@@ -11,7 +11,7 @@ import { deleteTopicsRequest, deleteTopicsResponse } from "../../core/wire/api/2
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../core/wire/api/42_delete_groups.ts";
 import type { Answer, Ask } from "./browser/api.ts";
 import { offsetsOf } from "./leaders.ts";
-import { crc32cOf } from "./records.ts";
+import { scans } from "../../io/scans.ts";
 import { placesOf } from "./topics.ts";
 import { demand, may, topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
@@ -69,7 +69,7 @@ export async function produce(visit: Visit, ask: Ask<"produce">): Promise<Answer
   const headers = ask.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
   const index = ask.partition ??
     (key === null ? visit.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
-  const records = plainBatch([{ key, value, headers }], visit.clock.wallMs(), crc32cOf(visit));
+  const records = plainBatch([{ key, value, headers }], visit.clock.wallMs(), scans().crc32c);
   const client = await visit.cluster.broker(partitions[index].leader);
   const { responses } = await client.call({ request: produceRequest, response: produceResponse }, {
     acks: -1,

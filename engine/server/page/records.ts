@@ -6,7 +6,7 @@ import { batchesIn, packedRecordsOf } from "../../core/model/batch_run.ts";
 import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import { ATTRIBUTES_AT, baseOffsetOf, crcOf, nextOffsetOf } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
-import type { Crc32c, StoredRecord } from "../../core/model/records.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/turn.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
@@ -36,10 +36,6 @@ export interface FetchedBatch {
   open(): Promise<Iterable<StoredRecord>>;
 }
 
-export function crc32cOf({ broker }: Visit): Crc32c {
-  return scans().crc32c;
-}
-
 /** One fetch, which never waits. None: the log has nothing from that offset on. */
 export async function fetchBatches(visit: Visit, reading: Reading): Promise<FetchedBatch[]> {
   const { bytesMax, committed, offset, partition, topic } = reading;
@@ -64,7 +60,7 @@ export async function fetchBatches(visit: Visit, reading: Reading): Promise<Fetc
   }
   const tools = {
     codecs: visit.broker.codecs,
-    crc32c: crc32cOf(visit),
+    crc32c: scans().crc32c,
     unpackedBytesMax: UNPACKED_BYTES_MAX,
   };
   const bytes = startsLegacy(result.records)
