@@ -74,11 +74,7 @@ export class DeathWatch {
     const reached = this.#reached.get(brokerId);
     if (reached?.epoch !== broker.epoch) return false;
     const sinceMs = clock.monotonicMs();
-    for (let refusals = 0; refusals < REFUSALS; refusals++) {
-      if (refusals > 0) await new Promise<void>((resolve) => clock.after(PAUSE_MS, resolve));
-      const answers = await Promise.all(reached.endpoints.map((endpoint) => this.#ask(endpoint)));
-      if (answers.some((answer) => answer !== "refused")) return false;
-    }
+    if (!await this.#isGone(reached.endpoints)) return false;
     try {
       const isDead = await controller.declareDead(brokerId, broker.epoch, sinceMs);
       if (isDead && !broker.fenced) logger.warn("a broker is fenced: its process is dead", { brokerId });
@@ -87,6 +83,19 @@ export class DeathWatch {
       if (!(error instanceof KafkaError)) throw error; // its session ends in any case
       return false;
     }
+  }
+
+  /** The kernel closes a dying process's sockets one by one: the first probe may still find its listener. */
+  async #isGone(endpoints: readonly EndpointImage[]): Promise<boolean> {
+    const { clock } = this.#options;
+    const sinceMs = clock.monotonicMs();
+    for (let probes = 0, refusals = 0; refusals < REFUSALS; probes++) {
+      if (probes > 0) await new Promise<void>((resolve) => clock.after(PAUSE_MS, resolve));
+      const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+      if (answers.every((answer) => answer === "refused")) refusals++;
+      else if (probes > 0 || clock.monotonicMs() - sinceMs >= ANSWER_MS_MAX) return false;
+    }
+    return true;
   }
 
   async #reach(broker: BrokerImage): Promise<void> {

@@ -84,6 +84,11 @@ test("nobody listens any more, twice: others lead at once, and the next process 
   expect(await controller.registerBroker(again)).toBeGreaterThanOrEqual(500);
 });
 
+test("a dying process whose listener closes after its connections is found dead", async () => {
+  const { suspect } = await world();
+  expect(await suspect(1, "there", "ECONNREFUSED")).toBe(true);
+});
+
 test.each<[string, Answer, Answer[]]>([
   ["it is there", "there", ["there"]],
   ["it is there the second time", "there", ["ECONNREFUSED", "there"]],
