@@ -1,5 +1,6 @@
 /*
  * An application on librdkafka that writes all the time, idempotent and with acks=all, to every partition of a topic.
+ * Each partition has its own producer, which has no other traffic from which it could learn of a new leader.
  *
  *   gap_probe SERVERS TOPIC [KEY=VALUE...]
  *
@@ -52,22 +53,27 @@ int main(int count, char **words) {
     if (rd_kafka_conf_set(conf, key, words[i], problem, sizeof problem)) return puts(problem), 1;
   }
   rd_kafka_conf_set_dr_msg_cb(conf, delivered);
-  rd_kafka_t *producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, problem, sizeof problem);
-  if (producer == NULL) return puts(problem), 1;
-  rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, words[2], NULL);
+  rd_kafka_t *producers[PARTITIONS];
+  rd_kafka_topic_t *topics[PARTITIONS];
+  for (int partition = 0; partition < PARTITIONS; partition++) {
+    producers[partition] = rd_kafka_new(RD_KAFKA_PRODUCER, rd_kafka_conf_dup(conf), problem, sizeof problem);
+    if (producers[partition] == NULL) return puts(problem), 1;
+    topics[partition] = rd_kafka_topic_new(producers[partition], words[2], NULL);
+  }
   signal(SIGUSR1, ask);
   setlinebuf(stdout);
   puts("ready");
   for (long reported = 0;;) {
     int is_due = 1;
     for (int partition = 0; partition < PARTITIONS; partition++) {
-      if (rd_kafka_produce(topic, partition, 0, value, sizeof value, NULL, 0, (void *)(long)asked)) failed++;
+      if (rd_kafka_produce(topics[partition], partition, 0, value, sizeof value, NULL, 0, (void *)(long)asked)) failed++;
       if (answered[partition] <= reported) is_due = 0;
     }
     if (is_due) {
       printf("report %ld: %ld %ld\n", ++reported, gap_ms, failed);
       gap_ms = 0;
     }
-    for (long end = now_ms() + EVERY_MS, left; (left = end - now_ms()) > 0;) rd_kafka_poll(producer, left);
+    nanosleep(&(struct timespec){.tv_nsec = EVERY_MS * 1000000}, NULL);
+    for (int partition = 0; partition < PARTITIONS; partition++) rd_kafka_poll(producers[partition], 0);
   }
 }
