@@ -11,6 +11,7 @@ import { machineFacts, machineLine } from "./load/machine.ts";
 import { kafkaLibrary, newDir, otherEntryOf } from "./load/targets.ts";
 import { RESULTS, currentVersion, readRelease, withMeasurement, writeRelease } from "./release/release_file.ts";
 import { renderRelease } from "./release/render.ts";
+import { clientRows } from "./release/table.ts";
 
 const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
   --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)
@@ -18,7 +19,7 @@ const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_N
   --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
   --vs DIR           another checkout of Millrace, in place of Apache Kafka
   --set KEY=VALUE    a property of Millrace's; may be repeated
-  --publish          write the figures into bench/results, docs/benchmarks.md and the README; --to DIR: there
+  --publish          replace these rows in bench/results, docs/benchmarks.md and the README; --to DIR: there
   --json             every sample, as one JSON document`;
 
 const text = { type: "string" } as const;
@@ -61,7 +62,9 @@ const machine = machineFacts();
 if (flags.publish === true || flags.to !== undefined) {
   const folder = flags.to ?? RESULTS;
   mkdirSync(folder, { recursive: true });
-  const release = withMeasurement(readRelease(currentVersion(), folder), {
+  const before = readRelease(currentVersion(), folder);
+  const kept = clientRows(before).filter((old) => !rows.some(({ nodes, title }) => old.nodes === nodes && old.title === title));
+  const release = withMeasurement(before, {
     scenario: "clients",
     about: "real clients at their defaults",
     machine,
@@ -69,7 +72,7 @@ if (flags.publish === true || flags.to !== undefined) {
     tookSeconds: Math.round(performance.now() / 1_000),
     lines: [],
     notes: [],
-    details: { rows },
+    details: { rows: [...kept, ...rows].toSorted((one, other) => one.nodes - other.nodes) },
   });
   writeRelease(release, folder);
   renderRelease(release, flags.to ?? null);
