@@ -1,4 +1,4 @@
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { INTERVAL_COUNT_MIN, median } from "../../engine/cli/bench/statistics.ts";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
 import { bootstrapMedian } from "../load/statistics.ts";
 import { markdownTable } from "../release/markdown.ts";
@@ -28,7 +28,7 @@ export interface ClientRow {
 
 export const SIDE_NAMES = { commit: "Millrace", os: "Millrace, `--flush os`", kafka: "Apache Kafka" } as const;
 
-const HEAD = ["", "result", "ratio (95% interval)", "broker CPU, s/GiB", "CPU ratio", "event loop, s/GiB"];
+const HEAD = ["", "result", "ratio", "broker CPU, s/GiB", "CPU ratio", "event loop, s/GiB"];
 
 export function medianOf({ samples }: SideSamples, figure: keyof Sample): number {
   return median(samples.map((sample) => sample[figure]));
@@ -43,11 +43,13 @@ export function clientsTable(rows: readonly ClientRow[]): string {
       const ratio = (figure: keyof Sample) =>
         bootstrapMedian(side.samples.map((sample, round) => sample[figure] / peer!.samples[round]![figure]), 1);
       const result = peer === undefined ? null : ratio("value");
+      const interval = result === null || side.samples.length < INTERVAL_COUNT_MIN
+        ? "" : ` (95%: ${result.low.toFixed(2)} to ${result.high.toFixed(2)})`;
       const movesData = unit === "MB/s";
       return [
         side.name,
         `${shortNumber(medianOf(side, "value"))} ${unit}`,
-        result === null ? "" : `${times(result.median)} (${result.low.toFixed(2)} to ${result.high.toFixed(2)})`,
+        result === null ? "" : times(result.median) + interval,
         movesData ? medianOf(side, "cpuSecondsPerGib").toFixed(2) : "",
         peer === undefined ? "" : times(ratio("cpuSecondsPerGib").median),
         movesData && !side.name.includes("Kafka") ? medianOf(side, "loopSecondsPerGib").toFixed(2) : "",

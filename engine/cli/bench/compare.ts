@@ -100,18 +100,21 @@ export async function compareSides(options: CompareOptions): Promise<Comparison>
       if (pairsOf(slices, [0, 1]).length >= pairsWanted) break;
     }
   } catch (error) {
-    const hasFigures = pairsOf(usedSlices({ slices, isNoisy: true }), [0, 1]).length > 0;
-    if (!(error instanceof Error) || !hasFigures) throw error;
+    if (!(error instanceof Error) || errorFreePairs(slices) === 0) throw error;
     failure = error.message;
   }
   const pairs = pairsOf(slices, [0, 1]).length;
-  const isNoisy = pairs < Math.min(pairsWanted, INTERVAL_COUNT_MIN) &&
-    pairsOf(usedSlices({ slices, isNoisy: true }), [0, 1]).length > pairs;
+  const isNoisy = pairs < Math.min(pairsWanted, INTERVAL_COUNT_MIN) && errorFreePairs(slices) > pairs;
   const used = usedSlices({ slices, isNoisy });
   const ratios = ratiosOf(pairsOf(used, [0, 1]), plan.seed);
   const toFloor = (side: SideIndex): Ratios => ratiosOf(pairsOf(used, [side, FLOOR]), plan.seed);
   const floorRatios = [toFloor(0), toFloor(1)] as const;
   return { plan, sides, floor, rule, pairsWanted, pairs, isNoisy, failure, slices, ratios, floorRatios };
+}
+
+/** Noisy or not. */
+function errorFreePairs(slices: readonly Slice[]): number {
+  return pairsOf(usedSlices({ slices, isNoisy: true }), [0, 1]).length;
 }
 
 /** The slices that the figures rest on. One in which a request failed is never among them. */
