@@ -1,6 +1,9 @@
 /** The runtime's built-in hashes and decompression. Loading node:crypto would add a tenth to a start. */
 import { type Pointer, ptr, toArrayBuffer } from "bun:ffi";
 
+/** False in a Worker. */
+export const isMainThread: boolean = Bun.isMainThread;
+
 export type DigestName = "sha256" | "sha512";
 
 /** With `key`: the HMAC. */
@@ -34,6 +37,11 @@ export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
 /** For native code that keeps using the memory: the caller keeps it from the collector meanwhile. */
 export function addressOf(memory: ArrayBuffer): number {
   return Number(ptr(memory));
+}
+
+/** The same for a view. A small array moves when its buffer is first asked for, and never again. */
+export function addressOfView(view: Uint8Array): number {
+  return view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
 }
 
 /** A view of memory that native code has mapped. The collector never frees it. */

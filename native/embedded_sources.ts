@@ -3,7 +3,7 @@ import batchScan from "./batch_scan.c" with { type: "text" };
 import crc32c from "./crc32c.c" with { type: "text" };
 import crc32cArm from "./crc32c_arm.h" with { type: "text" };
 import crc32cX86 from "./crc32c_x86.h" with { type: "text" };
-import fileSyncs from "./file_syncs.c" with { type: "text" };
+import ioThreads from "./io_threads.c" with { type: "text" };
 import files from "./files.c" with { type: "text" };
 import reactor from "./reactor.c" with { type: "text" };
 import reactorHeader from "./reactor.h" with { type: "text" };
@@ -27,7 +27,7 @@ export const EMBEDDED_SOURCES: Readonly<Record<SourceName, string>> = {
   "reactor.c": reactor,
   "tls.c": tls,
   "syncs.c": syncs,
-  "file_syncs.c": fileSyncs,
+  "io_threads.c": ioThreads,
   "crc32c.c": crc32c,
   "crc32c_x86.h": crc32cX86,
   "crc32c_arm.h": crc32cArm,

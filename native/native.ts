@@ -7,7 +7,7 @@ import type { BatchScan, RunScan } from "./scan.ts";
 import { loadCompiledShim, loadTinyccShim, ShimUnavailable } from "./shim_build.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { ShimNative } from "./shim_native.ts";
-import type { DirectWrite } from "./sync_threads.ts";
+import type { DirectWrite, IoThreads } from "./io_threads.ts";
 
 /**
  * The whole native surface: what Bun lacks, or does at a higher price. JavaScript decides, native code
@@ -68,6 +68,8 @@ export interface Native {
    * are until `done`; if it fails, the result is its errno as a positive number.
    */
   fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean;
+  /** Null: this build has no threads, or the system has no descriptors for their channel now. */
+  ioThreads(): IoThreads | null;
   fsync(fd: number): number;
   /** Writes back the whole file system that `fd` lives on. */
   syncfs(fd: number): number;

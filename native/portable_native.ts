@@ -92,6 +92,10 @@ export class PortableNative {
     return false;
   }
 
+  ioThreads(): null {
+    return null;
+  }
+
   fsync(fd: number): number {
     return attempt(() => fsyncSync(fd));
   }

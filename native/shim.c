@@ -6,12 +6,12 @@
 #include "sockets.c"
 #include "reactor.c"
 #include "syncs.c"
-#include "file_syncs.c"
 #include "crc32c.c"
 #include "unpack.c"
+#include "io_threads.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 16
+#define ABI_VERSION 17
 
 /* The handshake, and the one-time preparation of tables: the first call after loading. */
 EXPORT double mr_open(void) {

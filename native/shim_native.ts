@@ -7,8 +7,8 @@ import { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
 import { type BatchScan, type RunScan, SCAN_OK, SCAN_PRODUCE, SCAN_RECORDS } from "./scan.ts";
 import type { ShimSymbols } from "./symbols.ts";
-import { DIRECT_ZERO_BYTES_MAX, SyncThreads } from "./sync_threads.ts";
-import type { DirectWrite } from "./sync_threads.ts";
+import { DIRECT_ZERO_BYTES_MAX, IoThreads } from "./io_threads.ts";
+import type { DirectWrite } from "./io_threads.ts";
 import { PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
@@ -65,8 +65,8 @@ export class ShimNative {
   readonly #c: ShimSymbols;
   /** Address and size of each piece, two doubles each; filled right before a call. */
   readonly #table = new Float64Array(PIECES_MAX * 2);
+  #ioThreads: IoThreads | null = null;
   /** Undefined until one is asked for; null: the system refused. */
-  #syncs: SyncThreads | null | undefined;
   #unpackers: UnpackThreads | null | undefined;
   #blocks: PackedBlocks | null = null;
   readonly #scanOut = new Float64Array(new ArrayBuffer(4096), 0, SCAN_WORDS);
@@ -154,9 +154,12 @@ export class ShimNative {
   fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean {
     assertFd(fd);
     assert((write?.zeroBytes ?? 0) <= DIRECT_ZERO_BYTES_MAX, "too many zeros behind a direct write");
-    if (!this.capabilities.threads) return false;
-    if (this.#syncs === undefined) this.#syncs = SyncThreads.open(this.#c);
-    return this.#syncs !== null && this.#syncs.sync(fd, done, write);
+    return this.ioThreads()?.sync(fd, done, write) ?? false;
+  }
+
+  ioThreads(): IoThreads | null {
+    if (!this.capabilities.threads) return null;
+    return (this.#ioThreads ??= IoThreads.open(this.#c));
   }
 
   fsync(fd: number): number {
@@ -482,7 +485,7 @@ export class ShimMappedFile {
 }
 
 /** From the words that C wrote (OUT_* in batch_scan.c) to the caller's object. */
-function takeScan(words: Float64Array, out: BatchScan, reason: number, flags: number): void {
+export function takeScan(words: Float64Array, out: BatchScan, reason: number, flags: number): void {
   clearScan(out, words[0]!);
   out.badRecord = words[15]!;
   out.leaderEpoch = words[1]!;

@@ -9,7 +9,7 @@ export const SOURCES = [
   "reactor.c",
   "tls.c",
   "syncs.c",
-  "file_syncs.c",
+  "io_threads.c",
   "crc32c.c",
   "crc32c_x86.h",
   "crc32c_arm.h",

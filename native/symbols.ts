@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 16;
+export const ABI_VERSION = 17;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -63,9 +63,11 @@ export const SHIM_SYMBOLS = {
   mr_has_threads: { args: [], returns: "f64" },
   mr_syncfs_begin: { args: ["f64"], returns: "f64" },
   mr_syncfs_end: { args: ["f64"], returns: "f64" },
-  mr_file_syncs_open: { args: [], returns: "f64" },
-  mr_file_syncs_channel: { args: ["f64"], returns: "f64" },
-  mr_file_syncs_begin: { args: ["f64", "f64", "f64", "ptr", "f64", "f64", "f64"], returns: "f64" },
+  mr_io_open: { args: [], returns: "f64" },
+  mr_io_channel: { args: ["f64"], returns: "f64" },
+  mr_io_start: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_io_submit: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_io_collect: { args: ["f64"], returns: "f64" },
   mr_crc_kind: { args: ["f64"], returns: "f64" },
   mr_crc32c: { args: ["ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_crc32c_pieces: { args: ["ptr", "f64", "f64"], returns: "f64" },

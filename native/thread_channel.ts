@@ -27,6 +27,10 @@ export class ThreadChannel {
         if (this.#isClosed) opened.terminate();
       },
       data: (_: Socket, bytes: Uint8Array) => this.#read(bytes),
+      // Bun would swallow what `onResult` throws.
+      error: (_: Socket, error: Error) => queueMicrotask(() => {
+        throw error;
+      }),
     };
     // Bun takes an open socket, its types know only of names.
     void Bun.connect({ fd, socket } as unknown as UnixSocketOptions);

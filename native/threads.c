@@ -86,6 +86,34 @@ static i64 open_channel(i32 *ends) {
 
 #endif
 
+#if HAS_THREADS
+#define LOAD(place) __atomic_load_n(&(place), __ATOMIC_SEQ_CST)
+#define STORE(place, value) __atomic_store_n(&(place), value, __ATOMIC_SEQ_CST)
+#define RELEASE(place, value) __atomic_store_n(&(place), value, __ATOMIC_RELEASE)
+#if defined(__aarch64__)
+/* For the builtin, compilers call a helper of their runtime library, which the shim does not link. */
+#define EXCHANGE(place, value) exchange(&(place), value)
+static inline i32 exchange(i32 *place, i32 value) {
+  i32 before, failed;
+  __asm__ volatile("1: ldaxr %w0, %2\n stlxr %w1, %w3, %2\n cbnz %w1, 1b"
+                   : "=&r"(before), "=&r"(failed), "+Q"(*place) : "r"(value) : "memory");
+  return before;
+}
+#else
+#define EXCHANGE(place, value) __atomic_exchange_n(&(place), value, __ATOMIC_SEQ_CST)
+#endif
+#else
+#define LOAD(place) (place)
+#define STORE(place, value) ((place) = (value))
+#define RELEASE STORE
+#define EXCHANGE(place, value) exchange(&(place), value)
+static i32 exchange(i32 *place, i32 value) {
+  i32 before = *place;
+  *place = value;
+  return before;
+}
+#endif
+
 /* Whether this build and this process have threads. */
 EXPORT double mr_has_threads(void) {
 #if HAS_THREADS

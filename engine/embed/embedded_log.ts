@@ -1,3 +1,4 @@
+import { andThen } from "../io/file_steps.ts";
 import { writeInt64 } from "../core/base/int64.ts";
 import type { AppendRefused, AppendResult } from "../storage/log/append_result.ts";
 import type { Log } from "../storage/log/log.ts";
@@ -379,11 +380,9 @@ function settledOrAborted(
     const abort = (): void => {
       const refuse = (baseOffset: Offset | null) => reject(new AppendAborted(baseOffset, signal.reason));
       if (!handover.isDone) return refuse(null);
-      decided.then(({ baseOffset, log }) => {
+      decided.then(({ baseOffset, log }) =>
         // The batch may still wait in the caller's arrays, which are the caller's again after this.
-        log.writeStaged();
-        refuse(baseOffset);
-      }, reject);
+        andThen(log.written(), () => refuse(baseOffset)), reject);
     };
     signal.addEventListener("abort", abort, { once: true });
     done.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));

@@ -1,5 +1,6 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
-import type { DirectWrite } from "../../native/sync_threads.ts";
+import type { DirectWrite } from "../../native/io_threads.ts";
+import type { BatchScan } from "../../native/scan.ts";
 import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
@@ -19,15 +20,26 @@ import type { PendingSyncs } from "./pending_syncs.ts";
  *  K3  a new, renamed or removed name is durable after its directory was synced, bytes and size of a
  *      file after the file was: neither implies the other.
  *
- * Concurrency: everything is synchronous, except what returns a Promise. Errors: DiskFault only.
+ * Concurrency: `x` waits for the disk, `xLater` never does, and `xSoon` is `x` on an I/O thread if the disk
+ * has any (`useThreads`), else `x` itself. Errors: DiskFault only.
  */
 export interface Disk {
   /** False: `isResident` and `readCached` cannot tell what is cached. */
   readonly knowsPageCache: boolean;
   /** How long the syncs of its files took. Absent: it has no device. */
   readonly syncTimes?: Durations;
-  /** Its asynchronous fsyncs that have not returned. */
+  /** Its asynchronous fsyncs and other calls that have not returned. */
   readonly pendingSyncs: PendingSyncs;
+  readonly hasThreads: boolean;
+  /**
+   * For a process that serves others while this disk is slow. `configured`: num.io.threads, if it is set.
+   * Nothing changes where there are no threads to be had.
+   */
+  useThreads(configured: () => number | null): void;
+  /** Calls from now on are made on the caller's time again. */
+  leaveThreads(): void;
+  /** Checks a producer's batch on an I/O thread. Null: the event loop is to do it. */
+  scanBeside(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null;
   /** The first latched fault of this data directory (K1). */
   readonly fault: DiskFault | null;
   /** Called once, when a fault latches; at once when that has already happened. */
@@ -40,6 +52,9 @@ export interface Disk {
   /** In no order, with what each name is: saves a stat for each, and sorting where there are very many. */
   listEntries(dir: string): DirectoryEntry[];
   exists(path: string): boolean;
+  /** Null: there is nothing. */
+  stat(path: string): PathFacts | null;
+  statSoon(path: string): Soon<PathFacts | null>;
   /** False when there is nothing, too. */
   isDirectory(path: string): boolean;
   /** Whether this process could create files there: asks, writes nothing. */
@@ -48,6 +63,7 @@ export interface Disk {
   realPath(path: string): string;
   /** Parents must exist; a directory that is there already is left as it is. */
   makeDirectory(path: string): void;
+  makeDirectorySoon(path: string): Soon<void>;
   /** Removes a file. Nothing there: false. */
   remove(path: string): boolean;
   /** Removes a file or a directory with all that is in it. Nothing there: no error. */
@@ -56,6 +72,7 @@ export interface Disk {
   removeLater(path: string): Promise<void>;
   /** Atomic; replaces a file at `to`. DiskFiles inside a renamed directory follow by `renameTo`. */
   rename(from: string, to: string): void;
+  renameSoon(from: string, to: string): Soon<void>;
   /** Makes the names in a directory durable, on the caller's time. */
   syncDirectory(dir: string): void;
   /** The same off the loop. */
@@ -85,8 +102,10 @@ export interface Disk {
   /** Last change by the wall clock. */
   modifiedMs(path: string): number;
   setModifiedMs(path: string, ms: number): void;
+  setModifiedMsSoon(path: string, ms: number): Soon<void>;
   /** Bytes that this process may still take on the file system of `dir`. */
   freeBytes(dir: string): number;
+  freeBytesSoon(dir: string): Soon<number>;
   /** Bytes that the file system of `dir` has in all. */
   totalBytes(dir: string): number;
   /** A handle; touches nothing, and needs no descriptor until it is used. */
@@ -101,6 +120,21 @@ export interface Disk {
   lock(path: string): DiskLock | null;
   /** Gives back every descriptor that nobody has borrowed. Files stay usable. */
   closeIdle(): void;
+}
+
+/** A result that is there already, or will be. A function that returns one may throw or reject. */
+export type Soon<Result> = Result | Promise<Result>;
+
+export interface PathFacts {
+  readonly sizeBytes: number;
+  readonly isDirectory: boolean;
+  readonly modifiedMs: number;
+}
+
+/** What Native.scanBatch gives. */
+export interface ScannedBatch {
+  readonly reason: number;
+  readonly scan: BatchScan;
 }
 
 /**
@@ -138,6 +172,7 @@ export interface DiskFile {
   readonly path: string;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
   create(ifThere?: "refuse" | "keep"): void;
+  createSoon(ifThere?: "refuse" | "keep"): Soon<void>;
   size(): number;
   /** Bytes read; fewer than `length` only at the end of the file. */
   read(target: Uint8Array, targetAt: number, length: number, position: number): number;
@@ -153,20 +188,28 @@ export interface DiskFile {
    * so that dirty pages stay few; only a sync makes it durable.
    */
   write(pieces: readonly Uint8Array[], position: number): void;
+  /**
+   * The arrays stay as they are until it is done. One at a time. While the disk is fast and threads would
+   * cost more than they give, the event loop writes into the page cache itself (placement.ts).
+   */
+  writeSoon(pieces: readonly Uint8Array[], position: number): Soon<void>;
   /** Reserves blocks; the file is at least position + length long afterwards, zeros where new. */
   allocate(position: number, length: number): void;
+  allocateSoon(position: number, length: number): Soon<void>;
   /**
    * Reserves blocks for `length` bytes to come behind `end`, where the file ends; it stays as long as it is.
    * Writes there do not wait for what the file system does with the file meanwhile. A help: that it fails is
    * no error.
    */
   reserve(end: number, length: number): Reservation;
+  reserveSoon(end: number, length: number): Soon<Reservation>;
   /**
    * Gives back, off the loop, what was reserved behind `end` and not written. Until this resolves nobody may
    * write to the file.
    */
   release(end: number): Promise<void>;
   truncate(size: number): void;
+  truncateSoon(size: number): Soon<void>;
   /** fdatasync off the loop: covers what was written before the call. */
   sync(): Promise<void>;
   syncNow(): void;
@@ -188,6 +231,8 @@ export interface DiskFile {
   map(length: number): MappedFile;
   /** Renames on disk; the handle follows. */
   renameTo(path: string): void;
+  /** The file can be read and mapped meanwhile. */
+  renameToSoon(path: string): Soon<void>;
   /** The directory above was renamed: the handle learns its new path, nothing happens on disk. */
   moved(path: string): void;
   /**
@@ -195,6 +240,8 @@ export interface DiskFile {
    * due has nothing to do any more.
    */
   remove(): void;
+  /** For a small file. */
+  removeSoon(): Soon<void>;
   /** The same off the loop: to find a name may wait for the device while its directory is written back. */
   removeLater(): Promise<void>;
   /**

@@ -55,6 +55,15 @@ export class FaultLatch {
     }
   }
 
+  /** The same for a call that is made elsewhere. */
+  async during<Result>(stage: string, path: string, call: Promise<Result>): Promise<Result> {
+    try {
+      return await call;
+    } catch (error) {
+      throw this.capture(stage, path, error);
+    }
+  }
+
   /** The DiskFault for an error of the system, latched if grave; any other error is thrown on. */
   capture(stage: string, path: string, error: unknown): DiskFault {
     const code = codeOf(error);

@@ -89,6 +89,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
     const held = { clusterId, directoryId, environment, wasCleanlyClosed };
     const controller = openController(platform, options, held);
     controller.start();
+    disk.useThreads(() => (config.isSetAnywhere("num.io.threads") ? config.number("num.io.threads") : null));
     const stop = async (): Promise<boolean> => {
       const isWhole = await controller.stop();
       await directory.close(undefined, isWhole);

@@ -143,6 +143,11 @@ export abstract class Machine {
     if (!this.disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) this.watch.forgetEnds();
     // A process may stop while its fsyncs hang. They never end, and are not the next one's.
     for (const disk of [this.disk, this.secondDisk]) if (disk !== null) disk.pendingSyncs = new PendingSyncs();
+    for (const disk of [this.disk, this.secondDisk]) {
+      if (disk === null) continue;
+      disk.leaveThreads();
+      disk.whileWorking = () => this.#working();
+    }
     const clock = this.#clock = new SimulatedClock(this.world.time, NOW);
     const random = this.world.random(`${this.name} ${this.#starts++}`);
     const logger = this.#options.logger?.(this.name) ?? SILENT_LOGGER;
@@ -184,6 +189,15 @@ export abstract class Machine {
       onClose();
     };
     return handler;
+  }
+
+  /** An I/O thread: mostly quicker than a sync, and held up by a stall like one. A third of the calls are inline. */
+  #working(): Promise<void> | null {
+    const stalledMs = this.#stalledUntilMs - this.world.time.nowMs;
+    const roll = this.#device.below(30);
+    if (stalledMs <= 0 && roll < 10) return null;
+    const usualMs = roll === 29 ? this.#options.syncMsMax ?? 0 : 0.05;
+    return new Promise((resolve) => this.#clock?.after(Math.max(usualMs, stalledMs), resolve));
   }
 
   #syncing(): Promise<void> | null {

@@ -147,29 +147,29 @@ export class SnapshotKeeper {
     await this.#disk.replaceFileLater(`${this.#dir}/${name}`, Buffer.concat(pieces));
     this.#snapshots = [...this.#snapshots, { ...id, name, isRest: false }];
     this.#timestamps.set(name, timestamp);
-    this.#clean();
+    await this.#clean();
   }
 
   /** Drops the oldest snapshot, and the log below the next one, while there is too much or too old. */
-  #clean(): void {
+  async #clean(): Promise<void> {
     const { clock } = this.#options.environment;
-    while (this.#snapshots.length >= 2 && this.#isTooMuch(clock.wallMs())) {
+    while (this.#snapshots.length >= 2 && await this.#isTooMuch(clock.wallMs())) {
       const [oldest, next] = this.#snapshots as [SnapshotFile, SnapshotFile];
       const { log } = this.#options;
       if (next.endOffset > log.stableOffset) return; // a broker sees records before it has written them
       log.deleteRecordsBefore(next.endOffset);
-      log.enforceRetention(clock.wallMs(), log.stableOffset);
-      this.#disk.remove(`${this.#dir}/${oldest.name}`);
+      await log.enforceRetentionSoon(clock.wallMs(), log.stableOffset);
+      await this.#disk.file(`${this.#dir}/${oldest.name}`).removeSoon();
       this.#snapshots = this.#snapshots.slice(1);
     }
   }
 
-  #isTooMuch(nowMs: TimestampMs): boolean {
+  async #isTooMuch(nowMs: TimestampMs): Promise<boolean> {
     const { retentionBytes, retentionMs } = this.#options.settings;
     if (retentionBytes >= 0) {
       let total = this.#options.log.sizeBytes;
       for (const { name } of this.#snapshots) {
-        total += Math.max(0, this.#disk.fileSize(`${this.#dir}/${name}`));
+        total += (await this.#disk.statSoon(`${this.#dir}/${name}`))?.sizeBytes ?? 0;
       }
       if (total > retentionBytes) return true;
     }

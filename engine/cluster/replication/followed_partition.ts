@@ -1,5 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import type { Soon } from "../../io/disk.ts";
 import type { FollowerLog } from "./log_cut.ts";
 
 /** What a leader's answer tells beside its records. */
@@ -27,6 +28,8 @@ export interface FollowedPartition extends FollowerLog {
    * resolves, they are on the device. Throws KafkaError for records that cannot be, DiskFault.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
+  /** When the log no longer needs the arrays that it has taken. */
+  written(): Soon<void>;
   /**
    * Null: a fetch may acknowledge all of the log; else when it resolves. Not all came by a `take` that was
    * waited for: some is of the leader before, or of this node as the leader, and a sync may have failed.

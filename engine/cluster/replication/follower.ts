@@ -1,5 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import type { Soon } from "../../io/disk.ts";
+import { andThen } from "../../io/file_steps.ts";
 import type { EpochHistory } from "../../storage/log/epoch_history.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { CopyRate } from "../metadata/copy_rate.ts";
@@ -95,7 +97,7 @@ export class Follower implements FollowedPartition {
   /**
    * What the next fetch asks for acknowledges what is before. So one whose word counts - in the in-sync
    * set, or about to get into it - asks when its records are on the device; one that has much to catch up
-   * with does not wait.
+   * with waits only until they are written.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null {
     assert(this.isFollowing(this.leaderEpoch), "a response of a past leader epoch", this.topic, this.index);
@@ -127,9 +129,14 @@ export class Follower implements FollowedPartition {
     const counts = !this.isBehind;
     if (!counts) {
       settled.catch(ignore); // the disk has latched, and the next append says so
-      return this.#options.rate.msAhead(this) > 0 ? this.#holdBack() : null;
+      const isAhead = this.#options.rate.msAhead(this) > 0;
+      return andThen(this.written(), () => (isAhead ? this.#holdBack() : undefined)) ?? null;
     }
     return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
+  }
+
+  written(): Soon<void> {
+    return this.#partition.log.written();
   }
 
   unsettled(): Promise<void> | null {

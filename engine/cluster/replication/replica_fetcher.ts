@@ -254,19 +254,23 @@ export class ReplicaFetcher {
     this.#backoffMs = 0;
     this.#session.answered(answer.sessionId);
     const syncs: Promise<void>[] = [];
+    const takers: FollowedPartition[] = [];
     let records: Uint8Array | null = null;
     for (const { partitions, topicId } of answer.responses) {
       for (const part of partitions) {
         if (records === null || records.length === 0) records = part.records as Uint8Array | null;
         const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
         if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
-        if (part.records !== null && part.records.length > 0) this.#moveToEnd(followed);
+        if (part.records !== null && part.records.length > 0) {
+          this.#moveToEnd(followed);
+          takers.push(followed.partition);
+        }
         const sync = this.#take(followed, part);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
         else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
       }
     }
-    if (records !== null) client.giveBack(records); // logs write what they took within the tick
+    if (records !== null) giveBackOnceWritten(client, records, takers);
     if (syncs.length > 0) await this.#atMost(Promise.all(syncs), SYNC_WAIT_MS_MAX);
   }
 
@@ -454,6 +458,12 @@ export class ReplicaFetcher {
       });
     });
   }
+}
+
+function giveBackOnceWritten(client: Client, records: Uint8Array, takers: FollowedPartition[]): void {
+  const writes = takers.map((partition) => partition.written()).filter((write) => write instanceof Promise);
+  if (writes.length === 0) client.giveBack(records);
+  else void Promise.all(writes).then(() => client.giveBack(records));
 }
 
 /** An empty log cannot diverge, and what it remembers of deleted records may differ from the leader's. */

@@ -28,17 +28,21 @@ export interface MetadataAccess {
   change<Result extends Outcome>(plan: Planner<Result>, how?: Validation): Promise<readonly Result[]>;
   /** `change` with `planCreateTopics`, once deleted topics of the same names have left this node's disks. */
   createTopics(requests: readonly TopicRequest[], how: Validation): Promise<readonly CreatedTopic[]>;
+  /** Absent: this node has no partitions. */
+  deletionsDone?(): Promise<unknown>;
 }
 
-export function deleteTopics(
+export async function deleteTopics(
   metadata: MetadataAccess,
   references: readonly TopicReference[],
 ): Promise<readonly DeletedTopic[]> {
   if (!metadata.config.flag("delete.topic.enable")) {
     const disabled = refused(ErrorCode.TOPIC_DELETION_DISABLED, "Topic deletion is disabled.");
-    return Promise.resolve(references.map((reference) => ({ ...reference, ...disabled })));
+    return references.map((reference) => ({ ...reference, ...disabled }));
   }
-  return metadata.change((context) => planDeleteTopics(context, references));
+  const deleted = await metadata.change((context) => planDeleteTopics(context, references));
+  await metadata.deletionsDone?.();
+  return deleted;
 }
 
 export function createPartitions(

@@ -192,6 +192,11 @@ export class Store implements MetadataAccess {
     return this.#parts.metadata.change(plan, how);
   }
 
+  /** A start finds no directory of a partition that was deleted before this. */
+  deletionsDone(): Promise<unknown> {
+    return this.#parts.directory.deletionsDone();
+  }
+
   /**
    * Creates a topic that a client asked for, with the broker's defaults (auto.create.topics.enable is the
    * caller's to ask). An internal topic is not created this way.

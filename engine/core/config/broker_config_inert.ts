@@ -62,7 +62,6 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
   define("metrics.num.samples", "int", "2", "Samples kept for a metric.", { check: atLeast(1) }),
   define("metrics.recording.level", "string", "INFO", "How much is measured."),
   define("metrics.sample.window.ms", "long", "30000", "The length of a metric's sample.", { check: atLeast(1) }),
-  define("num.io.threads", "int", "8", "Threads that handle requests.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.recovery.threads.per.data.dir", "int", "2", "Threads that recover logs at start.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.replica.alter.log.dirs.threads", "int", null, "Threads that move replicas between log directories."),
   define("num.replica.fetchers", "int", "1", "Threads that fetch from another broker.", { check: atLeast(1), update: "cluster-wide" }),

@@ -105,6 +105,7 @@ const DEFINITIONS = [
   define("metadata.max.retention.ms", "long", "604800000", "How long metadata log and snapshots are kept."),
   topicDefault("min.insync.replicas", "int", "min.insync.replicas"),
   define("node.id", "int", "1", "The node's number.", { check: atLeast(0) }),
+  define("num.io.threads", "int", "8", "Threads of each data directory that check and write batches and change files. If it is set, the event loop writes nothing itself.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.network.threads", "int", "3", "Threads that read and write sockets and run TLS under load. Unless it is set, the number follows the processors.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.partitions", "int", "1", "Partitions of a topic that is created without saying how many.", { check: atLeast(1) }),
   define("process.roles", "list", "broker,controller", "What this process is: a broker, a controller, or both.", { check: listOf("broker", "controller") }),

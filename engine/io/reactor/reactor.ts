@@ -4,8 +4,8 @@ import type { Native } from "../../../native/native.ts";
 import type { ReactorCalls, Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
 import type { OnEvent, Shard } from "../../../native/shard.ts";
-import { LoadGauge } from "./placement.ts";
-import type { IoMode } from "./placement.ts";
+import { LoadGauge, processCpuMs } from "../placement.ts";
+import type { IoMode } from "../placement.ts";
 import { JobResources } from "./send_job.ts";
 import { SendRoom } from "./send_room.ts";
 import { SlabPool } from "./slabs.ts";
@@ -282,9 +282,4 @@ export class Reactor {
       for (const slab of slabs) this.slabs.filled(slab);
     }
   }
-}
-
-function processCpuMs(): number {
-  const { system, user } = process.cpuUsage();
-  return (system + user) / 1_000;
 }

@@ -4,7 +4,7 @@ import { Command, ShardEvent } from "../../../native/shard.ts";
 import { addressOfBytes } from "../../core/base/ip_address.ts";
 import type { LeavingCount } from "../leaving.ts";
 import type { ListenOptions } from "../net.ts";
-import type { ThreadCounts } from "./placement.ts";
+import type { ThreadCounts } from "../placement.ts";
 import type { Member, Reactor } from "./reactor.ts";
 import { ReactorSocket } from "./reactor_socket.ts";
 import type { SocketHome } from "./reactor_socket.ts";

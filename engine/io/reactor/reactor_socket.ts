@@ -9,7 +9,7 @@ import { FileTooShort, SOCKET_CLOSED } from "../net.ts";
 import type { PeerIdentity, Socket, SocketAddresses, SocketHandler } from "../net.ts";
 import { Inbox } from "./inbox.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
-import type { ThreadCounts } from "./placement.ts";
+import type { ThreadCounts } from "../placement.ts";
 import type { Lane, Member, Reactor } from "./reactor.ts";
 import { ROOM_BYTES } from "./send_room.ts";
 import type { RoomUser } from "./send_room.ts";

@@ -1,10 +1,10 @@
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Cancel } from "../clock.ts";
-import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock } from "../disk.ts";
+import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, Soon } from "../disk.ts";
 import { FaultLatch, SYNC_STAGE } from "../disk_fault.ts";
 import { SimulatedFile } from "./disk_simulated_file.ts";
-import type { SimulatedHost } from "./disk_simulated_file.ts";
+import type { SimulatedHost, ThreadCall } from "./disk_simulated_file.ts";
 import { PowerCut } from "./disk_simulated_point.ts";
 import type { DiskPoint, DiskPointKind, PointOutcome } from "./disk_simulated_point.ts";
 import {
@@ -67,6 +67,9 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   planRead: ((path: string, position: number, length: number) => string | null) | null = null;
   /** Decides whether opening a file or directory fails. What is open stays so. */
   lacksDescriptors: (() => boolean) | null = null;
+  /** Resolves when an I/O thread makes a call that it is given now; null: at once. Absent: there are none. */
+  whileWorking: ((kind: ThreadCall) => Promise<void> | null) | null = null;
+  hasThreads = false;
   /** Syncs begun now wait for `releaseSyncs`. */
   holdSyncs = false;
   /** Reads that waited for the device: on the event loop, all others would have waited, too. */
@@ -198,6 +201,45 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   // Disk
+
+  useThreads(): void {
+    this.hasThreads = this.whileWorking !== null;
+  }
+
+  leaveThreads(): void {
+    this.hasThreads = false;
+  }
+
+  scanBeside(): null {
+    return null;
+  }
+
+  stat(path: string): PathFacts | null {
+    const node = this.find(path);
+    if (node === null) return null;
+    if (node instanceof SimulatedDirectory) return { sizeBytes: 0, isDirectory: true, modifiedMs: 0 };
+    return { sizeBytes: node.size, isDirectory: false, modifiedMs: node.modifiedMs };
+  }
+
+  statSoon(path: string): Soon<PathFacts | null> {
+    return this.soon("stat", () => this.stat(path));
+  }
+
+  makeDirectorySoon(path: string): Soon<void> {
+    return this.soon("name", () => this.makeDirectory(path));
+  }
+
+  renameSoon(from: string, to: string): Soon<void> {
+    return this.soon("name", () => this.rename(from, to));
+  }
+
+  setModifiedMsSoon(path: string, ms: number): Soon<void> {
+    return this.soon("stat", () => this.setModifiedMs(path, ms));
+  }
+
+  freeBytesSoon(dir: string): Soon<number> {
+    return this.soon("stat", () => this.freeBytes(dir));
+  }
 
   list(dir: string): string[] {
     this.checkDescriptor("list", dir);
@@ -406,6 +448,12 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   closeIdle(): void {}
 
   // SimulatedHost
+
+  /** The call takes effect when its wait is over, so it sees whatever became of its arguments meanwhile. */
+  soon<Result>(kind: ThreadCall, call: () => Result): Soon<Result> {
+    const wait = this.hasThreads ? this.whileWorking!(kind) : null;
+    return wait === null ? call() : this.pendingSyncs.during(wait).then(call);
+  }
 
   get lastChange(): number {
     return this.#changeCount;

@@ -1,13 +1,15 @@
 import type { MappedFile } from "../../../native/mapped_file.ts";
-import type { DirectWrite } from "../../../native/sync_threads.ts";
+import type { DirectWrite } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "../disk.ts";
-import type { DiskFile, Reservation } from "../disk.ts";
+import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { SYNC_STAGE } from "../disk_fault.ts";
 import type { DiskPointKind, PointOutcome } from "./disk_simulated_point.ts";
 import { SimulatedInode } from "./disk_simulated_tree.ts";
 import type { SimulatedNode } from "./disk_simulated_tree.ts";
+
+export type ThreadCall = "write" | "name" | "size" | "stat";
 
 /** What a file needs of the disk it is on. */
 export interface SimulatedHost {
@@ -36,6 +38,7 @@ export interface SimulatedHost {
   /** Passes a sync point and makes the changes up to `upTo` durable. */
   syncInode(inode: SimulatedInode, path: string, upTo: number): void;
   whenSyncMayEnd(): Promise<void>;
+  soon<Result>(kind: ThreadCall, call: () => Result): Soon<Result>;
 }
 
 /** A file of SimulatedDisk. See DiskFile. */
@@ -227,6 +230,49 @@ export class SimulatedFile implements DiskFile {
 
   close(): void {
     this.#isClosed = true;
+  }
+
+  createSoon(ifThere?: "refuse" | "keep"): Soon<void> {
+    return this.#disk.soon("name", () => this.create(ifThere));
+  }
+
+  writeSoon(pieces: readonly Uint8Array[], position: number): Soon<void> {
+    return this.#whileOpen("write", () => this.write(pieces, position));
+  }
+
+  allocateSoon(position: number, length: number): Soon<void> {
+    return this.#whileOpen("size", () => this.allocate(position, length));
+  }
+
+  reserveSoon(end: number, length: number): Soon<Reservation> {
+    return this.#whileOpen("size", () => this.reserve(end, length));
+  }
+
+  truncateSoon(size: number): Soon<void> {
+    return this.#whileOpen("size", () => this.truncate(size));
+  }
+
+  renameToSoon(path: string): Soon<void> {
+    return this.#disk.soon("name", () => {
+      this.#disk.rename(this.#path, path);
+      this.#path = path;
+    });
+  }
+
+  removeSoon(): Soon<void> {
+    return this.#disk.soon("name", () => this.remove());
+  }
+
+  /** A thread keeps the descriptor, whoever closes the file meanwhile. */
+  #whileOpen<Result>(kind: ThreadCall, call: () => Result): Soon<Result> {
+    const result = this.#disk.soon(kind, call);
+    if (!(result instanceof Promise)) return result;
+    try {
+      this.#pin();
+    } catch {
+      return result; // the call meets the same fault
+    }
+    return result.finally(() => this.#unpin());
   }
 
   #checkOpen(stage: string): void {

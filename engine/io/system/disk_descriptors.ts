@@ -60,16 +60,16 @@ export class DescriptorPool {
     return slot.fd;
   }
 
-  /** Takes in a descriptor that was opened (for writing) elsewhere. */
-  adopt(slot: DescriptorSlot, fd: number): void {
-    assert(!slot.dropped, "file used after close", slot.path);
+  /** Takes in a descriptor that was opened elsewhere. */
+  adopt(slot: DescriptorSlot, fd: number, isWritable = true): void {
+    assert(!slot.dropped || slot.pins > 0, "file used after close", slot.path);
     if (slot.fd >= 0) {
       fs.closeSync(fd); // one is enough, and this one may be borrowed
       return;
     }
     if (this.#count >= this.#limit) this.#evict(1);
     slot.fd = fd;
-    slot.writable = true;
+    slot.writable = isWritable;
     this.#count++;
     this.#linkNewest(slot);
   }
@@ -77,8 +77,13 @@ export class DescriptorPool {
   /** The slot's descriptor, valid until the matching `unpin`. */
   pin(slot: DescriptorSlot): number {
     const fd = this.use(slot);
-    if (slot.pins++ === 0) this.#pinned++;
+    this.hold(slot);
     return fd;
+  }
+
+  /** Pins the slot without opening it: whatever descriptor it has or gets stays until `unpin`. */
+  hold(slot: DescriptorSlot): void {
+    if (slot.pins++ === 0) this.#pinned++;
   }
 
   unpin(slot: DescriptorSlot): void {
@@ -107,14 +112,29 @@ export class DescriptorPool {
     try {
       return open();
     } catch (error) {
-      const code = (error as { code?: unknown }).code;
-      if (code !== "EMFILE" && code !== "ENFILE") throw error;
-      const idle = this.#count - this.#pinned;
-      if (idle === 0) throw error;
-      this.#limit = Math.max(1, this.#count - Math.ceil(idle / 2));
-      this.#evict(Math.ceil(idle / 2));
+      this.#makeRoom(error);
       return open();
     }
+  }
+
+  async withRoomLater<Result>(open: () => Promise<Result>): Promise<Result> {
+    try {
+      return await open();
+    } catch (error) {
+      this.#makeRoom(error);
+      return open();
+    }
+  }
+
+  /** Throws `error` on, unless there is room now. */
+  #makeRoom(error: unknown): void {
+    const code = (error as { code?: unknown }).code;
+    if (code !== "EMFILE" && code !== "ENFILE") throw error;
+    let idle = 0;
+    for (let slot = this.#ring.next; slot !== this.#ring; slot = slot.next) if (slot.pins === 0) idle++;
+    if (idle === 0) throw error;
+    this.#limit = Math.max(1, this.#count - Math.ceil(idle / 2));
+    this.#evict(Math.ceil(idle / 2));
   }
 
   /** Closes up to `wanted` idle descriptors, oldest first; those with unsynced writes only after others. */

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
+import { isMainThread } from "../../../native/builtins.ts";
 import { EAGAIN, ENOSYS, errnoName } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
@@ -7,13 +8,18 @@ import { pause } from "../clock.ts";
 import { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
-import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock } from "../disk.ts";
+import type {
+  DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, ScannedBatch, Soon,
+} from "../disk.ts";
 import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
 import { FaultLatch, SYNC_STAGE, codeOf } from "../disk_fault.ts";
-import { NodeDiskFile, Scratch, syncLater, unlinkIfThere, writeWhole } from "./disk_node_file.ts";
+import { NodeDiskFile, Scratch, syncLater, unlinkIfThere } from "./disk_node_file.ts";
 import type { FileContext } from "./disk_node_file.ts";
 import { PendingSyncs } from "../pending_syncs.ts";
+import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
+import { DiskThreads } from "./disk_threads.ts";
+import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 
 export interface NodeDiskOptions {
   readonly native: Native;
@@ -54,7 +60,34 @@ export class NodeDisk implements Disk {
       pace: { lastSyncMs: Infinity, times: this.syncTimes },
       writes: new WriteNumbers(),
       pendingSyncs: this.pendingSyncs,
+      threads: null,
     };
+  }
+
+  get hasThreads(): boolean {
+    return this.#threads !== null;
+  }
+
+  get #threads(): DiskThreads | null {
+    return this.#fileContext.threads;
+  }
+
+  useThreads(configured: () => number | null): void {
+    // A Worker can be terminated while a thread writes from its memory.
+    const threads = this.hasThreads || !isMainThread ? null : this.#native.ioThreads();
+    if (threads?.prepare() !== true) return;
+    const mode = ioModeOf(process.env["MILLRACE_IO"]);
+    const processors = navigator.hardwareConcurrency;
+    const placement = new WritePlacement({ mode, processors, configured, cpuMs: processCpuMs });
+    this.#fileContext.threads = new DiskThreads(threads, placement, this.pendingSyncs);
+  }
+
+  leaveThreads(): void {
+    this.#fileContext.threads = null;
+  }
+
+  scanBeside(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null {
+    return this.#threads?.scan(pieces, bytes) ?? null;
   }
 
   get fault(): DiskFault | null {
@@ -94,6 +127,17 @@ export class NodeDisk implements Disk {
     return this.#stat(path) !== null;
   }
 
+  stat(path: string): PathFacts | null {
+    const stats = this.#stat(path);
+    if (stats === null) return null;
+    return { sizeBytes: stats.size, isDirectory: stats.isDirectory(), modifiedMs: Math.floor(stats.mtimeMs) };
+  }
+
+  statSoon(path: string): Soon<PathFacts | null> {
+    const threads = this.#threads;
+    return threads === null ? this.stat(path) : this.#latch.during("stat", path, threads.stat(path));
+  }
+
   isDirectory(path: string): boolean {
     return this.#stat(path)?.isDirectory() ?? false;
   }
@@ -124,6 +168,15 @@ export class NodeDisk implements Disk {
     });
   }
 
+  makeDirectorySoon(path: string): Soon<void> {
+    const threads = this.#threads;
+    if (threads === null) return this.makeDirectory(path);
+    this.#latch.guard("mkdir", path);
+    return this.#latch.during("mkdir", path, threads.makeDirectory(path).catch(async (error: unknown) => {
+      if (codeOf(error) !== "EEXIST" || (await threads.stat(path))?.isDirectory !== true) throw error;
+    }));
+  }
+
   remove(path: string): boolean {
     this.#latch.guard("remove", path);
     return this.#latch.run("remove", path, () => unlinkIfThere(path));
@@ -148,6 +201,13 @@ export class NodeDisk implements Disk {
     this.#latch.run("rename", from, () => fs.renameSync(from, to));
   }
 
+  renameSoon(from: string, to: string): Soon<void> {
+    const threads = this.#threads;
+    if (threads === null) return this.rename(from, to);
+    this.#latch.guard("rename", from);
+    return this.#latch.during("rename", from, threads.rename(from, to));
+  }
+
   syncDirectory(dir: string): void {
     this.#latch.guard(SYNC_STAGE, dir);
     const fd = this.#openDirectory(dir);
@@ -161,11 +221,11 @@ export class NodeDisk implements Disk {
 
   async syncDirectoryLater(dir: string): Promise<void> {
     this.#latch.guard(SYNC_STAGE, dir);
-    const fd = this.#openDirectory(dir);
+    const fd = this.hasThreads ? await this.#openBeside("open", dir, READING) : this.#openDirectory(dir);
     try {
       await this.pendingSyncs.during(syncLater(this.#latch, fd, dir));
     } finally {
-      fs.closeSync(fd);
+      await this.#closeSoon(fd);
     }
   }
 
@@ -248,18 +308,22 @@ export class NodeDisk implements Disk {
 
   async replaceFileLater(path: string, bytes: Uint8Array): Promise<void> {
     this.#latch.guard("write", path);
+    const threads = this.#threads;
     const temporary = path + TEMPORARY_SUFFIX;
-    const fd = this.#createTemporary(temporary);
+    const fd = threads === null
+      ? this.#createTemporary(temporary)
+      : await this.#openBeside("create", temporary, REPLACING);
     try {
-      this.#fill(fd, temporary, bytes);
+      if (threads === null) this.#fill(fd, temporary, bytes);
+      else await this.#fillBeside(threads, fd, temporary, bytes);
       await this.pendingSyncs.during(syncLater(this.#latch, fd, temporary));
     } catch (error) {
-      removeQuietly(temporary);
+      await fs.promises.unlink(temporary).catch(ignore);
       throw error;
     } finally {
-      fs.closeSync(fd);
+      await this.#closeSoon(fd);
     }
-    this.rename(temporary, path);
+    await this.renameSoon(temporary, path);
     await this.syncDirectoryLater(dirname(path));
   }
 
@@ -276,11 +340,23 @@ export class NodeDisk implements Disk {
     this.#latch.run("utimes", path, () => fs.utimesSync(path, ms / 1000, ms / 1000));
   }
 
+  setModifiedMsSoon(path: string, ms: number): Soon<void> {
+    if (!this.hasThreads) return this.setModifiedMs(path, ms);
+    this.#latch.guard("utimes", path);
+    return this.#latch.during("utimes", path, fs.promises.utimes(path, ms / 1000, ms / 1000));
+  }
+
   freeBytes(dir: string): number {
     return this.#latch.run("statfs", dir, () => {
       const stat = fs.statfsSync(dir);
       return stat.bavail * stat.bsize;
     });
+  }
+
+  freeBytesSoon(dir: string): Soon<number> {
+    const threads = this.#threads;
+    if (threads === null) return this.freeBytes(dir);
+    return this.#latch.during("statfs", dir, threads.freeBytes(dir));
   }
 
   totalBytes(dir: string): number {
@@ -335,21 +411,42 @@ export class NodeDisk implements Disk {
 
   #openDirectory(dir: string): number {
     return this.#latch.run("open", dir, () =>
-      this.#descriptors.withRoom(() => fs.openSync(dir, fs.constants.O_RDONLY)),
+      this.#descriptors.withRoom(() => fs.openSync(dir, READING)),
     );
   }
 
   #createTemporary(path: string): number {
-    const flags = fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_TRUNC;
     return this.#latch.run("create", path, () =>
-      this.#descriptors.withRoom(() => fs.openSync(path, flags, 0o644)),
+      this.#descriptors.withRoom(() => fs.openSync(path, REPLACING, 0o644)),
     );
   }
 
   #fill(fd: number, path: string, bytes: Uint8Array): void {
     writeWhole(this.#native, this.#latch, { fd, path, pieces: [bytes], position: 0 });
   }
+
+  #fillBeside(threads: DiskThreads, fd: number, path: string, bytes: Uint8Array): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const write = { fd, path, pieces: [bytes], position: 0 };
+      writeWholeBeside(threads, this.#latch, write, (fault) => (fault === null ? resolve() : reject(fault)));
+    });
+  }
+
+  #openBeside(stage: string, path: string, flags: number): Promise<number> {
+    const threads = this.#threads!;
+    const opening = this.#descriptors.withRoomLater(() => threads.open(path, flags));
+    return this.#latch.during(stage, path, opening);
+  }
+
+  #closeSoon(fd: number): Soon<void> {
+    return this.#threads === null ? fs.closeSync(fd) : this.#threads.close(fd);
+  }
 }
+
+const READING = fs.constants.O_RDONLY;
+const REPLACING = fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_TRUNC;
+
+function ignore(): void {}
 
 /** What Kafka calls the file that becomes a checkpoint. */
 export const TEMPORARY_SUFFIX = ".tmp";

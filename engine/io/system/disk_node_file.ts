@@ -8,17 +8,19 @@ import {
   SYNC_FILE_RANGE_WRITE,
 } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
-import type { DirectWrite } from "../../../native/sync_threads.ts";
+import type { DirectWrite } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Durations } from "../../core/base/durations.ts";
 import { DiskFault } from "../../core/model/errors.ts";
-import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "../disk.ts";
-import type { DiskFile, Reservation } from "../disk.ts";
+import { FILE_CLOSED, WriteFault } from "../disk.ts";
+import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
 import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
 import { SYNC_STAGE, codeOf } from "../disk_fault.ts";
 import type { FaultLatch } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
+import type { DiskThreads } from "./disk_threads.ts";
+import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -59,6 +61,8 @@ export interface FileContext {
   readonly writes: WriteNumbers;
   readonly pendingSyncs: PendingSyncs;
   readonly readOnly: boolean;
+  /** Null: see Disk.useThreads. */
+  threads: DiskThreads | null;
 }
 
 /** How fast the device answers. */
@@ -77,6 +81,8 @@ export class NodeDiskFile implements DiskFile {
   #runStart = 0;
   #runEnd = 0;
   #isWritingBack = false;
+  /** While a thread opens it. */
+  #opening: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
   #pace = { bytes: 0, ms: -Infinity };
 
@@ -92,13 +98,23 @@ export class NodeDiskFile implements DiskFile {
   create(ifThere: "refuse" | "keep" = "refuse"): void {
     const { latch, descriptors } = this.#context;
     latch.guard("create", this.path);
-    const exclusive = ifThere === "refuse" ? fs.constants.O_EXCL : 0;
-    const flags = fs.constants.O_RDWR | fs.constants.O_CREAT | exclusive;
     const fd = latch.run("create", this.path, () =>
-      descriptors.withRoom(() => fs.openSync(this.path, flags, 0o644)),
+      descriptors.withRoom(() => fs.openSync(this.path, creationFlags(ifThere), 0o644)),
     );
     descriptors.adopt(this.#slot, fd);
     this.#pace = { bytes: 0, ms: performance.now() };
+  }
+
+  createSoon(ifThere: "refuse" | "keep" = "refuse"): Soon<void> {
+    const { latch, descriptors, threads } = this.#context;
+    if (threads === null) return this.create(ifThere);
+    latch.guard("create", this.path);
+    const opening = descriptors.withRoomLater(() => threads.open(this.path, creationFlags(ifThere)));
+    descriptors.hold(this.#slot);
+    return latch.during("create", this.path, opening).then((fd) => {
+      descriptors.adopt(this.#slot, fd);
+      this.#pace = { bytes: 0, ms: performance.now() };
+    }).finally(() => descriptors.unpin(this.#slot));
   }
 
   size(): number {
@@ -128,7 +144,37 @@ export class NodeDiskFile implements DiskFile {
     latch.guard("write", this.path);
     const fd = this.#use();
     this.#slot.noteWrite();
-    const end = writeWhole(native, latch, { fd, path: this.path, pieces, position });
+    this.#wrote(position, writeWhole(native, latch, { fd, path: this.path, pieces, position }));
+  }
+
+  writeSoon(pieces: readonly Uint8Array[], position: number): Soon<void> {
+    const { threads } = this.#context;
+    if (threads === null) return this.write(pieces, position);
+    if (this.#slot.fd < 0) return this.#opened(() => this.#writeBeside(threads, pieces, position));
+    const beganMs = performance.now();
+    if (!threads.placement.isInline(beganMs)) return this.#writeBeside(threads, pieces, position);
+    this.write(pieces, position);
+    const endedMs = performance.now();
+    threads.placement.wrote(endedMs - beganMs, endedMs);
+  }
+
+  #writeBeside(threads: DiskThreads, pieces: readonly Uint8Array[], position: number): Promise<void> {
+    const { descriptors, latch } = this.#context;
+    latch.guard("write", this.path);
+    const fd = this.#pin();
+    return new Promise((resolve, reject) => {
+      writeWholeBeside(threads, latch, { fd, path: this.path, pieces, position }, (fault, end) => {
+        // Not before: a sync that began meanwhile does not cover it.
+        this.#slot.noteWrite();
+        if (fault === null && !this.#slot.dropped) this.#wrote(position, end);
+        descriptors.unpin(this.#slot);
+        if (fault === null) resolve();
+        else reject(fault);
+      });
+    });
+  }
+
+  #wrote(position: number, end: number): void {
     if (position !== this.#runEnd) this.#runStart = position;
     this.#runEnd = end;
     if (end - this.#runStart >= WRITE_BACK_BYTES && !this.#isWritingBack) this.#startWriteBack();
@@ -143,6 +189,12 @@ export class NodeDiskFile implements DiskFile {
     if (result < 0) this.#fail("allocate", result);
   }
 
+  allocateSoon(position: number, length: number): Soon<void> {
+    const { threads } = this.#context;
+    if (threads === null) return this.allocate(position, length);
+    return this.#change("allocate", (fd) => threads.allocate(fd, FALLOCATE_GROW, position, length));
+  }
+
   reserve(end: number, length: number): Reservation {
     const { latch, native } = this.#context;
     latch.guard("allocate", this.path);
@@ -155,6 +207,18 @@ export class NodeDiskFile implements DiskFile {
     return "none";
   }
 
+  reserveSoon(end: number, length: number): Soon<Reservation> {
+    const { latch, threads } = this.#context;
+    if (threads === null) return this.reserve(end, length);
+    latch.guard("allocate", this.path);
+    if (this.#isWritingBack) return "later";
+    if (!this.#growsBy(length, end)) return "none";
+    return this.#opened((fd) => threads.allocate(fd, FALLOC_FL_KEEP_SIZE, end, length).then(
+      () => "made" as const,
+      () => threads.truncate(fd, end).then(() => "none" as const, () => "none" as const),
+    ));
+  }
+
   /** Whether `length` more bytes are a matter of seconds, at the pace since this was last asked. */
   #growsBy(length: number, end: number): boolean {
     const { bytes, ms } = this.#pace;
@@ -164,14 +228,9 @@ export class NodeDiskFile implements DiskFile {
   }
 
   async release(end: number): Promise<void> {
-    const { latch, descriptors } = this.#context;
+    const { latch } = this.#context;
     latch.guard("truncate", this.path);
-    const fd = this.#pin();
-    try {
-      await truncateLater(latch, fd, end, this.path);
-    } finally {
-      descriptors.unpin(this.#slot);
-    }
+    await this.#opened((fd) => truncateLater(latch, fd, end, this.path));
   }
 
   truncate(size: number): void {
@@ -182,6 +241,20 @@ export class NodeDiskFile implements DiskFile {
     this.#slot.noteWrite();
     const result = native.ftruncate(fd, size);
     if (result < 0) this.#fail("truncate", result);
+  }
+
+  truncateSoon(size: number): Soon<void> {
+    const { threads } = this.#context;
+    if (threads === null) return this.truncate(size);
+    this.#assertUnmapped();
+    return this.#change("truncate", (fd) => threads.truncate(fd, size));
+  }
+
+  #change(stage: string, call: (fd: number) => Promise<void>): Promise<void> {
+    const { latch } = this.#context;
+    latch.guard(stage, this.path);
+    return this.#opened((fd) => latch.during(stage, this.path, call(fd)))
+      .finally(() => this.#slot.noteWrite());
   }
 
   sync(): Promise<void> {
@@ -201,6 +274,11 @@ export class NodeDiskFile implements DiskFile {
       latch.guard(SYNC_STAGE, this.path);
       if (slot.isUnlinked && slot.fd < 0) return Promise.resolve();
       this.#checkOpen(SYNC_STAGE);
+      if (slot.fd < 0 && this.#context.threads !== null) {
+        return this.#opened(() => this.#sync(write)).catch((error: unknown) => {
+          if (!slot.isUnlinked || latch.fault !== null) throw error;
+        });
+      }
       fd = this.#pin();
     } catch (error) {
       return Promise.reject(error);
@@ -249,8 +327,9 @@ export class NodeDiskFile implements DiskFile {
 
   /** A help, whose own errors say nothing: the sync behind it reports what went wrong. */
   #startEarly(fd: number, bytes: number): void {
-    const { native, pace } = this.#context;
+    const { native, pace, threads } = this.#context;
     if (bytes === 0 || bytes > EARLY_BYTES_MAX || pace.lastSyncMs > EARLY_SYNC_MS_MAX) return;
+    if (threads?.placement.isInline(performance.now()) === false) return;
     native.syncFileRange(fd, this.#runStart, bytes, SYNC_FILE_RANGE_WRITE);
   }
 
@@ -275,9 +354,8 @@ export class NodeDiskFile implements DiskFile {
 
   async warm(position: number, length: number): Promise<void> {
     this.#checkOpen("read");
-    const { latch, descriptors, scratch } = this.#context;
-    const fd = this.#pin();
-    try {
+    const { latch, scratch } = this.#context;
+    await this.#opened(async (fd) => {
       const target = scratch.bytes;
       const end = position + length;
       for (let at = position; at < end; ) {
@@ -287,9 +365,7 @@ export class NodeDiskFile implements DiskFile {
         if (count === 0) return;
         at += count;
       }
-    } finally {
-      descriptors.unpin(this.#slot);
-    }
+    });
   }
 
   borrow(): number {
@@ -318,6 +394,17 @@ export class NodeDiskFile implements DiskFile {
     this.#slot.path = path;
   }
 
+  renameToSoon(path: string): Soon<void> {
+    const { latch, threads } = this.#context;
+    if (threads === null) return this.renameTo(path);
+    latch.guard("rename", this.path);
+    // Opened first: until the loop hears of the new name, nobody could open it.
+    return this.#opened(async () => {
+      await latch.during("rename", this.path, threads.rename(this.path, path));
+      this.#slot.path = path;
+    });
+  }
+
   moved(path: string): void {
     this.#slot.path = path;
   }
@@ -332,7 +419,16 @@ export class NodeDiskFile implements DiskFile {
     this.close();
   }
 
-  async removeLater(): Promise<void> {
+  removeSoon(): Soon<void> {
+    const { threads } = this.#context;
+    return threads === null ? this.remove() : this.#removeBy((path) => threads.unlink(path));
+  }
+
+  removeLater(): Promise<void> {
+    return this.#removeBy(unlinkLater);
+  }
+
+  async #removeBy(unlink: (path: string) => Promise<void>): Promise<void> {
     this.#assertUnmapped();
     const { latch } = this.#context;
     const { path } = this;
@@ -340,11 +436,7 @@ export class NodeDiskFile implements DiskFile {
     // First: who comes from here on comes too late, and must not look for a name that may be gone.
     this.#slot.isUnlinked = true;
     this.close();
-    try {
-      await unlinkLater(path);
-    } catch (error) {
-      throw latch.capture("remove", path, error);
-    }
+    await latch.during("remove", path, unlink(path));
   }
 
   close(): void {
@@ -385,6 +477,40 @@ export class NodeDiskFile implements DiskFile {
     return this.#context.latch.run("open", slot.path, () => this.#context.descriptors.pin(slot));
   }
 
+  /** Runs `work` with the descriptor pinned. A thread opens it, if the disk has any. */
+  async #opened<Result>(work: (fd: number) => Promise<Result>): Promise<Result> {
+    const { descriptors, threads } = this.#context;
+    this.#checkOpen("open");
+    descriptors.hold(this.#slot);
+    try {
+      if (this.#slot.fd < 0 && threads !== null) await (this.#opening ??= this.#openBeside(threads));
+      return await work(this.#use());
+    } finally {
+      descriptors.unpin(this.#slot);
+    }
+  }
+
+  async #openBeside(threads: DiskThreads): Promise<void> {
+    const { descriptors, latch, readOnly } = this.#context;
+    const open = (flags: number) => descriptors.withRoomLater(() => threads.open(this.path, flags));
+    let isWritable = !readOnly;
+    try {
+      for (;;) {
+        const { path } = this;
+        try {
+          const fd = await open(isWritable ? fs.constants.O_RDWR : fs.constants.O_RDONLY);
+          return descriptors.adopt(this.#slot, fd, isWritable);
+        } catch (error) {
+          const code = codeOf(error);
+          if (isWritable && (code === "EACCES" || code === "EROFS")) isWritable = false;
+          else if (path === this.path) throw latch.capture("open", path, error);
+        }
+      }
+    } finally {
+      this.#opening = null;
+    }
+  }
+
   #fail(stage: string, result: number): never {
     this.#context.latch.failCode(stage, this.path, errnoName(result));
   }
@@ -402,6 +528,10 @@ export class Scratch {
     this.#bytes ??= new Uint8Array(WARM_STEP_BYTES);
     return this.#bytes;
   }
+}
+
+function creationFlags(ifThere: "refuse" | "keep"): number {
+  return fs.constants.O_RDWR | fs.constants.O_CREAT | (ifThere === "refuse" ? fs.constants.O_EXCL : 0);
 }
 
 async function unlinkLater(path: string): Promise<void> {
@@ -425,7 +555,7 @@ export function unlinkIfThere(path: string): boolean {
 
 /**
  * fdatasync off the loop: a small one by our own threads while one is free, because they stay near the event
- * loop (native/file_syncs.c). Most is gained with one record under way (bench/load, durable-1).
+ * loop (native/io_threads.c). Most is gained with one record under way (bench/load, durable-1).
  */
 function syncBeside(native: Native, fd: number, bytes: number, done: (error: unknown) => void): void {
   const isTaken = bytes <= NEAR_BYTES_MAX && native.fdatasyncBeside(fd, (result) =>
@@ -464,52 +594,6 @@ function settleSync(
   if (error != null) latch.capture(SYNC_STAGE, path, error);
   if (latch.fault !== null) reject(latch.fault);
   else resolve();
-}
-
-interface WholeWrite {
-  readonly fd: number;
-  readonly path: string;
-  readonly pieces: readonly Uint8Array[];
-  readonly position: number;
-}
-
-/** Writes everything and returns where it ends, or throws a WriteFault. See DiskFile.write. */
-export function writeWhole(native: Native, latch: FaultLatch, write: WholeWrite): number {
-  const { fd, path, pieces, position } = write;
-  let total = 0;
-  for (const piece of pieces) total += piece.length;
-  let written = writePieces(native, fd, pieces, position);
-  if (written === total) return position + total;
-  let code = errnoName(written);
-  if (written >= 0) {
-    const more = writePieces(native, fd, piecesAfter(pieces, written), position + written);
-    if (written + more === total) return position + total;
-    code = more < 0 ? errnoName(more) : SHORT_WRITE;
-    if (more > 0) written += more;
-  }
-  throw latch.latchIfGrave(new WriteFault(path, code, Math.max(written, 0)));
-}
-
-function writePieces(
-  native: Native,
-  fd: number,
-  pieces: readonly Uint8Array[],
-  position: number,
-): number {
-  if (pieces.length !== 1) return native.pwritev(fd, pieces, position);
-  const piece = pieces[0]!;
-  return native.pwrite(fd, piece, 0, piece.length, position);
-}
-
-/** What is left of `pieces` behind their first `count` bytes. */
-function piecesAfter(pieces: readonly Uint8Array[], count: number): Uint8Array[] {
-  const rest: Uint8Array[] = [];
-  let skip = count;
-  for (const piece of pieces) {
-    if (skip < piece.length) rest.push(piece.subarray(skip));
-    skip = Math.max(0, skip - piece.length);
-  }
-  return rest;
 }
 
 interface LaterRead {

@@ -142,6 +142,7 @@ export class Broker implements Services {
       void broker.#server.stop(0); // it has no connection yet, and so is done when it returns
       throw error;
     }
+    for (const { disk } of store.directories) disk.useThreads(() => broker.#setNumber("num.io.threads"));
     broker.#coordinators.start();
     return broker;
   }
@@ -237,7 +238,7 @@ export class Broker implements Services {
     this.logger.end();
   }
 
-  #setNumber(name: "num.network.threads"): number | null {
+  #setNumber(name: "num.io.threads" | "num.network.threads"): number | null {
     const { config } = this.store;
     return config.isSetAnywhere(name) ? config.number(name) : null;
   }

@@ -279,6 +279,7 @@ class LogCleaning {
     this.#output = output;
     let sealed: SealedSegment | null = null;
     try {
+      await output.begin();
       let isChanged = group.length > 1;
       for (const segment of group) {
         this.#guard(group);
@@ -288,10 +289,8 @@ class LogCleaning {
       }
       this.#bytesWritten += output.sizeBytes;
       if (!isChanged) return;
-      sealed = output.seal(last.nextOffset);
+      sealed = await output.seal(last.nextOffset, last.file);
       const { pace } = this.#task;
-      // Retention falls back on it where records carry no time.
-      environment.disk.setModifiedMs(sealed.file.path, environment.disk.modifiedMs(last.file.path));
       await pace.during(syncAll(output.writtenFiles));
       this.#guard(group);
       if (!this.#hasSwapped) await pace.during(this.#task.beforeFirstSwap());
@@ -303,7 +302,7 @@ class LogCleaning {
       pace.check();
     } finally {
       // Once it is part of the log it must not go, whatever went wrong afterwards.
-      if (sealed === null || !log.sealedSegments.includes(sealed)) output.discard();
+      if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();
     }
   }
 
@@ -326,6 +325,7 @@ class LogCleaning {
         } catch (error) {
           await this.#split(error);
         }
+        if (output.isFull) await output.flush();
         if (pace.isOver) await pace.rest();
       }
       pace.spend(output.sizeBytes - before);

@@ -1,5 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { DiskFile, Soon } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -16,7 +18,7 @@ export interface CleanedOutputOptions {
   readonly dir: string;
   readonly baseOffset: Offset;
   readonly settings: SegmentSettings;
-  /** Collected before they are written; a larger batch is written by itself. */
+  /** Collected before they are written. */
   readonly bufferBytes: number;
 }
 
@@ -25,23 +27,38 @@ export interface CleanedOutputOptions {
  * index. Nothing looks at it before `seal`ed, synced and renamed; a start finds it by its names and removes
  * it.
  *
- * Owner: one cleaning. Errors: DiskFault; whoever meets one calls `discard`.
+ * Owner: one cleaning, which waits for each call. Errors: DiskFault; whoever meets one calls `discard`.
  */
 export class CleanedOutput {
   readonly #environment: LogEnvironment;
   readonly #segment: ActiveSegment;
   readonly #buffer: Uint8Array;
   #buffered = 0;
+  /** What the buffer had no room for, where the caller has it. */
+  readonly #beyond: Uint8Array[] = [];
 
   constructor(options: CleanedOutputOptions) {
     const { baseOffset, dir, environment, settings } = options;
     this.#environment = environment;
     const files = new SegmentFiles(environment.disk, dir, baseOffset, CLEANED_SUFFIX);
-    for (const file of files) environment.disk.remove(file.path); // of a cleaning that was called off
-    files.log.create();
     const nowMs = environment.clock.wallMs();
     this.#segment = ActiveSegment.rebuild(files, settings, environment.stagePool, nowMs, null);
     this.#buffer = new Uint8Array(options.bufferBytes);
+  }
+
+  /** Makes its log file. */
+  begin(): Soon<void> {
+    return step.runSoon(this.#begin());
+  }
+
+  *#begin(): Steps {
+    yield* this.#removeFiles(); // of a cleaning that was called off
+    yield* step.create(this.#segment.file, "refuse");
+  }
+
+  /** `flush` has to come before the bytes of the last batch change. */
+  get isFull(): boolean {
+    return this.#beyond.length > 0;
   }
 
   get sizeBytes(): number {
@@ -60,7 +77,7 @@ export class CleanedOutput {
     return this.#segment.hasTxnIndex ? [...files, txnIndex] : files;
   }
 
-  /** Copies the batch in bytes [start, start + sizeBytes). */
+  /** Takes the batch in bytes [start, start + sizeBytes). */
   add(
     bytes: Uint8Array,
     start: number,
@@ -75,10 +92,9 @@ export class CleanedOutput {
         `offset ${lastOffset} is too far from its segment's base, ${segment.baseOffset}`,
       );
     }
-    if (this.#buffered + sizeBytes > this.#buffer.length) this.flush();
     segment.account(sizeBytes, lastOffset, maxTimestamp);
-    if (sizeBytes > this.#buffer.length) {
-      segment.write([bytes.subarray(start, start + sizeBytes)]);
+    if (this.isFull || this.#buffered + sizeBytes > this.#buffer.length) {
+      this.#beyond.push(bytes.subarray(start, start + sizeBytes));
       return;
     }
     this.#buffer.set(bytes.subarray(start, start + sizeBytes), this.#buffered);
@@ -90,17 +106,25 @@ export class CleanedOutput {
     this.#segment.addAborted(aborted);
   }
 
-  flush(): void {
-    if (this.#buffered === 0) return;
-    this.#segment.write([this.#buffer.subarray(0, this.#buffered)]);
+  flush(): Soon<void> {
+    const segment = this.#segment;
+    if (!segment.hasStaged) return;
+    segment.keep([this.#buffer.subarray(0, this.#buffered), ...this.#beyond.splice(0)]);
     this.#buffered = 0;
+    return step.runSoon(segment.write(segment.takeStaged()));
   }
 
-  /** Writes what is left, for a segment that ends where the next one starts. */
-  seal(nextOffset: Offset): SealedSegment {
-    this.flush();
+  /**
+   * Writes what is left, for a segment that ends where the next one starts. It gets the time of `like`, on
+   * which retention falls back where records carry none.
+   */
+  async seal(nextOffset: Offset, like: DiskFile): Promise<SealedSegment> {
+    const { disk } = this.#environment;
+    await this.flush();
     assert(this.#segment.nextOffset <= nextOffset, "cleaned beyond the end", nextOffset);
-    this.#segment.finish();
+    await step.runSoon(this.#segment.finish());
+    const old = await disk.statSoon(like.path);
+    if (old !== null) await disk.setModifiedMsSoon(this.#segment.file.path, old.modifiedMs);
     return new SealedSegment({
       files: this.#segment.files,
       cache: this.#environment.indexCache,
@@ -111,14 +135,16 @@ export class CleanedOutput {
   }
 
   /** Removes what was written; what cannot be removed is left to the next start. */
-  discard(): void {
-    const { disk } = this.#environment;
-    const { files } = this.#segment;
+  async discard(): Promise<void> {
     try {
-      if (disk.fault === null) for (const file of files) disk.remove(file.path);
+      if (this.#environment.disk.fault === null) await step.runSoon(this.#removeFiles());
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error;
     }
-    files.close();
+    this.#segment.files.close();
+  }
+
+  *#removeFiles(): Steps {
+    for (const { path } of this.#segment.files) yield* step.remove(this.#environment.disk.file(path));
   }
 }

@@ -1,3 +1,5 @@
+import type { Soon } from "../../io/disk.ts";
+import { attempt } from "../../io/file_steps.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
@@ -211,9 +213,8 @@ export class LogCleaner {
     // Also what was forgotten while the file was being written.
     await this.#options.checkpoints.writeCleaned();
     // Compacted logs are looked after here, too, and not only when all others are.
-    await this.#slices.run(logs(), (log) => {
-      if (isCompacted(log.config) && log.isOpen && environment.disk.fault === null) this.#deleteExpired(log);
-    });
+    await this.#slices.run(logs(), (log) =>
+      isCompacted(log.config) && log.isOpen && environment.disk.fault === null && this.#deleteExpired(log));
   }
 
   /** The dirtiest log that nobody is cleaning, as taken. */
@@ -341,15 +342,16 @@ export class LogCleaner {
     }
   }
 
-  #deleteExpired(log: Log): void {
+  #deleteExpired(log: Log): Soon<unknown> {
     const { environment, highWatermarkOf, logger } = this.#options;
-    try {
-      enforceAndTell(log, logger, environment.clock.wallMs(), highWatermarkOf(log));
-    } catch (error) {
+    const failed = (error: unknown): void => {
+      if (!log.isOpen && error instanceof KafkaError) return;
       if (!(error instanceof DiskFault)) throw error;
       const fields = { topic: log.topic, partition: log.partition, reason: error.message };
       logger.warn("retention of a compacted log failed", fields);
-    }
+    };
+    const nowMs = environment.clock.wallMs();
+    return attempt(() => enforceAndTell(log, logger, nowMs, highWatermarkOf(log)), failed);
   }
 }
 

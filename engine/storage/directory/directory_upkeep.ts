@@ -1,7 +1,9 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel } from "../../io/clock.ts";
+import type { Soon } from "../../io/disk.ts";
+import { andThen, attempt } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
-import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -185,7 +187,8 @@ export class DirectoryUpkeep {
       this.#failures.delete("indexes");
       const quiet: Log[] = [];
       await this.#forOpenLogs((log) => {
-        if (!this.#saveIndexes(log) && !log.isTidy) quiet.push(log);
+        if (log.isOnDisk && this.#saved.get(log) !== log.writtenOffset) return this.#saveIndexes(log);
+        if (!log.isTidy) quiet.push(log);
       });
       if (quiet.length > 0) await this.#tidy(quiet);
       await this.#forOpenLogs((log) => this.#noteRecoveryPoint(log));
@@ -202,10 +205,8 @@ export class DirectoryUpkeep {
   }
 
   /** Not for one that is being cut: what it says is over. */
-  #forOpenLogs(action: (log: Log) => void): Promise<void> {
-    return this.#work.run(this.#options.entries(), ({ log }) => {
-      if (log?.isOpen === true) action(log);
-    });
+  #forOpenLogs(action: (log: Log) => Soon<void>): Promise<void> {
+    return this.#work.run(this.#options.entries(), ({ log }) => log?.isOpen === true && action(log));
   }
 
   /** Log starts as they are now: rejects with the DiskFault when they could not be written. */
@@ -247,13 +248,10 @@ export class DirectoryUpkeep {
     this.#options.checkpoints.setHighWatermark(log.topic, log.partition, highWatermark);
   }
 
-  /** False: nothing was written since the last time. */
-  #saveIndexes(log: Log): boolean {
-    if (!log.isOnDisk || this.#saved.get(log) === log.writtenOffset) return false;
-    // A short one is scanned as fast as it is taken up behind a snapshot.
-    if (log.activeBytes > SHORT_BYTES_MAX) this.#guarded(log, "indexes", () => log.checkpoint());
+  #saveIndexes(log: Log): Soon<void> {
     this.#saved.set(log, log.writtenOffset);
-    return true;
+    // A short one is scanned as fast as it is taken up behind a snapshot.
+    if (log.activeBytes > SHORT_BYTES_MAX) return this.#guarded(log, "indexes", () => log.checkpoint());
   }
 
   /** The oldest segment of each log, then what is left of those that have more to delete. */
@@ -263,25 +261,22 @@ export class DirectoryUpkeep {
       this.#failures.delete("retention");
       const unfinished: Log[] = [];
       await this.#work.run(entries(), (entry) => {
-        if (environment.disk.fault !== null || !this.#mayExpire(entry)) return;
+        if (environment.disk.fault !== null || !this.#mayExpire(entry)) return null;
         const log = this.#opened(entry);
-        if (log !== null && this.#deleteOldest(log)) unfinished.push(log);
+        return log && andThen(this.#deleteOldest(log), (isMoreDue) => isMoreDue && unfinished.push(log));
       }, RETENTION_PAUSE_MS);
       for (const log of unfinished) await this.#deleteRest(log);
     });
   }
 
   /** One segment, if one is due. True: one is still due. */
-  #deleteOldest(log: Log): boolean {
+  #deleteOldest(log: Log): Soon<boolean> {
     const { clock, disk } = this.#options.environment;
     if (!log.isOnDisk || disk.fault !== null) return false;
     if (log.deletionSync !== null) return true;
-    let isMoreDue = false;
-    this.#guarded(log, "retention", () => {
-      const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
-      isMoreDue = enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1, false);
-    });
-    return isMoreDue;
+    const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
+    const enforce = () => enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1);
+    return andThen(this.#guarded(log, "retention", enforce), (isMoreDue) => isMoreDue === true);
   }
 
   /** A segment goes once the one before is gone for good; nobody waits for the sync that says so. */
@@ -289,7 +284,7 @@ export class DirectoryUpkeep {
     try {
       while (!this.#isStopped && log.isOpen) {
         await log.deletionSync;
-        if (this.#isStopped || !this.#deleteOldest(log)) return;
+        if (this.#isStopped || !await this.#deleteOldest(log)) return;
       }
     } catch (error) {
       this.#tell(log, "retention", error);
@@ -342,12 +337,11 @@ export class DirectoryUpkeep {
     }
   }
 
-  #guarded(log: Log, what: string, action: () => void): void {
-    try {
-      action();
-    } catch (error) {
-      this.#tell(log, what, error);
-    }
+  #guarded<Result>(log: Log, what: string, action: () => Soon<Result>): Soon<Result | void> {
+    // A log that is closed or deleted meanwhile fails what it had not done.
+    return attempt(action, (error) => {
+      if (log.isOpen || !(error instanceof KafkaError)) this.#tell(log, what, error);
+    });
   }
 
   /** Faults of the disk are told and outlived; anything else is a mistake of the program. */

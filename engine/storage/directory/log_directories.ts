@@ -323,6 +323,10 @@ export class LogDirectories {
     return this.#working().some((directory) => directory.isForgetting(topic));
   }
 
+  deletionsDone(): Promise<unknown> {
+    return Promise.all(this.#working().map((directory) => directory.deletionsDone()));
+  }
+
   async persistDeletions(): Promise<void> {
     await Promise.all(this.#working().map((directory) => directory.persistDeletions()));
   }

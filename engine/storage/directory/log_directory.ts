@@ -116,6 +116,8 @@ export class LogDirectory {
   readonly #arrivals: FoundPartition[] = [];
   /** Directories of deleted partitions that are still there. */
   readonly #deleted = new Map<string, Log | null>();
+  /** Deletions whose directories I/O threads are still renaming, with their topics. */
+  readonly #deleting = new Map<Promise<void>, string>();
 
   /** Throws DataDirectoryError with one line that says what to do. */
   static open(options: LogDirectoryOptions): LogDirectory {
@@ -460,7 +462,7 @@ export class LogDirectory {
   dropLog(log: Log): void {
     const entry = this.#find(log.topic, log.partition);
     if (entry !== null) entry.log = null;
-    this.deleteLogs(log.topic, [log.partition]);
+    this.#deleteNow(log.topic, [log.partition]);
   }
 
   /** Null: no compaction ever went over it. */
@@ -544,9 +546,56 @@ export class LogDirectory {
 
   /**
    * Deletes partitions of a topic with one sync of the directory for all. Throws the DiskFault for which some
-   * of their directories are still there: whoever opens a log in their place sets them aside first.
+   * of their directories are still there: whoever opens a log in their place sets them aside first. With I/O
+   * threads the directories follow later, and `isForgetting` holds until then.
    */
   deleteLogs(topic: string, partitions: Iterable<number>): void {
+    if (!this.#disk.hasThreads) return this.#deleteNow(topic, partitions);
+    const logs = new Map(Array.from(partitions, (partition) => [partition, this.findLog(topic, partition)]));
+    for (const [partition, log] of logs) {
+      log?.withdraw();
+      this.#drop(topic, partition);
+    }
+    const deleting = this.#deleteBeside(topic, logs).finally(() => this.#deleting.delete(deleting));
+    this.#deleting.set(deleting, topic);
+  }
+
+  async #deleteBeside(topic: string, logs: ReadonlyMap<number, Log | null>): Promise<void> {
+    const failed = (error: unknown): void => {
+      if (!(error instanceof DiskFault)) throw error;
+      this.#logger.error("a deleted topic's directories remain", { topic, reason: error.message });
+    };
+    for (const [partition, log] of logs) {
+      await log?.quiet();
+      const { from, to } = this.#pathsFor(topic, partition, "delete");
+      try {
+        const isThere = await this.#disk.statSoon(from) !== null;
+        if (isThere) await this.#disk.renameSoon(from, to);
+        if (isThere) this.#wasRenamed(log, to);
+        else log?.closeFiles();
+      } catch (error) {
+        log?.closeFiles();
+        this.#add({ ...NEW_ENTRY, topic, partition });
+        failed(error);
+      }
+    }
+    await this.#disk.syncDirectoryLater(this.dir).catch(failed);
+    // Not earlier: a directory that a crash brings back needs its checkpoints.
+    for (const partition of logs.keys()) this.#checkpoints.forget(topic, partition);
+    void this.#checkpoints.writeCleaned();
+  }
+
+  #wasRenamed(log: Log | null, path: string): void {
+    log?.movedTo(path);
+    this.#removeAfter(path, log?.config.fileDeleteDelayMs ?? this.#settings.fileDeleteDelayMs, log);
+  }
+
+  /** When the directories of the partitions that were deleted so far have their other names. */
+  deletionsDone(): Promise<unknown> {
+    return Promise.all(this.#deleting.keys());
+  }
+
+  #deleteNow(topic: string, partitions: Iterable<number>): void {
     let isRenamed = false;
     let fault: DiskFault | null = null;
     for (const partition of partitions) {
@@ -564,8 +613,7 @@ export class LogDirectory {
         continue;
       }
       isRenamed = true;
-      log?.movedTo(path);
-      this.#removeAfter(path, log?.config.fileDeleteDelayMs ?? this.#settings.fileDeleteDelayMs, log);
+      this.#wasRenamed(log, path);
     }
     if (isRenamed) this.#disk.syncDirectory(this.dir);
     // A topic of the same name must not be taken for clean where the old one was.
@@ -577,13 +625,14 @@ export class LogDirectory {
    * After this a topic may be made anew under the name of a deleted one: a crash would otherwise have its
    * logs start where the old ones did, and lose what lies below. Rejects with the DiskFault.
    */
-  persistDeletions(): Promise<void> {
+  async persistDeletions(): Promise<void> {
+    if (this.#deleting.size > 0) await this.deletionsDone();
     return this.#checkpoints.persistForgotten();
   }
 
   /** Whether `persistDeletions` has to come before a topic of this name. */
   isForgetting(topic: string): boolean {
-    return this.#checkpoints.isForgetting(topic);
+    return this.#checkpoints.isForgetting(topic) || this.#deleting.values().some((name) => name === topic);
   }
 
   /** Keeps a directory that the metadata does not know, under a name that nothing opens. */
@@ -625,7 +674,10 @@ export class LogDirectory {
     this.#isClosed = true;
     this.#hasCloseFailed = !othersClosed;
     this.#environment.stall.stop();
-    await Promise.all([this.#upkeep.stop(), this.#scrubber.stop(), this.#cleaner.stop()]);
+    const works = [this.#upkeep, this.#scrubber, this.#cleaner];
+    await Promise.all([...works.map((work) => work.stop()), this.deletionsDone()]);
+    // Nobody is served any more, and thousands of logs close faster without.
+    this.#disk.leaveThreads();
     try {
       return await this.#closeCleanly(brokerEpoch, othersClosed);
     } finally {
@@ -762,13 +814,19 @@ export class LogDirectory {
       entry.log = null;
       entry.needsRecovery = false;
     }
-    const from = `${this.dir}/${partitionDirectoryName(topic, partition)}`;
-    const unique = this.#environment.random.uuid();
-    const to = `${this.dir}/${suffixedDirectoryName(topic, partition, kind, unique)}`;
+    const { from, to } = this.#pathsFor(topic, partition, kind);
     const isThere = this.#disk.exists(from);
     if (isThere) this.#disk.rename(from, to);
     this.#drop(topic, partition);
     return isThere ? to : null;
+  }
+
+  #pathsFor(topic: string, partition: number, kind: "delete" | "stray"): { from: string; to: string } {
+    const unique = this.#environment.random.uuid();
+    return {
+      from: `${this.dir}/${partitionDirectoryName(topic, partition)}`,
+      to: `${this.dir}/${suffixedDirectoryName(topic, partition, kind, unique)}`,
+    };
   }
 
   /** `log`: has the files open for those who were promised a part of them. */

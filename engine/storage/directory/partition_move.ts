@@ -115,7 +115,7 @@ export class PartitionMove {
         this.#copy.has(segmentFileName(baseOffset, LOG_SUFFIX));
       if (!log.sealedSegments.every(isCopied)) continue;
       if (log.activeBytes <= PAUSE_BYTES_MAX) return;
-      log.roll();
+      await log.roll();
     }
   }
 
@@ -123,11 +123,11 @@ export class PartitionMove {
     const { from, highWatermark, log, replace, to } = this.#options;
     const { partition, topic } = log;
     const name = partitionDirectoryName(topic, partition);
-    const isOnDisk = log.isOnDisk;
     const cleanedUpTo = from.directory.cleanedUpTo(topic, partition);
     const arriving = { highWatermark: highWatermark(), cleanedUpTo };
     try {
       await from.directory.closeLog(log);
+      const { isOnDisk } = log;
       if (isOnDisk) await this.#copy.finish();
       await to.directory.expectLog(log, arriving);
       if (!this.#isThere()) throw new MoveEnded("the partition was deleted");

@@ -1,3 +1,5 @@
+import { attempt } from "../../io/file_steps.ts";
+import { StepQueue } from "../log/step_queue.ts";
 import type { Logger } from "../../io/logger.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -69,6 +71,7 @@ export class Scrubber {
   #repairer: Repairer | null = null;
   #running: Promise<unknown> = Promise.resolve();
   #note: ScrubNote = NO_SCRUB_NOTE;
+  readonly #noteWrites = new StepQueue();
   #notedAtMs = 0;
   #totalBytes = 0;
   #readBytes = 0;
@@ -147,6 +150,7 @@ export class Scrubber {
     this.#slices.stop();
     this.#repairer?.stop();
     await this.#running;
+    await this.#noteWrites.idle();
   }
 
   async #run(): Promise<void> {
@@ -244,6 +248,7 @@ export class Scrubber {
       if (!(error instanceof ScanEnded || error instanceof DiskFault)) throw error;
       if (this.#sleeper.isStopped || rate() === 0 || entry.log !== target.log) return offset;
       // A segment that is gone needs no second try: compaction verifies what it copies.
+      await target.log?.retention;
       if (this.#isCurrent(target)) this.#report(error);
     }
     return target.isActive ? null : target.endOffset;
@@ -290,11 +295,10 @@ export class Scrubber {
     const { dir, environment: { clock, disk } } = this.#options;
     this.#notedAtMs = clock.monotonicMs();
     const damaged = [...this.#note.damaged, ...this.#findings.all.map(placeOf)];
-    try {
-      writeScrubNote(disk, dir, { ...this.#note, damaged });
-    } catch (error) {
+    const steps = writeScrubNote(disk, dir, { ...this.#note, damaged });
+    void attempt(() => this.#noteWrites.run(steps), (error) => {
       if (!(error instanceof DiskFault)) throw error; // a restart repeats more of the pass
-    }
+    });
   }
 
   #guarded<Result>(action: () => Result): Result | null {

@@ -23,6 +23,7 @@ export class SpaceGuard {
   readonly #floorBytes: number;
   readonly #logger: Logger;
   readonly #gate: AppendGate;
+  #isLooking = false;
 
   constructor(environment: LogEnvironment, dir: string, floorBytes: number, logger: Logger) {
     this.#disk = environment.disk;
@@ -41,15 +42,20 @@ export class SpaceGuard {
     return this.#gate.reason;
   }
 
-  /** Looks again: every so often, and when a write met ENOSPC. */
+  /** Looks again, unless the last look has not returned. */
   look(): void {
-    let free: number;
+    if (this.#isLooking) return;
     try {
-      free = this.#disk.freeBytes(this.#dir);
+      const free = this.#disk.freeBytesSoon(this.#dir);
+      if (!(free instanceof Promise)) return this.#judge(free);
+      this.#isLooking = true;
+      void free.then((bytes) => this.#judge(bytes), ignoreFault).finally(() => (this.#isLooking = false));
     } catch (error) {
-      if (!(error instanceof DiskFault)) throw error;
-      return; // a device that cannot say how full it is says more through its next write
+      ignoreFault(error);
     }
+  }
+
+  #judge(free: number): void {
     this.#gate.isExhausted = free < this.#floorBytes * (1 - COPYING_SHARE);
     if (!this.isLow && free < this.#floorBytes) {
       this.#gate.reason = `the disk is nearly full: ${free} bytes are left in ${this.#dir}`;
@@ -66,4 +72,9 @@ export class SpaceGuard {
       });
     }
   }
+}
+
+/** A device that cannot say how full it is says more through its next write. */
+function ignoreFault(error: unknown): void {
+  if (!(error instanceof DiskFault)) throw error;
 }

@@ -1,3 +1,5 @@
+import type { Soon } from "../../io/disk.ts";
+import { andThen } from "../../io/file_steps.ts";
 import type { Log } from "../log/log.ts";
 import type { SlicedWork } from "../segment/sliced_work.ts";
 
@@ -15,12 +17,12 @@ const LOGS_AT_ONCE = 1024;
 export async function tidyLogs(logs: readonly Log[], work: SlicedWork): Promise<void> {
   for (let from = 0; from < logs.length; from += LOGS_AT_ONCE) {
     const tidied = new Map<Log, number>();
-    await work.run(logs.slice(from, from + LOGS_AT_ONCE), (log) => {
-      const changes = log.tidyFiles();
-      if (changes !== null) tidied.set(log, changes);
-    });
+    await work.run(logs.slice(from, from + LOGS_AT_ONCE), (log) =>
+      whileOpen(log, andThen(log.tidyFiles(), (changes) => {
+        if (changes !== null) tidied.set(log, changes);
+      })));
     await flushAll(tidied.keys());
-    await work.run(tidied, ([log, changes]) => log.tidyProducers(changes));
+    await work.run(tidied, ([log, changes]) => whileOpen(log, log.tidyProducers(changes)));
     await flushAll(tidied.keys());
     // Stopped in between, some lack their second half.
     if (work.isStopped) return;
@@ -28,11 +30,14 @@ export async function tidyLogs(logs: readonly Log[], work: SlicedWork): Promise<
   }
 }
 
-/** One that is closed or deleted meanwhile needs none. */
 async function flushAll(logs: Iterable<Log>): Promise<void> {
-  await Promise.all(Array.from(logs, (log) =>
-    log.flush().catch((error: unknown) => {
-      if (log.isOpen) throw error;
-    })
-  ));
+  await Promise.all(Array.from(logs, async (log) => whileOpen(log, log.flush())));
+}
+
+/** A log that is closed or deleted meanwhile needs none of this. */
+function whileOpen(log: Log, work: Soon<void>): Soon<void> {
+  if (!(work instanceof Promise)) return;
+  return work.catch((error: unknown) => {
+    if (log.isOpen) throw error;
+  });
 }

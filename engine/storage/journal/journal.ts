@@ -324,12 +324,10 @@ export class Journal implements Syncer {
 
   async #create(): Promise<{ current: JournalFile; other: JournalFile }> {
     const { clock, dir, disk, random } = this.#options;
-    disk.makeDirectory(this.#dir);
-    const [current, other] = ["0", "1"].map((name) => {
-      const file = disk.file(`${this.#dir}/${name}`);
-      file.create("keep");
-      return new JournalFile(file, this.#settings.fileBytesMax);
-    });
+    await disk.makeDirectorySoon(this.#dir);
+    const files = ["0", "1"].map((name) => disk.file(`${this.#dir}/${name}`));
+    for (const file of files) await file.createSoon("keep");
+    const [current, other] = files.map((file) => new JournalFile(file, this.#settings.fileBytesMax));
     await disk.syncDirectoryLater(this.#dir);
     await disk.syncDirectoryLater(dir);
     current!.begin({ generation: ++this.#generation, key: random.uuid() });
@@ -386,8 +384,8 @@ export class Journal implements Syncer {
       this.#entered = [];
       this.#block.free();
       this.#spareBlock.free();
-      pair.current.remove();
-      pair.other.remove();
+      await pair.current.remove();
+      await pair.other.remove();
     } else if (!disk.exists(this.#dir)) {
       return; // else a fault left it, with nothing in it
     }

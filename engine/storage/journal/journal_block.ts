@@ -60,7 +60,8 @@ export class JournalBlock {
   readBack(tail: AppendedBytes): void {
     const { file, from, to } = tail;
     const at = this.#begin(tail);
-    const count = file.read(this.#bytes, at, to - from, from);
+    let count = file.readCached(this.#bytes, at, to - from, from);
+    if (count < to - from) count = file.read(this.#bytes, at, to - from, from);
     assert(count === to - from, "a log file shorter than what was appended", file.path, to);
     this.#length = at + count;
   }

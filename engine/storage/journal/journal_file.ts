@@ -1,5 +1,5 @@
 import { alignedBytes } from "../../../native/builtins.ts";
-import { DIRECT_ZERO_BYTES_MAX } from "../../../native/sync_threads.ts";
+import { DIRECT_ZERO_BYTES_MAX } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { JournaledLog } from "../segment/syncer.ts";
@@ -89,7 +89,7 @@ export class JournalFile {
     this.#isVoid = true;
   }
 
-  remove(): void {
-    this.#file.remove();
+  remove(): Promise<void> {
+    return this.#file.removeLater();
   }
 }

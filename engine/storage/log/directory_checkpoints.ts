@@ -191,9 +191,9 @@ export class DirectoryCheckpoints {
   }
 
   writeCleaned(): Promise<void> {
-    const { content, path } = this.#cleaned;
+    const { content, mayExist } = this.#cleaned;
     // A file without lines can wait for the clean stop.
-    if (content.size === 0 && !this.#disk.exists(path)) return Promise.resolve();
+    if (content.size === 0 && !mayExist) return Promise.resolve();
     return this.#writeLater(this.#cleaned);
   }
 
@@ -221,7 +221,8 @@ export class DirectoryCheckpoints {
   #open(name: string): CheckpointFile {
     const path = `${this.#dir}/${name}`;
     const bytes = this.#disk.readAll(path);
-    const empty = { path, content: new OffsetCheckpoint(), isStale: true, writing: null, failure: null };
+    const content = new OffsetCheckpoint();
+    const empty = { path, content, mayExist: bytes !== null, isStale: true, writing: null, failure: null };
     if (bytes === null) return empty;
     const parsed = parseOffsetCheckpoint(bytes);
     if (parsed.ok) return { ...empty, content: parsed.value, isStale: false };
@@ -234,6 +235,7 @@ export class DirectoryCheckpoints {
     if (file.writing !== null) return file.writing;
     if (!file.isStale) return Promise.resolve();
     file.isStale = false;
+    file.mayExist = true;
     file.writing = this.#write(file).finally(() => {
       file.writing = null;
     });
@@ -259,6 +261,7 @@ export class DirectoryCheckpoints {
 interface CheckpointFile {
   readonly path: string;
   readonly content: OffsetCheckpoint;
+  mayExist: boolean;
   /** The file does not say what `content` says. */
   isStale: boolean;
   writing: Promise<void> | null;

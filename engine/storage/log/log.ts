@@ -18,6 +18,9 @@ import {
   stampBatch,
 } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
+import type { ScannedBatch, Soon } from "../../io/disk.ts";
+import { andThen, runNow, waitFor } from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
@@ -28,6 +31,7 @@ import type { Prepared } from "./batch_preparation.ts";
 import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts";
 import type { EndTransactionMarker, TransactionEnd } from "../segment/control_record.ts";
 import { planCopy } from "./copy_plan.ts";
+import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
@@ -37,6 +41,7 @@ import type { SegmentView } from "./log_segments.ts";
 import { LogTail } from "./log_tail.ts";
 import { PartitionFiles } from "./partition_files.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
+import type { ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type {
   DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState,
 } from "../producers/producer_state.ts";
@@ -46,7 +51,8 @@ import { blameEveryRecord } from "./record_blame.ts";
 import { floorIndex, planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
-import { countExpired } from "./retention.ts";
+import { RecoveryAids } from "./recovery_aids.ts";
+import { StepQueue, unattended } from "./step_queue.ts";
 import { intactSegments } from "./damage.ts";
 import type { SegmentDamage } from "./damage.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
@@ -57,6 +63,9 @@ import type { VerificationGuard } from "../segment/verification.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
 const ANY_VERSION = 0;
+
+/** Of all logs of a directory. Requests that have timed out no longer hold their producers back. */
+const UNWRITTEN_BYTES_MAX = 512 << 20;
 
 export interface LogOptions {
   readonly environment: LogEnvironment;
@@ -101,8 +110,9 @@ export interface LogOptions {
  *  L5  the recovery point never passes the synced offset, whatever the mode
  *  L6  segments follow each other: each starts where the one before ends
  *
- * Owner: one per partition and process. Concurrency: everything is synchronous but settling, flushing and
- * closing. Errors: appends are refused with a code; DiskFault and KafkaError from reading and flushing.
+ * Owner: one per partition and process. Concurrency: decisions are synchronous; the files follow in the same
+ * order, through the queue. Errors: appends are refused with a code; DiskFault and KafkaError from reading
+ * and flushing.
  */
 export class Log {
   readonly topic: string;
@@ -121,6 +131,10 @@ export class Log {
   readonly #epochs: EpochHistory;
   readonly #segments: LogSegments;
   readonly #files: PartitionFiles;
+  readonly #snapshots: ProducerSnapshots;
+  readonly #epochFile: EpochFile;
+  readonly #aids: RecoveryAids;
+  readonly #queue = new StepQueue();
   readonly #tail: LogTail;
   #logStartOffset: Offset;
   #state: "open" | "closing" | "closed" = "open";
@@ -128,10 +142,6 @@ export class Log {
   #changes = 0;
   /** As of this many changes the files are as a stop leaves them. */
   #tidyChanges = 0;
-  /** The log start moved past epochs that the checkpoint file still names. */
-  #epochsFileLags = false;
-  /** The file lacks the last epochs. A recovery finds them, until a snapshot lets it start later. */
-  #hasUnstoredEpochs = false;
   #hasListener = false;
   /** The last batch of the leader was refused for lack of disk space. */
   #hasRefusedCopy = false;
@@ -166,6 +176,18 @@ export class Log {
     });
     this.#segments = new LogSegments({ ...recovered, ...options, commit: this.#commit });
     this.#files = new PartitionFiles(environment.disk, dir, this.topicId, this.#commit);
+    this.#snapshots = recovered.snapshots;
+    this.#epochFile = new EpochFile(this.#epochs, this.#files);
+    this.#aids = new RecoveryAids({
+      dir,
+      syncer: environment.syncer,
+      commit: this.#commit,
+      queue: this.#queue,
+      segments: this.#segments,
+      snapshots: this.#snapshots,
+      producers: this.#producers,
+      epochFile: this.#epochFile,
+    });
     this.#finishRecovery(recovered, options.recoveryPoint);
     this.#tail = new LogTail({
       environment,
@@ -175,7 +197,8 @@ export class Log {
       producers: this.#producers,
       epochs: this.#epochs,
       endOffset,
-      beforeSnapshot: () => this.#storeNewEpochs(),
+      queue: this.#queue,
+      remember: () => this.#aids.remember(),
     });
   }
 
@@ -244,7 +267,7 @@ export class Log {
 
   /** Of the segment that still grows. */
   get activeBytes(): number {
-    return this.#segments.active?.sizeBytes ?? 0;
+    return this.#segments.newest?.sizeBytes ?? 0;
   }
 
   get segments(): readonly SegmentView[] {
@@ -256,7 +279,7 @@ export class Log {
     return this.#segments.all;
   }
 
-  /** False until the first append of a log that has no files yet. */
+  /** False until the first append of a log that has no files yet has made them. */
   get isOnDisk(): boolean {
     return this.#segments.active !== null;
   }
@@ -317,6 +340,12 @@ export class Log {
     return preparationOf(this.#config, records[0]!, isOwn) !== "none";
   }
 
+  /** Checks a large batch that needs no preparation on an I/O thread. Null: `appendAsLeader` is to do it. */
+  scanBeside(records: readonly Uint8Array[]): Promise<ScannedBatch> | null {
+    const { disk } = this.#environment;
+    return disk.hasThreads ? disk.scanBeside(records, totalBytes(records)) : null;
+  }
+
   /** Judges a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
   prepareNow(records: readonly Uint8Array[], isOwn = false): Prepared | null {
     const preparation = preparationOf(this.#config, records[0]!, isOwn);
@@ -342,15 +371,16 @@ export class Log {
    * Checks and appends exactly one batch, given as the pieces it arrived in (the first holds at least
    * the 61-byte header, when there are so many). Offsets are decided when this returns. The bytes are
    * stamped in place; the arrays belong to the log until `settled`. `guard`: for a transactional batch,
-   * that its coordinator was asked; null, the caller does not verify.
+   * that its coordinator was asked; null, the caller does not verify. `scanned`: from `scanBeside`.
    */
   appendAsLeader(
     records: readonly Uint8Array[],
     leaderEpoch: LeaderEpoch,
     source: AppendSource,
     guard: VerificationGuard | null = null,
+    scanned?: ScannedBatch,
   ): AppendResult {
-    return this.#appendChecked(records, leaderEpoch, source, guard, ANY_VERSION);
+    return this.#appendChecked(records, leaderEpoch, source, guard, ANY_VERSION, scanned);
   }
 
   /** The end of a transaction: refused when its coordinator or its producer's epoch was replaced. */
@@ -379,6 +409,7 @@ export class Log {
     source: AppendSource,
     guard: VerificationGuard | null,
     transactionVersion: number,
+    scanned?: ScannedBatch,
   ): AppendResult {
     const unavailable = this.#refuseNow(source);
     if (unavailable !== null) return this.#refuse(unavailable);
@@ -388,7 +419,8 @@ export class Log {
     const rules = { config: this.#config, source, nowMs: clock.wallMs() };
     const early = refuseByHeader(head, batchBytes, rules);
     if (early !== null) return this.#refuse(early);
-    const reason = scans().scanBatch(records, scan);
+    if (scanned !== undefined) Object.assign(scan, scanned.scan);
+    const reason = scanned?.reason ?? scans().scanBatch(records, scan);
     const plan = planAppend(reason, scan, head[MAGIC_AT] ?? -1, batchBytes, rules);
     if (!plan.ok) return this.#refuse(blameEveryRecord(plan, records, rules));
     let marker: EndTransactionMarker | null = null;
@@ -446,9 +478,11 @@ export class Log {
     }
     const fault = this.#environment.disk.fault ?? this.#commit.failure;
     if (fault !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
-    const { reason } = this.#environment.gate;
-    if (reason !== null && source === "client") return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
-    return null;
+    if (source !== "client") return null;
+    const { gate: { reason }, tailWriter } = this.#environment;
+    if (reason !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
+    if (!this.#queue.isBusy || tailWriter.unwrittenBytes < UNWRITTEN_BYTES_MAX) return null;
+    return refusal(ErrorCode.KAFKA_STORAGE_ERROR, "the disk is too slow: too much waits to be written");
   }
 
   /** Internal topics are small, and the cluster needs them to get out of a full disk. */
@@ -500,23 +534,21 @@ export class Log {
     const nowMs = this.#environment.clock.wallMs();
     const lastOffset = (baseOffset + this.#environment.scan.lastOffsetDelta) as Offset;
     try {
-      const isNew = segments.active === null;
-      if (isNew) {
-        this.#files.materialize();
-        // Compaction may have removed the first batches; the segment's name keeps the log start offset.
-        segments.start(isCompacted(this.#config) ? this.logEndOffset : baseOffset, this.#config);
-      }
-      if (baseOffset < segments.active!.baseOffset) segments.rebase(baseOffset, this.#config);
-      else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
+      const isNew = segments.newest === null;
+      // Compaction may have removed the first batches; the segment's name keeps the log start offset.
+      if (isNew) unattended(this.#start(isCompacted(this.#config) ? this.logEndOffset : baseOffset));
+      if (baseOffset < segments.newest!.baseOffset) {
+        unattended(this.#planSegment(baseOffset, () => segments.rebase()));
+      } else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
         // Recovery takes a gap at the end of a segment for a loss, so a copied gap begins the next one.
         const isNear = lastOffset - this.logEndOffset <= SEGMENT_OFFSET_SPAN_MAX;
-        this.#rollTo(isNear ? this.logEndOffset : baseOffset);
+        unattended(this.#rollTo(isNear ? this.logEndOffset : baseOffset));
       }
       if (leaderEpoch > this.#epochs.latestEpoch) {
         this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
       }
       // Once a partition, whatever the mode: Kafka does not start on a directory that lost its topic's id.
-      if (isNew && !durabilityOf(this.#config).syncsBeforeAck) this.#commit.flush().catch(ignore);
+      if (isNew) void andThen(this.#queue.drained(), () => this.#flushAside());
       return null;
     } catch (error) {
       if (error instanceof DiskFault) return error;
@@ -563,6 +595,12 @@ export class Log {
     this.#tail.writeStaged();
   }
 
+  /** When all that was appended is written or rejected: the log needs none of its arrays any more. */
+  written(): Soon<void> {
+    this.writeStaged();
+    return this.#queue.drained();
+  }
+
   /** Resolves when the stable offset has reached the end as it is now. Rejects as an append does. */
   settled(): Promise<void> {
     return this.#tail.settledOnce(this.logEndOffset);
@@ -575,47 +613,53 @@ export class Log {
    * (ours or Apache Kafka's) where the log goes on. Resolves when it is durable. Rejects with a DiskFault.
    */
   async persistEmptyStart(): Promise<void> {
-    if (this.isOnDisk || this.logEndOffset === 0) return;
-    this.#files.materialize();
-    this.#segments.start(this.logEndOffset, this.#config);
+    if (this.#segments.newest !== null || this.logEndOffset === 0) return;
     this.#changes++;
-    await this.#commit.flush();
+    await andThen(this.#start(this.logEndOffset), () => this.#commit.flush());
   }
 
-  /** Starts a new segment; nothing when the active one is empty. Throws DiskFault. */
-  roll(): void {
+  /** Starts a new segment; nothing when the newest one is empty. Fails with a DiskFault. */
+  roll(): Soon<void> {
     assert(this.#state === "open", "rolling a log that is closed", this.dir);
-    const { active } = this.#segments;
-    if (active !== null && active.sizeBytes > 0) this.#rollTo(this.logEndOffset);
+    return this.activeBytes > 0 ? this.#rollTo(this.logEndOffset) : this.#queue.drained();
   }
 
-  #rollTo(baseOffset: Offset): void {
-    const fault = this.#tail.writeForRoll();
-    if (fault !== null) throw fault;
+  #planSegment(baseOffset: Offset, steps: () => Steps): Soon<void> {
+    return this.#tail.change(() => {
+      this.#segments.plan(baseOffset, this.#config);
+      return steps();
+    });
+  }
+
+  #start(baseOffset: Offset): Soon<void> {
+    return this.#planSegment(baseOffset, () => inOrder(this.#files.materialize(), this.#segments.start()));
+  }
+
+  #rollTo(baseOffset: Offset): Soon<void> {
+    if (baseOffset === this.#segments.newest!.baseOffset) return this.#queue.drained();
     this.#changes++;
-    this.#storeNewEpochs();
-    this.#segments.roll(baseOffset, this.#config, this.#producers);
+    const rolled = this.#planSegment(baseOffset, () => inOrder(
+      this.#epochFile.storeIfLacking(),
+      this.#segments.roll(this.#snapshots.encodeFinal(this.#producers)),
+    ));
     // Nobody may be waiting, but the recovery point should move on.
+    return andThen(rolled, () => this.#flushAside());
+  }
+
+  #flushAside(): void {
     if (!durabilityOf(this.#config).syncsBeforeAck) this.#commit.flush().catch(ignore);
   }
 
   #assignEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
-    const before = this.#epochs.entries;
-    if (!this.#epochs.assign(epoch, startOffset)) return;
-    if (this.#isScannedWhole && before.length > 0) {
-      this.#epochsFileLags = true;
-      return;
-    }
+    const epochFile = this.#epochFile;
     // A failover begins an epoch in thousands of logs at once, and each file takes two syncs.
-    if (this.#tail.sharesCommits && before.length > 0) {
-      this.#epochsFileLags = this.#hasUnstoredEpochs = true;
-      return;
-    }
-    try {
-      this.#files.storeEpochs(this.#epochs.entries);
-    } catch (error) {
-      this.#epochs.restore(before);
-      throw error;
+    const mayWait = this.#epochs.entries.length > 0 && (this.#isScannedWhole || this.#tail.sharesCommits);
+    if (!mayWait) {
+      const assign = () => (this.#epochs.assign(epoch, startOffset) ? epochFile.store() : inOrder());
+      unattended(this.#tail.change(assign));
+    } else if (this.#epochs.assign(epoch, startOffset)) {
+      epochFile.lags = true;
+      epochFile.lacksEpochs ||= !this.#isScannedWhole;
     }
   }
 
@@ -643,6 +687,7 @@ export class Log {
       minOneBatch,
       known: this.#tail.stablePosition,
       mayWait,
+      opener: mayWait || !this.#environment.disk.hasThreads ? undefined : this.#environment.disk,
     });
   }
 
@@ -709,32 +754,42 @@ export class Log {
 
   /**
    * Deletes whole segments as retention.ms, retention.bytes and the log start say. Returns how many were due:
-   * more than `countMax` were not deleted. Each after the first waits for a sync of the directory, and the
-   * first may. Unless it `mayWait`, none is deleted then, and the caller comes again after `deletionSync`.
+   * more than `countMax` were not deleted. Waits for the disk, which must have no threads.
    */
-  enforceRetention(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity, mayWait = true): number {
-    if (this.#state !== "open" || this.#segments.active === null) return 0;
-    if (this.#segments.isSwapping) {
-      this.#segments.resumeSwap().catch(ignore);
+  enforceRetention(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): number {
+    return runNow(this.#retention(nowMs, highWatermark, countMax));
+  }
+
+  /** The same without holding up the event loop. */
+  enforceRetentionSoon(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): Soon<number> {
+    if (this.#segments.retention !== null) return 0;
+    return this.#segments.retain(this.#retention(nowMs, highWatermark, countMax));
+  }
+
+  *#retention(nowMs: TimestampMs, highWatermark: Offset, countMax: number): Steps<number> {
+    const segments = this.#segments;
+    if (this.#state !== "open" || segments.active === null) return 0;
+    if (segments.isSwapping) {
+      segments.resumeSwap().catch(ignore);
       return 0; // the next look comes soon enough
     }
-    const due = countExpired(this.#segments.retained(this.logEndOffset), {
-      config: this.#config,
-      logStartOffset: this.#logStartOffset,
-      highWatermark,
-      nowMs,
+    const due = yield* segments.countExpired(() => {
+      const { config, logEndOffset, logStartOffset } = this;
+      return { config, logEndOffset, logStartOffset, highWatermark, nowMs };
     });
-    if (due === 0) return 0;
+    if (due === 0 || !this.isOpen) return 0;
     const count = Math.min(due, countMax);
-    if (count === this.#segments.all.length) this.#rollTo(this.logEndOffset);
-    if (!mayWait && this.#segments.prepareDeletion()) return due;
+    if (count === segments.all.length) yield* waitFor(this.#rollTo(this.logEndOffset));
+    if (count > segments.sealed.length) return 0;
     this.#changes++;
-    try {
-      this.#segments.deleteOldest(count, this.#config.fileDeleteDelayMs);
-    } finally {
-      this.#moveStart(this.#segments.all[0]!.baseOffset);
-    }
+    const onDeleted = () => this.#moveStart(segments.all[0]!.baseOffset);
+    yield* segments.deleteOldest(count, this.#config.fileDeleteDelayMs, onDeleted);
     return due;
+  }
+
+  /** While it runs, a segment's files may have lost their names. */
+  get retention(): Promise<unknown> | null {
+    return this.#segments.retention;
   }
 
   /** See LogSegments: who deletes more waits for it first. */
@@ -745,23 +800,11 @@ export class Log {
   #moveStart(offset: Offset): void {
     if (offset <= this.#logStartOffset) return;
     this.#logStartOffset = offset;
-    this.#tail.writeStaged(); // an undone write must not bring old epochs back
-    if (this.#epochs.truncateFromStart(offset)) {
-      this.#tail.epochsMoved();
-      // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
-      // need not follow before the stop. To replace it takes two syncs, which others would wait for.
-      this.#epochsFileLags = true;
-    }
+    this.#tail.startMoved(offset);
+    // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
+    // need not follow before the stop. To replace it takes two syncs, which others would wait for.
+    if (this.#epochs.truncateFromStart(offset)) this.#epochFile.lags = true;
     this.#tail.tellListener();
-  }
-
-  #storeEpochs(): void {
-    this.#files.storeEpochs(this.#epochs.entries);
-    this.#epochsFileLags = this.#hasUnstoredEpochs = false;
-  }
-
-  #storeNewEpochs(): void {
-    if (this.#hasUnstoredEpochs) this.#storeEpochs();
   }
 
   // Compaction
@@ -792,6 +835,7 @@ export class Log {
   ): Promise<boolean> {
     const isShared = this.#persistRecoveryPoint !== undefined;
     if (isShared && !await this.#moveRecoveryPointTo(cleaned.nextOffset)) return false;
+    while (this.#segments.retention !== null) await this.#segments.retention;
     if (this.#state !== "open") return false;
     this.#changes++;
     return this.#segments.swap(old, cleaned, contentEnd, this.#config.fileDeleteDelayMs);
@@ -817,20 +861,18 @@ export class Log {
 
   /** Everything appended so far is durable when this resolves. Rejects with a DiskFault. */
   flush(): Promise<void> {
-    this.writeStaged();
-    return this.#commit.flush();
+    return andThen(this.written(), () => this.#commit.flush()) as Promise<void>;
   }
 
   /**
    * Writes what exists in memory only, index entries and producers, so that a scan after an unclean stop
    * starts here and not at the front of the active segment. Its syncs run aside: nobody waits for them.
-   * Throws DiskFault.
+   * Fails with a DiskFault.
    */
-  checkpoint(): void {
+  checkpoint(): Soon<void> {
     if (this.#state !== "open") return;
     this.writeStaged();
-    this.#storeNewEpochs();
-    this.#segments.checkpoint(this.#producers, this.#logStartOffset);
+    return this.#queue.run(this.#aids.checkpoint(this.#logStartOffset));
   }
 
   /** The files are as a clean stop leaves them: it has nothing to write. */
@@ -841,21 +883,26 @@ export class Log {
   /**
    * Makes them so while the log is open, for one that is quiet, in steps between which the caller flushes:
    * see tidy_logs.ts. Returns the changes that `tidied` is to confirm, or null when this is not the time.
-   * Throws DiskFault.
+   * Fails with a DiskFault.
    */
-  tidyFiles(): number | null {
+  tidyFiles(): Soon<number | null> {
     const isTime = this.#state === "open" && this.isOnDisk && !this.isTidy && !this.#segments.isSwapping;
     if (!isTime) return null;
     this.writeStaged();
-    if (this.#epochsFileLags) this.#storeEpochs();
-    this.#segments.trim();
-    return this.#changes;
+    const changes = this.#changes;
+    const steps = inOrder(this.#epochFile.storeIfLagging(), this.#unlessChanged(changes, this.#aids.trim()));
+    return andThen(this.#queue.run(steps), () => changes);
   }
 
   /** The second step, once the first one is on the device; nothing when the log has changed since. */
-  tidyProducers(changes: number): void {
-    if (this.#state !== "open" || this.#changes !== changes) return;
-    this.#segments.keepProducers(this.#producers, this.#logStartOffset);
+  tidyProducers(changes: number): Soon<void> {
+    if (this.#state !== "open") return;
+    const steps = this.#aids.keepProducers(this.#logStartOffset, false);
+    return this.#queue.run(this.#unlessChanged(changes, steps));
+  }
+
+  *#unlessChanged(changes: number, steps: Steps): Steps {
+    if (this.#changes === changes) yield* steps;
   }
 
   /** Both are on the device. */
@@ -872,14 +919,17 @@ export class Log {
     this.writeStaged();
     this.#state = "closing";
     try {
-      await this.#segments.ended();
-      if (this.#epochsFileLags) this.#storeEpochs();
+      await this.#quiet();
+      await this.#queue.run(this.#epochFile.storeIfLagging());
       const hasFiles = !this.isTidy && this.#segments.active !== null;
-      if (hasFiles) this.#segments.finish();
+      if (hasFiles) {
+        await this.#queue.run(this.#aids.trim());
+        this.#segments.hurryDeletions();
+      }
       await this.#segments.ended();
       await this.#commit.flush();
       if (hasFiles) {
-        this.#segments.finishProducers(this.#producers, this.#logStartOffset);
+        await this.#queue.run(this.#aids.keepProducers(this.#logStartOffset, true));
         await this.#commit.flush();
       }
     } catch (error) {
@@ -889,8 +939,20 @@ export class Log {
       throw error;
     } finally {
       this.#release(CLOSED);
+      if (this.#queue.isBusy) await this.#queue.idle();
       this.closeFiles();
     }
+  }
+
+  async #quiet(): Promise<void> {
+    await this.#queue.idle();
+    await this.#segments.ended();
+  }
+
+  /** Of a log that was withdrawn or discarded: resolves when no thread changes a name in its directory. */
+  quiet(): Soon<void> {
+    const isAtWork = this.#queue.isBusy || this.#segments.retention !== null || this.#segments.isSwapping;
+    if (isAtWork) return this.#quiet();
   }
 
   /** Lets go of everything without a word: what waits is rejected, nothing is written any more. */
@@ -941,9 +1003,9 @@ export class Log {
     if (recovered.namesChanged) this.#commit.touchDirectory(this.dir);
     if (hasScanned) this.#changes++;
     // Without a recovery point no sync is known. A journal is replayed only where the topic's id is found.
-    if (hasScanned && recoveryPoint === 0) this.#files.touchFound();
+    if (hasScanned && recoveryPoint === 0) runNow(this.#files.touchFound());
     if (recovered.epochsChanged && this.#environment.disk.isDirectory(this.dir)) {
-      this.#files.storeEpochs(this.#epochs.entries);
+      runNow(this.#epochFile.store());
     }
     if (durabilityOf(this.#config).syncsBeforeAck) {
       if (hasScanned && recovered.logEndOffset > recoveryPoint) {
@@ -968,6 +1030,10 @@ export class Log {
 
 /** One for all logs: to make an error takes a twentieth of the time that a short log needs to close. */
 const CLOSED = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
+
+function* inOrder(...all: readonly Steps[]): Steps {
+  for (const steps of all) yield* steps;
+}
 
 function refusedByDisk(fault: DiskFault): AppendRefusal {
   return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);

@@ -2,7 +2,9 @@ import { assert } from "../../core/base/assert.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import type { Cancel } from "../../io/clock.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { DiskFile, Soon } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import { DiskFault } from "../../core/model/errors.ts";
@@ -11,13 +13,12 @@ import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segmen
 import type { SegmentSettings } from "../segment/active_segment.ts";
 import type { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import type { ProducerSnapshots } from "../producers/producer_snapshots.ts";
-import type { ProducerState } from "../producers/producer_state.ts";
-import type { RetainedSegment } from "./retention.ts";
+import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
+import { countExpired } from "./retention.ts";
+import type { RetainedSegment, RetentionBounds } from "./retention.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { CLEANED_SUFFIX, SWAP_SUFFIX } from "../segment/segment_names.ts";
-import { synced } from "../segment/syncer.ts";
 
 export interface SegmentView {
   readonly baseOffset: Offset;
@@ -63,11 +64,13 @@ export function segmentSettings(config: LogConfig): SegmentSettings {
  * LogSegments: the files of one log, and the changes to their set: the first one, rolls, deletion,
  * compaction.
  *
- *   all   | sealed | sealed | sealed | active |
+ *   all   | sealed | sealed | sealed | active | planned | planned |
+ *
+ * A planned segment takes batches, but has no file until its roll has run.
  *
  * Invariants:
  *  G1  each segment starts where the one before ends
- *  G2  every file and name made or changed here is touched at the group commit
+ *  G2  every file and name made or changed here is touched at the group commit, afterwards
  *
  * Owner: one Log, which decides when. Errors: DiskFault; a roll that fails leaves the active segment.
  */
@@ -81,7 +84,9 @@ export class LogSegments {
   /** For reading; replaced when the set changes. */
   #all: readonly ReadableSegment[];
   #rollJitterMs = 0;
-  #isCheckpointing = false;
+  #planned: ActiveSegment[] = [];
+  /** Of the retention that waits for the disk. */
+  #retention: Promise<unknown> | null = null;
   /** Of the compaction that is putting its segment in place. */
   #swap: Promise<unknown> | null = null;
   /** It was begun, and is to be ended before anything else happens to sealed segments. */
@@ -93,8 +98,6 @@ export class LogSegments {
   readonly #releases = new Set<Promise<void>>();
   /** The last one that retention took: the device may not know yet that it is gone. */
   #lastDeleted: SealedSegment | null = null;
-  /** The second segment, whose name `prepareDeletion` has set out to sync. */
-  #successor: { readonly segment: ReadableSegment; isSynced: boolean } | null = null;
   #deletionSync: Promise<void> | null = null;
 
   constructor(options: LogSegmentsOptions) {
@@ -110,6 +113,11 @@ export class LogSegments {
   /** Null before the first append of a log that has no files yet. */
   get active(): ActiveSegment | null {
     return this.#active;
+  }
+
+  /** The one that takes the next batch. */
+  get newest(): ActiveSegment | null {
+    return this.#planned.length === 0 ? this.#active : this.#planned.at(-1)!;
   }
 
   get all(): readonly ReadableSegment[] {
@@ -129,6 +137,7 @@ export class LogSegments {
   get sizeBytes(): number {
     let bytes = this.#active?.sizeBytes ?? 0;
     for (const segment of this.#sealed) bytes += segment.readableBytes;
+    for (const segment of this.#planned) bytes += segment.sizeBytes;
     return bytes;
   }
 
@@ -142,22 +151,30 @@ export class LogSegments {
   }
 
   configure(config: LogConfig): void {
-    this.#active?.configure(segmentSettings(config));
+    for (const segment of [this.#active, ...this.#planned]) segment?.configure(segmentSettings(config));
   }
 
-  start(baseOffset: Offset, config: LogConfig): void {
+  /** Batches go to a new segment from now on. `start` or `roll` has to follow. */
+  plan(baseOffset: Offset, config: LogConfig): void {
     const { clock, disk, random, stagePool } = this.#environment;
-    this.#active = ActiveSegment.create(
-      disk,
-      this.#dir,
-      baseOffset,
-      segmentSettings(config),
-      stagePool,
-      clock.wallMs(),
-    );
-    this.#all = this.#list();
+    const settings = segmentSettings(config);
+    this.#planned.push(ActiveSegment.plan(disk, this.#dir, baseOffset, settings, stagePool, clock.wallMs()));
     const jitter = Math.min(config.segmentJitterMs, config.segmentMs);
     this.#rollJitterMs = jitter > 0 ? random.below(jitter) : 0;
+  }
+
+  /** Forgets the planned segments, and the batches that are not written. */
+  forgetUnwritten(): void {
+    for (const segment of this.#planned.splice(0)) segment.close();
+    this.#active?.forgetUnwritten();
+  }
+
+  /** The first planned segment gets its file and is the active one, behind `sealed`. */
+  *start(sealed: SealedSegment | null = null): Steps {
+    yield* this.#planned[0]!.createFile(this.#environment.disk);
+    this.#active = this.#planned.shift()!;
+    if (sealed !== null) this.#sealed = [...this.#sealed, sealed];
+    this.#all = this.#list();
     this.#commit.touchFile(this.#active.file);
     this.#commit.touchDirectory(this.#dir);
   }
@@ -175,7 +192,7 @@ export class LogSegments {
     config: LogConfig,
     nowMs: TimestampMs,
   ): boolean {
-    const active = this.#active!;
+    const active = this.newest!;
     if (lastOffset - active.baseOffset > SEGMENT_OFFSET_SPAN_MAX) return true;
     if (active.sizeBytes === 0) return false;
     if (active.sizeBytes > config.segmentBytes - batchBytes) return true;
@@ -188,28 +205,17 @@ export class LogSegments {
   }
 
   /**
-   * Seals the active segment and starts one at `baseOffset`. Until the next sync covers both files and
-   * the directory, nothing appended from here on is acknowledged in mode "commit".
+   * Seals the active segment and starts the planned one; `producers` are as of that place. Until the next
+   * sync covers both files and the directory, nothing in it is acknowledged in mode "commit".
    */
-  roll(baseOffset: Offset, config: LogConfig, producers: ProducerState): void {
+  *roll(producers: EncodedSnapshot): Steps {
     const active = this.#active!;
-    assert(!active.hasStaged, "rolled with staged batches", this.#dir);
-    if (active.sizeBytes === 0) {
-      this.#replaceEmpty(active, baseOffset, config);
-      return;
-    }
-    this.#keepFirstName(active);
+    if (active.sizeBytes === 0) return yield* this.#replaceEmpty(active);
+    yield* this.#keepFirstName(active);
     const { hasRoomAhead } = active;
-    const sealed = active.seal(this.#environment.indexCache);
-    const snapshot = this.#snapshots.take(producers);
-    const before = this.#sealed;
-    this.#sealed = [...before, sealed];
-    try {
-      this.start(baseOffset, config);
-    } catch (error) {
-      this.#sealed = before;
-      throw error;
-    }
+    const sealed = yield* active.seal(this.#environment.indexCache);
+    const snapshot = yield* this.#snapshots.take(producers);
+    yield* this.start(sealed);
     this.#commit.touchFile(sealed.files.log);
     this.#commit.touchFile(sealed.files.offsetIndex);
     this.#commit.touchFile(sealed.files.timeIndex);
@@ -221,10 +227,10 @@ export class LogSegments {
    * Recovery sees that a segment is missing between two others, but takes a missing first one for deleted. A
    * replica would then be in sync without its records.
    */
-  #keepFirstName(active: ActiveSegment): void {
+  *#keepFirstName(active: ActiveSegment): Steps {
     const { disk, hasPeers } = this.#environment;
     const isNew = this.#sealed.length === 0 && this.#commit.syncedOffset <= active.baseOffset;
-    if (hasPeers && isNew && this.#commit.hasUnsyncedNames) disk.syncDirectory(this.#dir);
+    if (hasPeers && isNew && this.#commit.hasUnsyncedNames) yield* step.syncDirectory(disk, this.#dir);
   }
 
   /** A help, too: a grave error has latched the disk, after any other the blocks go with the file. */
@@ -240,116 +246,74 @@ export class LogSegments {
     void release.finally(() => this.#releases.delete(release));
   }
 
-  /** Replaces the empty active segment by one with a lower base, for a batch that spans the log start. */
-  rebase(baseOffset: Offset, config: LogConfig): void {
-    assert(this.sizeBytes === 0, "a log with batches is rebased", this.#dir);
-    this.#replaceEmpty(this.#active!, baseOffset, config);
+  /** Replaces the empty active segment by the planned one, for a batch that spans the log start. */
+  *rebase(): Steps {
+    assert(this.#active!.sizeBytes === 0, "a log with batches is rebased", this.#dir);
+    yield* this.#replaceEmpty(this.#active!);
     // Recovery would take the old name for the log's end if it outlived the batch that follows.
-    this.#environment.disk.syncDirectory(this.#dir);
+    yield* step.syncDirectory(this.#environment.disk, this.#dir);
   }
 
   /** An empty segment gives way to one with another base. */
-  #replaceEmpty(active: ActiveSegment, baseOffset: Offset, config: LogConfig): void {
-    if (active.baseOffset === baseOffset) return;
-    this.start(baseOffset, config);
+  *#replaceEmpty(active: ActiveSegment): Steps {
+    yield* this.start();
     for (const file of active.files) {
       this.#commit.forgetFile(file);
-      file.remove();
+      yield* step.remove(file);
     }
+    this.#commit.touchDirectory(this.#dir);
     active.close();
   }
 
-  /**
-   * Writes index entries, syncs them off the loop, and only then the producers: a snapshot within the
-   * active segment says that the entries below it are on the device.
-   */
-  checkpoint(producers: ProducerState, logStartOffset: Offset): void {
-    const active = this.#active;
-    if (active === null || active.hasStaged || this.#isCheckpointing) return;
-    const snapshot = this.#snapshots.encode(producers, true);
-    if (snapshot === null || snapshot.offset <= Math.max(logStartOffset, active.baseOffset)) return;
-    active.persistIndexes();
-    this.#isCheckpointing = true;
-    const { offsetIndex, timeIndex } = active.files;
-    const job = { files: new Set([offsetIndex, timeIndex]), directories: [this.#dir], tail: null };
-    synced(this.#environment.syncer, job).then(() => {
-      this.#isCheckpointing = false;
-      if (this.#active === active && !this.#isClosed) this.#snapshots.checkpoint(snapshot);
-    }).catch((error: unknown) => {
-      this.#isCheckpointing = false;
-      // A failed sync has latched the disk, and a full one does without: the next scan is longer.
-      if (!(error instanceof DiskFault)) throw error;
-    });
-  }
-
-  /**
-   * The same without a sync, for a start after this process was killed. It is called between a write and the
-   * sync of that write, which so covers the index entries, too: no recovery point passes the snapshot before
-   * they are on the device.
-   */
-  remember(producers: ProducerState): void {
-    const active = this.#active!;
-    assert(this.#commit.isDirty, "remembered with nothing left to sync", this.#dir);
-    const snapshot = this.#snapshots.encode(producers, true);
-    if (snapshot === null || snapshot.offset <= active.baseOffset) return;
-    active.persistIndexes();
-    this.#commit.touchDerived(active.files.offsetIndex);
-    this.#commit.touchDerived(active.files.timeIndex);
-    this.#snapshots.checkpoint(snapshot);
-  }
-
-  /**
-   * The files as a clean stop leaves them, once what goes on beside the loop has `ended`; but for
-   * `finishProducers`, which comes when they are synced.
-   */
-  finish(): void {
-    this.trim();
+  /** Removes now what waits for its delay. */
+  hurryDeletions(): void {
     for (const { remove, cancel } of [...this.#deletions.values()]) {
       cancel();
       remove();
     }
   }
 
-  /** Log and indexes as a stop leaves them; more may be appended all the same. */
-  trim(): void {
-    const active = this.#active!;
-    active.finish();
-    this.#commit.touchFile(active.file);
-    this.#commit.touchFile(active.files.offsetIndex);
-    this.#commit.touchFile(active.files.timeIndex);
-    this.#commit.touchDirectory(this.#dir);
+  // Retention
+
+  /** No swap and no other retention begins until it is over. */
+  retain<Result>(steps: Steps<Result>): Soon<Result> {
+    const running = step.runSoon(steps);
+    if (!(running instanceof Promise)) return running;
+    const ended = running.finally(() => (this.#retention = null));
+    this.#retention = ended.catch(ignore);
+    return ended;
   }
 
-  /** Like `finishProducers`, but the next snapshot of its kind takes the place of this one. */
-  keepProducers(producers: ProducerState, logStartOffset: Offset): void {
-    if (producers.endOffset <= logStartOffset || this.#isSoonReplayed(producers)) return;
-    const snapshot = this.#snapshots.encode(producers, false);
-    if (snapshot !== null) this.#snapshots.checkpoint(snapshot);
-    const file = this.#snapshots.writtenFile(producers.endOffset);
-    if (file === undefined) return;
-    this.#commit.touchFile(file);
-    this.#commit.touchDirectory(this.#dir);
+  /** Resolves when the retention that runs is over. */
+  get retention(): Promise<unknown> | null {
+    return this.#retention;
   }
 
-  finishProducers(producers: ProducerState, logStartOffset: Offset): void {
-    if (producers.endOffset <= logStartOffset || this.#isSoonReplayed(producers)) return;
-    const snapshot = this.#snapshots.take(producers);
-    if (snapshot === null) return;
-    this.#commit.touchFile(snapshot);
-    this.#commit.touchDirectory(this.#dir);
-  }
-
-  /**
-   * Most logs of a large directory are short and know no producer: to read their batches again takes as
-   * long as to read that there is nobody. Kafka, too, takes a log without any snapshot for one.
-   */
-  #isSoonReplayed(producers: ProducerState): boolean {
-    const isShort = this.#sealed.length === 0 && this.#active!.readableBytes <= REPLAY_BYTES_MAX;
-    return isShort && producers.size === 0 && this.#snapshots.latestOffset === undefined;
-  }
-
-  retained(logEndOffset: Offset): RetainedSegment[] {
+  /** How many of the oldest segments may go, as of the moment when the steps end. */
+  *countExpired(boundsNow: () => RetentionBounds & { readonly logEndOffset: Offset }): Steps<number> {
     const { disk } = this.#environment;
+    const modifiedMs = new Map<ReadableSegment, number>();
+    while (!this.#isClosed) {
+      const unknown: ReadableSegment[] = [];
+      const newestMs = (segment: ReadableSegment): TimestampMs => {
+        const isLoaded = segment === this.#active || (segment as SealedSegment).knowsLargest;
+        const timestamp = isLoaded ? segment.largestTimestamp().timestamp : -1;
+        const known = timestamp >= 0 ? timestamp : modifiedMs.get(segment);
+        if (known === undefined) unknown.push(segment);
+        return (known ?? Infinity) as TimestampMs;
+      };
+      const bounds = boundsNow();
+      const count = countExpired(this.#retained(bounds.logEndOffset, newestMs), bounds);
+      const [segment] = unknown;
+      if (segment === undefined) return count;
+      const sealed = this.#sealed.find((each) => each === segment);
+      if (sealed?.knowsLargest === false) yield* sealed.loadLargest(disk);
+      else modifiedMs.set(segment, (yield* step.stat(disk, segment.file.path))?.modifiedMs ?? Infinity);
+    }
+    return 0;
+  }
+
+  #retained(logEndOffset: Offset, newestMs: (segment: ReadableSegment) => TimestampMs): RetainedSegment[] {
     return this.#all.map((segment, index) => {
       const isLast = segment === this.#active;
       return {
@@ -357,10 +321,7 @@ export class LogSegments {
         endOffset: isLast ? logEndOffset : this.#all[index + 1]!.baseOffset,
         sizeBytes: isLast ? this.#active!.sizeBytes : segment.readableBytes,
         isLast,
-        newestMs: () => {
-          const { timestamp } = segment.largestTimestamp();
-          return timestamp >= 0 ? timestamp : disk.modifiedMs(segment.file.path) as TimestampMs;
-        },
+        newestMs: () => newestMs(segment),
       };
     });
   }
@@ -369,48 +330,39 @@ export class LogSegments {
    * Takes the `count` oldest sealed segments out; their files are renamed now and removed after
    * `delayMs`. Oldest first, each durably before the next, so that no crash leaves a gap.
    */
-  deleteOldest(count: number, delayMs: number): void {
+  *deleteOldest(count: number, delayMs: number, onDeleted: () => void): Steps {
     assert(count <= this.#sealed.length, "the active segment deleted", count);
     assert(!this.isSwapping, "segments deleted during a swap", this.#dir);
     const { disk } = this.#environment;
-    if (this.#mayLackSuccessor) disk.syncDirectory(this.#dir);
-    this.#commit.touchDirectory(this.#dir);
     for (let gone = 0; gone < count; gone++) {
-      if (this.#lastDeleted !== null) disk.syncDirectory(this.#dir);
+      const mustSync = this.#lastDeleted !== null || this.#mayLackSuccessor;
+      if (mustSync) yield* step.syncDirectoryLater(disk, this.#dir);
+      if (this.#isClosed) return;
       const segment = this.#sealed[0]!;
       // Part of the log until its files have their other names: one that went before it would leave a gap.
-      this.#takeAway(segment, true, delayMs);
+      yield* this.#takeAway(segment, true, delayMs);
       this.#lastDeleted = segment;
       this.#sealed = this.#sealed.slice(1);
       this.#all = this.#list();
+      if (this.#isClosed) return;
+      onDeleted();
     }
-    // The next one may be due long after, with no append between them. If this fails, it syncs first.
-    const last = this.#lastDeleted;
-    this.#syncForDeletion(() => {
-      if (this.#lastDeleted === last) this.#lastDeleted = null;
-    });
-  }
-
-  /**
-   * Starts the sync for which `deleteOldest` would hold up the loop; see `deletionSync`. False: none is
-   * needed, or this has been tried.
-   */
-  prepareDeletion(): boolean {
-    const segment = this.#all[1]!;
-    if (!this.#mayLackSuccessor || this.#successor?.segment === segment) return false;
-    const successor = this.#successor = { segment, isSynced: false as boolean };
-    this.#syncForDeletion(() => (successor.isSynced = true));
-    return true;
+    this.#syncDeletion();
   }
 
   /** A power cut that kept a segment's deletion, but not the next one's name, would reset the offsets. */
   get #mayLackSuccessor(): boolean {
-    const segment = this.#all[1]!;
-    if (this.#successor?.segment === segment && this.#successor.isSynced) return false;
-    return segment.baseOffset >= this.#commit.syncedOffset && this.#commit.hasUnsyncedNames;
+    return this.#all[1]!.baseOffset >= this.#commit.syncedOffset && this.#commit.hasUnsyncedNames;
   }
 
-  #syncForDeletion(onSynced: () => void): void {
+  /**
+   * The next deletion may be due long after, with no append between them. If this fails, that syncs first.
+   */
+  #syncDeletion(): void {
+    const last = this.#lastDeleted;
+    const onSynced = (): void => {
+      if (this.#lastDeleted === last) this.#lastDeleted = null;
+    };
     const sync = this.#environment.disk.syncDirectoryLater(this.#dir).then(onSynced, ignore).then(() => {
       if (this.#deletionSync === sync) this.#deletionSync = null;
     });
@@ -418,16 +370,21 @@ export class LogSegments {
     this.#goOnBeside(sync);
   }
 
-  /** While the device is told of what must precede the next deletion, which would hold up the loop. */
+  /** While the device is told of the last deletion: the next one would begin with an fsync of its own. */
   get deletionSync(): Promise<void> | null {
     return this.#deletionSync;
   }
 
   /** Its files are renamed now and removed after `delayMs`. May be repeated after a DiskFault. */
-  #takeAway(segment: SealedSegment, withSnapshot: boolean, delayMs: number): void {
+  *#takeAway(segment: SealedSegment, withSnapshot: boolean, delayMs: number): Steps {
     const { clock, disk } = this.#environment;
-    segment.markDeleted(disk);
-    const snapshot = withSnapshot ? this.#snapshots.markDeleted(segment.baseOffset) : null;
+    let snapshot: DiskFile | null = null;
+    try {
+      yield* segment.markDeleted(disk);
+      if (withSnapshot) snapshot = yield* this.#snapshots.markDeleted(segment.baseOffset);
+    } finally {
+      if (!this.#isClosed) this.#commit.touchDirectory(this.#dir);
+    }
     // Not earlier: files that the disk did not rename are still needed, and so are their syncs.
     for (const file of segment.files) this.#commit.forgetFile(file);
     if (snapshot !== null) this.#commit.forgetFile(snapshot);
@@ -436,7 +393,8 @@ export class LogSegments {
       // The next start removes it, as it does what a fault leaves.
       if (disk.fault === null) this.#goOnBeside(removeFiles(segment, snapshot));
     };
-    this.#deletions.set(segment, { snapshot, remove, cancel: clock.after(delayMs, remove) });
+    const cancel = this.#isClosed ? ignore : clock.after(delayMs, remove);
+    this.#deletions.set(segment, { snapshot, remove, cancel });
   }
 
   // Compaction
@@ -449,6 +407,7 @@ export class LogSegments {
   /** Resolves when what goes on beside the loop has ended, however it did: a swap, files being trimmed. */
   async ended(): Promise<void> {
     await this.#swap;
+    if (this.#retention !== null) await this.#retention;
     await Promise.all(this.#releases);
   }
 
@@ -495,7 +454,7 @@ export class LogSegments {
     // Else a crash could write what a journal has of the old files into the new one.
     await this.#environment.syncer.retire();
     if (this.#isClosed) return false;
-    cleaned.moveOn(disk, CLEANED_SUFFIX, SWAP_SUFFIX);
+    await step.runSoon(cleaned.moveOn(disk, CLEANED_SUFFIX, SWAP_SUFFIX));
     await disk.syncDirectoryLater(this.#dir);
     if (this.#isClosed) return false;
     this.#sealed = this.#sealed.toSpliced(this.#sealed.indexOf(old[0]!), old.length, cleaned);
@@ -517,12 +476,13 @@ export class LogSegments {
         await disk.syncDirectoryLater(this.#dir);
         if (this.#isClosed) return;
       }
-      this.#takeAway(segment, !isFirst, delayMs);
+      await step.runSoon(this.#takeAway(segment, !isFirst, delayMs));
       old.shift();
+      if (this.#isClosed) return;
     }
     await disk.syncDirectoryLater(this.#dir);
     if (this.#isClosed) return;
-    cleaned.moveOn(disk, SWAP_SUFFIX, "");
+    await step.runSoon(cleaned.moveOn(disk, SWAP_SUFFIX, ""));
     await disk.syncDirectoryLater(this.#dir);
     this.#halfSwapped = null;
   }
@@ -568,7 +528,7 @@ export class LogSegments {
     this.#deletions.clear();
     for (const segment of this.#halfSwapped?.old ?? []) segment.close();
     for (const segment of this.#sealed) segment.close();
-    this.#active?.close();
+    for (const segment of [this.#active, ...this.#planned]) segment?.close();
     this.#snapshots.close();
   }
 
@@ -581,9 +541,6 @@ async function removeFiles(segment: SealedSegment, snapshot: DiskFile | null): P
   await segment.removeLater();
   await snapshot?.removeLater();
 }
-
-/** Of a log that is closed without a snapshot of its producers. */
-const REPLAY_BYTES_MAX = 16 * 1024;
 
 /** Segments whose files are renamed before others have a turn: four files each. */
 const RENAMES_AT_ONCE = 32;

@@ -1,10 +1,14 @@
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import type { Cancel } from "../../io/clock.ts";
+import type { Soon } from "../../io/disk.ts";
+import { andThen } from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { SETTLED } from "./append_result.ts";
+import type { ActiveSegment, SegmentWrite } from "../segment/active_segment.ts";
 import type { EndTransactionMarker } from "../segment/control_record.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { WriteGroup } from "./group_commit.ts";
@@ -14,9 +18,10 @@ import type { LogSegments } from "./log_segments.ts";
 import type { ProducerBatch, ProducerState } from "../producers/producer_state.ts";
 import type { KnownPosition } from "./read_planner.ts";
 import { STAGE_BYTES_MAX } from "../segment/stage_pool.ts";
+import { unattended } from "./step_queue.ts";
+import type { StepQueue } from "./step_queue.ts";
 import type { StagedTail } from "../segment/tail_writer.ts";
 
-const NO_PIECES: readonly Uint8Array[] = [];
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
 
 /** Scanning takes so much for a batch, as if it had so many bytes more to be checked. */
@@ -30,8 +35,24 @@ export interface LogTailOptions {
   readonly producers: ProducerState;
   readonly epochs: EpochHistory;
   readonly endOffset: Offset;
-  /** A scan after a crash is about to be let start at the end. Throws DiskFault. */
-  readonly beforeSnapshot: () => void;
+  readonly queue: StepQueue;
+  /** See RecoveryAids. */
+  readonly remember: () => Steps;
+}
+
+/** One write of the active segment, and the state of the log at its end. */
+interface TailWrite {
+  readonly segment: ActiveSegment;
+  readonly part: SegmentWrite;
+  readonly endOffset: Offset;
+  readonly epochs: EpochHistory["entries"];
+  /** Its batches where they arrived; null: they were not kept. */
+  readonly records: readonly Uint8Array[] | null;
+  readonly remember: Steps | null;
+  group: WriteGroup | null;
+  /** It was not done when its job was given. */
+  isLate: boolean;
+  fault: DiskFault | null;
 }
 
 /** A batch that was accepted, with its offsets decided. */
@@ -47,16 +68,18 @@ export interface AcceptedBatch {
 /**
  * LogTail: the writing end of a log: batches are staged, written, settled or undone here.
  *
- *   accepted -> staged -- end of the tick --> written -> settled (os)
- *            `-> large: written at once         `-> synced -> settled (commit)
+ *   accepted -> staged -- end of the tick --> queued -> written -> settled (os)
+ *            `-> large: queued at once                   `-> synced -> settled (commit)
+ *
+ * While a write is with an I/O thread, everything that comes is staged for the next one.
  *
  * Invariants:
- *  T1  what is appended in one tick is settled together; a write that fails rejects what it carries
+ *  T1  what is written in one tick is settled together; a job that fails rejects all that is not written
  *  T2  the stable offset has moved, and the listener has heard of it, when a group is resolved
- *  T3  after a failed write, producers, epochs, segments and endOffset are as at the write before
+ *  T3  after a failed job, producers, epochs, segments and endOffset are as at the write before
  *  T4  the stable offset never goes back, whatever happens to the configuration
  *
- * Owner: one Log. Concurrency: synchronous, but for the promises. Errors: DiskFault as a value.
+ * Owner: one Log. Concurrency: the log's queue runs one job at a time. Errors: DiskFault as a value.
  */
 export class LogTail implements StagedTail {
   readonly #environment: LogEnvironment;
@@ -64,21 +87,29 @@ export class LogTail implements StagedTail {
   readonly #commit: GroupCommit;
   readonly #producers: ProducerState;
   readonly #epochs: EpochHistory;
-  readonly #beforeSnapshot: () => void;
+  readonly #queue: StepQueue;
+  readonly #remember: () => Steps;
   #config: LogConfig;
   #endOffset: Offset;
   /** Epochs as of the last write. */
   #writtenEpochs: EpochHistory["entries"];
+  /** No epoch that an undone write brings back starts below it. */
+  #startOffset = 0 as Offset;
   /** Mode "os" may have shown what a change to "commit" must not hide again (T4). */
   #stableFloor: Offset;
   #lastStable: Offset;
   #sharesCommits = false;
   /** The appends that are staged. */
   #group: WriteGroup | null = null;
+  /** Their batches, while all of them came when the log was journaled. */
+  #records: Uint8Array[] | null = null;
+  /** Oldest first. */
+  readonly #writes: TailWrite[] = [];
+  #unwrittenBytes = 0;
   /** Those of this tick that are written: its end settles them or sends them to be synced (T1). */
   #written: WriteGroup | null = null;
   #lastWritten: WriteGroup | null = null;
-  /** The last batches of both, for a journal that need not read them back. */
+  /** Their last batches, for a journal that need not read them back. */
   #pieces: Uint8Array[] = [];
   #isRegistered = false;
   #isClosed = false;
@@ -97,7 +128,8 @@ export class LogTail implements StagedTail {
     this.#commit = options.commit;
     this.#producers = options.producers;
     this.#epochs = options.epochs;
-    this.#beforeSnapshot = options.beforeSnapshot;
+    this.#queue = options.queue;
+    this.#remember = options.remember;
     this.#writtenEpochs = options.epochs.entries;
     this.#endOffset = options.endOffset;
     this.#stableFloor = options.commit.syncedOffset;
@@ -150,32 +182,32 @@ export class LogTail implements StagedTail {
 
   /** Takes the batch in: stages it, or writes it with all that is staged. Returns when it settles. */
   append(batch: AcceptedBatch): Promise<void> | DiskFault {
-    const active = this.#segments.active!;
-    const { batchBytes, maxTimestamp, records } = batch;
-    const lastOffset = (batch.baseOffset + batch.producer.lastOffsetDelta) as Offset;
-    active.account(batchBytes, lastOffset, maxTimestamp);
+    const segment = this.#segments.newest!;
+    const { batchBytes, marker, maxTimestamp, producer, records } = batch;
+    const lastOffset = (batch.baseOffset + producer.lastOffsetDelta) as Offset;
+    if (!this.#commit.isJournaled) this.#records = null;
+    else if (!segment.hasStaged) this.#records = [...records];
+    else this.#records?.push(...records);
+    segment.account(batchBytes, lastOffset, maxTimestamp);
     this.#unrememberedBytes += batchBytes + BATCH_SCAN_BYTES;
-    const { producer, marker } = batch;
+    this.#countUnwritten(batchBytes);
     const aborted = this.#producers.apply(producer, batch.baseOffset, maxTimestamp, marker);
-    if (aborted !== null) {
-      // Its file is made with the first entry, and a sync of the file does not keep its name.
-      if (!active.hasTxnIndex) this.#segments.touchNames();
-      active.addAborted(aborted);
-    }
+    if (aborted !== null) segment.addAborted(aborted);
     this.#endOffset = (lastOffset + 1) as Offset;
-    const isStaged = batchBytes < STAGE_BYTES_MAX && active.stage(records, batchBytes);
-    if (!isStaged) {
-      const fault = this.#write(records);
-      if (fault !== null) return fault;
-      if (this.#written === null) {
-        if (!this.#wantsSync) return SETTLED;
-        this.#addWritten(new WriteGroup());
-      }
+    const isStaged = batchBytes < STAGE_BYTES_MAX && segment.stage(records, batchBytes);
+    if (!isStaged) segment.keep(records);
+    if (isStaged || this.#writes.length > 0) return this.#atEndOfTick(this.#group ??= new WriteGroup());
+    const write = this.#write();
+    if (write.fault !== null) return write.fault;
+    if (write.isLate) return (write.group ??= new WriteGroup()).promise;
+    if (this.#written === null) {
+      if (!this.#wantsSync) return SETTLED;
+      this.#addWritten(new WriteGroup());
     }
-    const group = isStaged ? (this.#group ??= new WriteGroup()) : this.#lastWritten!;
-    // Without a gap: they are what was written last.
-    if (this.#commit.isJournaled) this.#pieces.push(...records);
-    else if (this.#pieces.length > 0) this.#pieces = [];
+    return this.#atEndOfTick(this.#lastWritten!);
+  }
+
+  #atEndOfTick(group: WriteGroup): Promise<void> {
     if (!this.#isRegistered) {
       this.#isRegistered = true;
       this.#environment.tailWriter.writeAtEndOfTick(this);
@@ -188,7 +220,9 @@ export class LogTail implements StagedTail {
     if (endOffset <= this.#commit.syncedOffset) return SETTLED;
     const waiting = this.#commit.groupCovering(endOffset);
     if (waiting !== null) return waiting.promise;
-    const group = endOffset <= this.#commit.writtenOffset ? this.#lastWritten : this.#group;
+    const group = endOffset <= this.#commit.writtenOffset
+      ? this.#lastWritten
+      : this.#writes.find((write) => write.endOffset >= endOffset)?.group ?? this.#group;
     if (group !== null) return group.promise;
     if (!durabilityOf(this.#config).syncsBeforeAck) return SETTLED;
     return this.#commit.flush();
@@ -197,7 +231,9 @@ export class LogTail implements StagedTail {
   /** Called by the tail writer, once for each time that this log asked. */
   endTick(): void {
     this.#isRegistered = false;
-    this.writeStaged();
+    // The end of a write that is under way begins the next, which is the larger for it.
+    if (this.#writes.length === 0) this.writeStaged();
+    else this.#settleWritten();
   }
 
   /**
@@ -206,23 +242,40 @@ export class LogTail implements StagedTail {
    */
   writeStaged(): void {
     if (this.#isClosed) return;
-    this.writeForRoll();
+    if (this.#segments.newest?.hasStaged === true) this.#write();
+    this.#settleWritten();
+  }
+
+  #settleWritten(): void {
     const group = this.#written;
     if (group === null) return;
     this.#written = null;
     this.#lastWritten = null;
-    if (this.#wantsSync) {
-      group.endOffset = this.#commit.writtenOffset;
-      this.#commit.wait(group, this.#pieces);
-    } else {
-      group.resolve();
-    }
-    if (this.#pieces.length > 0) this.#pieces = [];
+    const pieces = this.#pieces;
+    if (pieces.length > 0) this.#pieces = [];
+    if (!this.#wantsSync) return group.resolve();
+    group.endOffset = this.#commit.writtenOffset;
+    this.#commit.wait(group, pieces);
   }
 
-  /** Writes the stage. Its appends are settled at the end of the tick: more may go to the next segment. */
-  writeForRoll(): DiskFault | null {
-    return this.#segments.active?.hasStaged === true ? this.#write(NO_PIECES) : null;
+  /**
+   * Runs the steps behind all that was appended, and before all that will be; if they fail, that is undone.
+   * `plan` changes what is in memory and returns them. Throws or rejects with a DiskFault.
+   */
+  change(plan: () => Steps): Soon<void> {
+    // The appends of this write are settled at the end of the tick: more may go to the next segment.
+    const fault = this.#segments.newest?.hasStaged === true ? this.#write().fault : null;
+    if (fault !== null) throw fault;
+    return this.#queue.run(this.#orUndo(plan()));
+  }
+
+  *#orUndo(steps: Steps): Steps {
+    try {
+      yield* steps;
+    } catch (error) {
+      this.#undo(error);
+      throw error;
+    }
   }
 
   /** Whether what is written must be synced before it is acknowledged. */
@@ -232,34 +285,86 @@ export class LogTail implements StagedTail {
     return unsynced >= this.#config.flushMessages;
   }
 
-  /** Writes the stage and `pieces`. On a fault everything unwritten is undone, and its group rejected. */
-  #write(pieces: readonly Uint8Array[]): DiskFault | null {
-    const active = this.#segments.active!;
-    const from = active.readableBytes;
+  /** Queues what is staged. On a fault everything unwritten is undone, and its groups rejected. */
+  #write(): TailWrite {
+    const segment = this.#segments.newest!;
+    const remembers = this.#unrememberedBytes > this.#environment.unrememberedBytesMax;
+    if (remembers) this.#unrememberedBytes = 0;
+    const write: TailWrite = {
+      segment,
+      part: segment.takeStaged(),
+      endOffset: this.#endOffset,
+      epochs: this.#epochs.entries,
+      records: this.#records,
+      remember: remembers ? this.#remember() : null,
+      group: this.#group,
+      isLate: false,
+      fault: null,
+    };
+    this.#group = this.#records = null;
+    this.#producers.mark();
+    this.#writes.push(write);
+    const job = this.#queue.run(this.#steps(write));
+    write.isLate = job instanceof Promise;
+    unattended(job);
+    return write;
+  }
+
+  *#steps(write: TailWrite): Steps {
+    const commit = this.#commit;
+    const { segment } = write;
+    const { hasTxnFile } = segment;
     try {
-      active.write(pieces, this.#commit.isJournaled, this.#commit.isSyncingBelow(active.baseOffset));
+      yield* segment.write(write.part, commit.isJournaled, commit.isSyncingBelow(segment.baseOffset));
     } catch (error) {
-      this.#rollback(error);
-      if (error instanceof DiskFault) return error;
-      throw error;
+      this.#undo(error);
+      if (!(error instanceof DiskFault)) throw error;
+      write.fault = error;
+      return yield* this.#takeBack(write);
     }
+    // A sync of the file does not keep its name.
+    if (segment.hasTxnFile && !hasTxnFile) this.#segments.touchNames();
+    try {
+      if (write.remember !== null) yield* write.remember;
+    } catch (error) {
+      // The batches are written. Without room for more the next start scans them.
+      if (!(error instanceof DiskFault)) throw error;
+    }
+    this.#wrote(write);
+    if (!write.isLate) return;
+    this.#settleWritten();
+    if (this.#writes.length === 0) this.writeStaged();
+  }
+
+  #wrote({ endOffset, epochs, group, part, records, segment }: TailWrite): void {
+    this.#writes.shift();
+    this.#countUnwritten(part.from - part.to);
     // No later write of this tick takes them along when it fails.
-    if (this.#group !== null) this.#addWritten(this.#group);
-    this.#group = null;
-    this.#producers.settle();
-    this.#writtenEpochs = this.#epochs.entries;
-    this.#commit.wrote(active.file, this.#endOffset, from, active.readableBytes);
-    if (active.hasTxnIndex) this.#commit.touchDerived(active.files.txnIndex);
-    if (this.#unrememberedBytes > this.#environment.unrememberedBytesMax) this.#remember();
+    if (group !== null) this.#addWritten(group);
+    // Without a gap: they are what was written last.
+    if (records !== null && this.#wantsJournal) for (const piece of records) this.#pieces.push(piece);
+    else if (this.#pieces.length > 0) this.#pieces = [];
+    this.#producers.settleMark();
+    this.#writtenEpochs = epochs;
+    this.#commit.wrote(segment.file, endOffset, part.from, part.to);
+    if (segment.hasTxnFile) this.#commit.touchDerived(segment.files.txnIndex);
     if (!durabilityOf(this.#config).syncsBeforeAck) {
       this.stableMayHaveMoved();
       this.#flushLater();
     } else {
-      const mark = { offset: this.#endOffset, file: active.file, position: active.readableBytes };
-      this.#marks.push(mark);
+      this.#marks.push({ offset: endOffset, file: segment.file, position: part.to });
       if (this.#sharesCommits) this.#listener?.();
     }
-    return null;
+  }
+
+  /** Else an append may be settled before the journal comes, and its bytes be another's by then. */
+  get #wantsJournal(): boolean {
+    return durabilityOf(this.#config).syncsBeforeAck;
+  }
+
+  #countUnwritten(bytes: number): void {
+    this.#unwrittenBytes += bytes;
+    this.#environment.tailWriter.unwrittenBytes += bytes;
   }
 
   #addWritten(group: WriteGroup): void {
@@ -268,40 +373,40 @@ export class LogTail implements StagedTail {
     this.#lastWritten = group;
   }
 
-  /** Where the next start goes on, should this process be killed. */
-  #remember(): void {
-    this.#unrememberedBytes = 0;
-    try {
-      this.#beforeSnapshot();
-      this.#segments.remember(this.#producers);
-    } catch (error) {
-      // The batches are written. Without room for more the next start scans them.
-      if (!(error instanceof DiskFault)) throw error;
-    }
-  }
-
   /** Back to the last written byte (T3). */
-  #rollback(cause: unknown): void {
-    const group = this.#group;
-    this.#group = null;
+  #undo(cause: unknown): void {
+    this.#queue.cancel(cause);
+    for (const { part } of this.#rejectUnwritten(cause)) part.stage.release();
     this.#pieces = [];
     this.#endOffset = this.#commit.writtenOffset;
     this.#producers.rollback();
     this.#epochs.restore(this.#writtenEpochs);
-    group?.reject(cause instanceof Error ? cause : new Error(String(cause)));
-    const active = this.#segments.active!;
-    // No journal tells of the cut: what a crash brought back could follow on the next batches.
-    this.#commit.touchFile(active.file);
-    const { hasTxnIndex } = active;
+    if (this.#startOffset > 0) this.#epochs.truncateFromStart(this.#startOffset);
+    this.#segments.forgetUnwritten();
+  }
+
+  #rejectUnwritten(cause: unknown): TailWrite[] {
+    const writes = this.#writes.splice(0);
+    const reason = cause instanceof Error ? cause : new Error(String(cause));
+    for (const { group } of writes) group?.reject(reason);
+    this.#group?.reject(reason);
+    this.#group = this.#records = null;
+    this.#countUnwritten(-this.#unwrittenBytes);
+    return writes;
+  }
+
+  *#takeBack({ part, segment }: TailWrite): Steps {
     try {
-      active.rollback();
-      // Nor of an aborted transaction whose marker is taken back: a crash could abort what followed. Its file
-      // is there, or the rollback had failed.
-      if (hasTxnIndex) this.#commit.touchFile(active.files.txnIndex);
+      yield* segment.takeBack(part);
+      // No journal tells of an aborted transaction whose marker is taken back: a crash could abort what
+      // followed. Its file is there, or the cut had failed.
+      if (segment.hasTxnFile || part.accounts.txnEntries > 0) this.#commit.touchFile(segment.files.txnIndex);
     } catch (error) {
       // The cut itself failed: nothing is written before it succeeds.
       if (!(error instanceof DiskFault)) throw error;
     }
+    // Nor of the cut: what a crash brought back could follow on the next batches.
+    this.#commit.touchFile(segment.file);
   }
 
   stableMayHaveMoved(): void {
@@ -325,17 +430,18 @@ export class LogTail implements StagedTail {
     this.#listener?.();
   }
 
-  /** The epochs that an undone write comes back to: those of now, as the log's start moved. */
-  epochsMoved(): void {
-    this.#writtenEpochs = this.#epochs.entries;
+  /** An undone write must not bring back epochs from before the log's start. */
+  startMoved(offset: Offset): void {
+    this.#startOffset = offset;
   }
 
   /** Rejects what waits for its write. The listener hears of it as of the last thing. */
   close(reason: Error): void {
     this.#isClosed = true;
     this.#flushTimer?.();
-    this.#group?.reject(reason);
-    this.#group = null;
+    this.#queue.stop(reason);
+    const writes = this.#rejectUnwritten(reason);
+    void andThen(this.#queue.idle(), () => writes.forEach(({ part }) => part.stage.release()));
     this.#written?.reject(reason);
     this.#written = null;
     this.#lastWritten = null;

@@ -1,5 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { EPOCH_CHECKPOINT_FILE, formatEpochCheckpoint } from "./epoch_checkpoint.ts";
 import type { EpochEntry } from "./epoch_history.ts";
 import type { GroupCommit } from "./group_commit.ts";
@@ -30,37 +32,38 @@ export class PartitionFiles {
    * Makes the directory and writes the topic's id, as far as they are not there. Who made them may have been
    * killed before a sync: so the next one covers them in any case.
    */
-  materialize(): void {
-    if (!this.#disk.isDirectory(this.#dir)) {
-      this.#disk.makeDirectory(this.#dir);
+  *materialize(): Steps {
+    if ((yield* step.stat(this.#disk, this.#dir))?.isDirectory !== true) {
+      yield* step.makeDirectory(this.#disk, this.#dir);
       this.#isNew = true;
     }
     this.touchNames();
     const path = `${this.#dir}/${PARTITION_METADATA_FILE}`;
-    if (!this.#isNew && this.#disk.fileSize(path) > 0) return this.touchFound();
-    const file = this.#disk.file(path);
-    this.#written.push(file);
-    file.create("keep");
-    file.write([formatPartitionMetadata({ topicId: this.#topicId })], 0);
-    this.#commit.touchFile(file);
+    if (!this.#isNew && ((yield* step.stat(this.#disk, path))?.sizeBytes ?? 0) > 0) {
+      return yield* this.touchFound();
+    }
+    yield* this.#writeNew(path, formatPartitionMetadata({ topicId: this.#topicId }), "keep");
   }
 
   /**
    * A history that is there must survive a crash, so it is replaced safely. The first entry of a log
    * needs no sync of its own: it goes down with the batch that it came with.
    */
-  storeEpochs(entries: readonly EpochEntry[]): void {
+  *storeEpochs(entries: readonly EpochEntry[]): Steps {
     const path = `${this.#dir}/${EPOCH_CHECKPOINT_FILE}`;
     const bytes = formatEpochCheckpoint(entries);
-    if (entries.length !== 1 || !(this.#isNew || !this.#disk.exists(path))) {
-      this.#disk.replaceFile(path, bytes);
-      return;
+    if (entries.length !== 1 || !(this.#isNew || (yield* step.stat(this.#disk, path)) === null)) {
+      return yield* step.replaceFile(this.#disk, path, bytes);
     }
     this.#isNew = false;
+    yield* this.#writeNew(path, bytes, "refuse");
+  }
+
+  *#writeNew(path: string, bytes: Uint8Array, ifThere: "refuse" | "keep"): Steps {
     const file = this.#disk.file(path);
     this.#written.push(file);
-    file.create();
-    file.write([bytes], 0);
+    yield* step.create(file, ifThere);
+    yield* step.write(file, [bytes], 0);
     this.#commit.touchFile(file);
     this.#commit.touchDirectory(this.#dir);
   }
@@ -72,10 +75,10 @@ export class PartitionFiles {
   }
 
   /** For the next sync: whoever wrote these files was killed, perhaps before there was one. */
-  touchFound(): void {
+  *touchFound(): Steps {
     for (const name of [PARTITION_METADATA_FILE, EPOCH_CHECKPOINT_FILE]) {
       const path = `${this.#dir}/${name}`;
-      if (!this.#disk.exists(path)) continue;
+      if ((yield* step.stat(this.#disk, path)) === null) continue;
       const file = this.#disk.file(path);
       this.#written.push(file);
       this.#commit.touchFile(file);

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { MAGIC_V2 } from "../../core/model/record_batch.ts";
 import { SMALL_READ_BYTES_MAX } from "../segment/header_scanner.ts";
@@ -26,6 +26,8 @@ export interface ReadRequest {
   readonly known: KnownPosition;
   /** False: a ColdRead is thrown where the disk would have to be waited for. */
   readonly mayWait?: boolean;
+  /** Set: the same goes for files that are not open yet, which the threads of this disk open. */
+  readonly opener?: Disk | undefined;
 }
 
 /**
@@ -60,6 +62,7 @@ function findRanges(
   for (let index = floorIndex(segments, from); index < segments.length; index++) {
     const segment = segments[index]!;
     if (segment.baseOffset >= upTo || (left <= 0 && !(request.minOneBatch && byteCount === 0))) break;
+    if (request.opener !== undefined) segment.requireOpen?.(request.opener);
     let start = 0;
     if (byteCount === 0) {
       start = positionOf(segment, from, scanner, request.maxBytes);

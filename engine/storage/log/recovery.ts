@@ -1,3 +1,4 @@
+import { runNow } from "../../io/file_steps.ts";
 import { RunScan } from "../../../native/scan.ts";
 import { assert } from "../../core/base/assert.ts";
 import { decide } from "../../core/base/decision_table.ts";
@@ -395,7 +396,7 @@ class LogRecovery {
       this.#active = segment;
     } else {
       this.#writtenFiles.push(...changed);
-      this.#sealed.push(segment.seal(environment.indexCache));
+      this.#sealed.push(runNow(segment.seal(environment.indexCache)));
     }
     return !endsHere;
   }
@@ -455,7 +456,7 @@ class LogRecovery {
   }
 
   #takeSnapshot(): void {
-    const file = this.#snapshots.take(this.#producers);
+    const file = runNow(this.#snapshots.take(this.#snapshots.encodeFinal(this.#producers)));
     if (file === null) return;
     this.#writtenFiles.push(file);
     this.#namesChanged = true;

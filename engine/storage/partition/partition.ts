@@ -1,6 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
+import type { ScannedBatch } from "../../io/disk.ts";
 import { SETTLED } from "../log/append_result.ts";
 import type { AppendResult, AppendSource, Appended } from "../log/append_result.ts";
 import type { Prepared } from "../log/batch_preparation.ts";
@@ -328,9 +329,10 @@ export class Partition {
     records: readonly Uint8Array[],
     source: AppendSource,
     guard: VerificationGuard | null = null,
+    scanned?: ScannedBatch,
   ): AppendResult {
     if (this.#isGone || this.#isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
-    const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard);
+    const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard, scanned);
     if (!result.ok || result.duplicate) return result;
     const { traffic } = this;
     traffic.batchesIn++;
@@ -390,13 +392,18 @@ export class Partition {
     guard: VerificationGuard | null = null,
     isOwn = false,
   ): AppendResult | Promise<AppendResult> {
-    if (this.#preparing === null) {
-      if (!this.log.needsPreparation(records, isOwn)) return this.append(records, "client", guard);
-      const prepared = this.log.prepareNow(records, isOwn);
+    const { log } = this;
+    const before = this.#preparing;
+    const needsPreparation = log.needsPreparation(records, isOwn);
+    const scanning = needsPreparation ? null : log.scanBeside(records);
+    if (before === null && scanning === null) {
+      if (!needsPreparation) return this.append(records, "client", guard);
+      const prepared = log.prepareNow(records, isOwn);
       if (prepared !== null) return this.#appendPrepared(prepared, guard);
     }
-    const before = this.#preparing;
-    const result = this.#prepareAndAppend(records, guard, isOwn, before);
+    const result = scanning === null
+      ? this.#prepareAndAppend(records, guard, isOwn, before)
+      : this.#appendScanned(records, guard, scanning, before);
     const settled = result.then(ignore, ignore);
     this.#preparing = settled;
     void settled.then(() => {
@@ -414,6 +421,17 @@ export class Partition {
     const prepared = await this.log.prepare(records, isOwn);
     await before;
     return this.#appendPrepared(prepared, guard);
+  }
+
+  async #appendScanned(
+    records: readonly Uint8Array[],
+    guard: VerificationGuard | null,
+    scanning: Promise<ScannedBatch>,
+    before: Promise<unknown> | null,
+  ): Promise<AppendResult> {
+    const scanned = await scanning;
+    if (before !== null) await before;
+    return this.append(records, "client", guard, scanned);
   }
 
   #appendPrepared(prepared: Prepared, guard: VerificationGuard | null): AppendResult {

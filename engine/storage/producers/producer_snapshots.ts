@@ -1,5 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { encodeProducerSnapshot, parseProducerSnapshot } from "./producer_snapshot.ts";
@@ -32,6 +34,7 @@ export class ProducerSnapshots {
   #checkpointed: Offset | null = null;
   /** Handles of the files written here: each may still wait for a sync when its file goes. */
   readonly #written = new Map<Offset, DiskFile>();
+  #writing: DiskFile | null = null;
 
   /** `isAlwaysWhole`: with what Kafka's snapshots forget, after a clean stop, too. */
   constructor(disk: Disk, dir: string, offsets: readonly Offset[], crc32c: Crc32c, isAlwaysWhole = false) {
@@ -74,18 +77,21 @@ export class ProducerSnapshots {
     return notes;
   }
 
+  /** The state of this moment, for `take`. */
+  encodeFinal(producers: ProducerState): EncodedSnapshot {
+    return { offset: producers.endOffset, bytes: this.#encode(producers, false) };
+  }
+
   /**
-   * Writes the state as of `producers.endOffset`, unless there is a snapshot of that offset. Returns the
-   * file when it was written by this process: it may still need a sync.
+   * Writes it, unless there is a snapshot of that offset. Returns the file when it was written by this
+   * process: it may still need a sync.
    */
-  take(producers: ProducerState): DiskFile | null {
-    const offset = producers.endOffset;
+  *take({ offset, bytes }: EncodedSnapshot): Steps<DiskFile | null> {
     const latest = this.latestOffset;
     if (latest !== undefined && latest >= offset) {
       if (this.#checkpointed === offset) this.#checkpointed = null; // from now on it belongs here
       return this.#written.get(offset) ?? null;
     }
-    const bytes = this.#encode(producers, false);
     if (this.#doubted.delete(offset)) {
       const stored = this.#disk.readAll(this.#path(offset));
       if (stored !== null && Buffer.compare(stored, bytes) === 0) {
@@ -93,14 +99,18 @@ export class ProducerSnapshots {
         return null;
       }
     }
-    return this.#write({ offset, bytes });
+    return yield* this.#write({ offset, bytes });
   }
 
-  #write({ offset, bytes }: EncodedSnapshot): DiskFile {
+  *#write({ offset, bytes }: EncodedSnapshot): Steps<DiskFile> {
     const file = this.#disk.file(this.#path(offset));
-    file.create("keep");
-    file.truncate(0);
-    file.write([bytes], 0);
+    // From the start, so that `close` finds it whatever becomes of the steps.
+    this.#writing?.close();
+    this.#writing = file;
+    yield* step.create(file, "keep");
+    yield* step.truncate(file, 0);
+    yield* step.write(file, [bytes], 0);
+    this.#writing = null;
     this.#offsets.push(offset);
     this.#written.set(offset, file);
     return file;
@@ -125,15 +135,17 @@ export class ProducerSnapshots {
    * Writes a snapshot within the active segment; it replaces the last one of this kind. Whoever finds it
    * may believe the index entries below it, so the caller has synced those.
    */
-  checkpoint(snapshot: EncodedSnapshot): void {
+  *checkpoint(snapshot: EncodedSnapshot): Steps {
     const latest = this.latestOffset;
     if (latest !== undefined && latest >= snapshot.offset) return; // a roll was faster
-    this.#write(snapshot);
+    yield* this.#write(snapshot);
     const before = this.#checkpointed;
     this.#checkpointed = snapshot.offset;
     if (before === null) return;
     this.#offsets = this.#offsets.filter((each) => each !== before);
-    this.#remove(before);
+    const file = this.#written.get(before)!;
+    this.#written.delete(before);
+    yield* step.remove(file);
   }
 
   /** The newest offset in (above, upTo] whose file can be read, or null. */
@@ -205,20 +217,21 @@ export class ProducerSnapshots {
    * The snapshot that goes with a deleted segment gets its `.deleted` name, and is the caller's from now on;
    * null when there is none.
    */
-  markDeleted(offset: Offset): DiskFile | null {
-    const index = this.#offsets.indexOf(offset);
-    if (index < 0) return null;
+  *markDeleted(offset: Offset): Steps<DiskFile | null> {
+    if (!this.#offsets.includes(offset)) return null;
     const path = this.#path(offset);
-    assert(this.#disk.exists(path), "a snapshot file vanished", offset);
+    assert((yield* step.stat(this.#disk, path)) !== null, "a snapshot file vanished", offset);
     const file = this.#written.get(offset) ?? this.#disk.file(path);
-    file.renameTo(path + DELETED_SUFFIX);
-    this.#offsets.splice(index, 1);
+    yield* step.rename(file, path + DELETED_SUFFIX);
+    this.#offsets = this.#offsets.filter((each) => each !== offset);
+    if (this.#checkpointed === offset) this.#checkpointed = null;
     this.#written.delete(offset);
     return file;
   }
 
   /** Lets go of the descriptors. */
   close(): void {
+    this.#writing?.close();
     for (const file of this.#written.values()) file.close();
     this.#written.clear();
   }

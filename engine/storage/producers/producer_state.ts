@@ -59,6 +59,12 @@ interface UndeliveredEnd {
   readonly markerOffset: Offset;
 }
 
+/** The end of a write that is not done, and the entries that it changes as they were before it. */
+interface Mark {
+  readonly endOffset: Offset;
+  readonly before: ReadonlyMap<number, ProducerEntry | null> | null;
+}
+
 /**
  * ProducerState: what one log remembers of its idempotent and transactional producers.
  *
@@ -69,7 +75,7 @@ interface UndeliveredEnd {
  * Invariants:
  *  P1  the state is that of all batches below `endOffset`, in order
  *  P2  `#open` lists exactly the entries with an open transaction, by first offset
- *  P3  `rollback` restores the state of the last `settle` (or of the load)
+ *  P3  `rollback` restores the state of the last `settle` or `settleMark` (or of the load)
  *
  * Owner: one Log. Concurrency: none; `check` changes nothing, `apply` follows it in the same call of the
  * log. Errors: refusals are values.
@@ -83,8 +89,10 @@ export class ProducerState {
   /** Transactions about to begin here, by producer: their coordinator is being asked. */
   readonly #guards = new Map<number, VerificationGuard>();
   #endOffset: Offset = 0 as Offset;
-  /** Entries as they were at the last settle; null: there was none. */
-  readonly #before = new Map<number, ProducerEntry | null>();
+  /** Entries as they were at the last mark or settle; null: there was none. */
+  #before = new Map<number, ProducerEntry | null>();
+  /** Oldest first. */
+  #marks: Mark[] = [];
   #settledEndOffset: Offset = 0 as Offset;
 
   /** A time that may change while running is asked for at each use. */
@@ -367,12 +375,27 @@ export class ProducerState {
     this.#settledEndOffset = this.#endOffset;
   }
 
+  /** What was applied so far goes into one write. */
+  mark(): void {
+    const before = this.#before.size > 0 ? this.#before : null;
+    if (before !== null) this.#before = new Map();
+    this.#marks.push({ endOffset: this.#endOffset, before });
+  }
+
+  /** The oldest of those writes is done. */
+  settleMark(): void {
+    this.#settledEndOffset = this.#marks.shift()!.endOffset;
+  }
+
   /** Forgets everything since the last settle. */
   rollback(): void {
-    for (const [producerId, entry] of this.#before) {
-      if (entry === null) this.#entries.delete(producerId);
-      else this.#entries.set(producerId, entry);
+    for (const before of [this.#before, ...this.#marks.reverse().map((mark) => mark.before ?? [])]) {
+      for (const [producerId, entry] of before) {
+        if (entry === null) this.#entries.delete(producerId);
+        else this.#entries.set(producerId, entry);
+      }
     }
+    this.#marks = [];
     this.#before.clear();
     this.#endOffset = this.#settledEndOffset;
     this.#undelivered = this.#undelivered.filter((end) => end.markerOffset < this.#endOffset);
@@ -384,7 +407,8 @@ export class ProducerState {
     let expired = 0;
     for (const [producerId, entry] of this.#entries) {
       if (!this.#isExpired(entry.currentTxnFirstOffset, entry.lastTimestamp, nowMs)) continue;
-      if (this.#before.has(producerId)) continue; // being written at this moment
+      // Being written at this moment.
+      if (this.#before.has(producerId) || this.#marks.some(({ before }) => before?.has(producerId))) continue;
       this.#entries.delete(producerId);
       expired++;
     }

@@ -52,7 +52,7 @@ const SEGMENT_BYTES_MAX = 2 ** 31 - 1;
  */
 export async function recopySegment(task: RecopyTask): Promise<void> {
   const { file, isCompacted, log, pace } = task;
-  if (log.readableSegments.at(-1)?.file === file) log.roll();
+  if (log.readableSegments.at(-1)?.file === file) await log.roll();
   await pace.during(log.flush());
   await pace.during(log.resumeSwap());
   const damaged = log.sealedSegments.find((segment) => segment.file === file);
@@ -79,7 +79,8 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
   const { environment, log, pace } = task;
   const { disk } = environment;
   guard(task, old);
-  if (disk.freeBytes(log.dir) < old.readableBytes) throw new DiskFault("repair", old.file.path, "ENOSPC");
+  const freeBytes = await disk.freeBytesSoon(log.dir);
+  if (freeBytes < old.readableBytes) throw new DiskFault("repair", old.file.path, "ENOSPC");
   const output = new CleanedOutput({
     environment,
     dir: log.dir,
@@ -89,20 +90,20 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
   });
   let sealed: SealedSegment | null = null;
   try {
+    await output.begin();
     if (open === null) copyTransactionIndex(old, output);
     for await (const run of batchesOf(task, old)) {
       if (environment.gate.isExhausted) throw new DiskFault("repair", old.file.path, "ENOSPC");
       for (const copied of run) add(output, copied, open);
+      if (output.isFull) await output.flush();
     }
-    sealed = output.seal(old.nextOffset);
-    // Retention falls back on it where records carry no time.
-    disk.setModifiedMs(sealed.file.path, disk.modifiedMs(old.file.path));
+    sealed = await output.seal(old.nextOffset, old.file);
     for (const file of output.writtenFiles) await pace.during(file.sync());
     await pace.during(task.beforeSwap());
     const isSwapped = await log.swapSegments([old], sealed, output.endOffset);
     if (!isSwapped) throw new CleaningAborted("the log changed during its repair");
   } finally {
-    if (sealed === null || !log.sealedSegments.includes(sealed)) output.discard();
+    if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();
   }
 }
 

@@ -1,5 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Disk } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -20,7 +22,7 @@ import type { ReadableSegment, TimestampOffset } from "./segment.ts";
 import { SegmentFiles } from "./segment_files.ts";
 import { RoomAhead } from "./room_ahead.ts";
 import type { StagePool } from "./stage_pool.ts";
-import { IN_PLACE_BYTES_MAX, IN_PLACE_BYTES_MIN, STAGE_BUFFER_BYTES } from "./stage_pool.ts";
+import { Stage } from "./stage.ts";
 import { ActiveTimeIndex, TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "./time_index.ts";
 import { TXN_ENTRY_BYTES, encodeTxnEntry } from "./txn_index.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
@@ -59,24 +61,33 @@ export interface StoredSegment {
   readonly hasTxnIndex: boolean;
 }
 
+/** Batches that were taken off the stage, to become bytes [from, to) of the file. */
+export interface SegmentWrite {
+  readonly stage: Stage;
+  readonly from: number;
+  readonly to: number;
+  readonly accounts: SettledTail;
+}
+
 const EMPTY: StoredSegment = { sizeBytes: 0, nextOffset: -1 as Offset, hasTxnIndex: false };
 const NOTHING = new Uint8Array(0);
 
 /**
  * ActiveSegment: the tail of one log, the only file that grows.
  *
- *   offset    baseOffset                    written           nextOffset
- *   file      0 |-- batch --|-- batch --| readableBytes         |  ... zeros, allocated
- *   stage                               |-- batch --|-- batch --| sizeBytes
+ *   offset    baseOffset                    written                         nextOffset
+ *   file      0 |-- batch --|-- batch --| readableBytes                       |  ... zeros, allocated
+ *   writes                              |-- batch --| #takenBytes
+ *   stage                                           |-- batch --|-- batch --| sizeBytes
  *
  * Invariants:
- *  A1  0 <= readableBytes <= sizeBytes; they differ by what is staged
+ *  A1  0 <= readableBytes <= #takenBytes <= sizeBytes
  *  A2  nextOffset is baseOffset exactly when sizeBytes is 0
- *  A3  the file holds batches in [0, readableBytes) and nothing but zeros beyond
+ *  A3  the file holds batches in [0, readableBytes) and, while no write runs, nothing but zeros beyond
  *  A4  index entries name batches below sizeBytes; files hold entries of written batches only
  *
- * Owner: one Log. Concurrency: synchronous. Errors: DiskFault from writing, after which `rollback` comes
- * back to A1 with nothing staged.
+ * Owner: one Log, which runs its steps one after the other; batches may be accounted meanwhile. Errors:
+ * DiskFault from writing, after which `forgetUnwritten` and `takeBack` come back to A3.
  */
 export class ActiveSegment implements ReadableSegment {
   readonly baseOffset: Offset;
@@ -102,9 +113,8 @@ export class ActiveSegment implements ReadableSegment {
   #hasRemains = false;
   #zeros: ZerosAhead | null = null;
   readonly #room: RoomAhead;
-  #stage: Uint8Array | null = null;
-  /** What is staged while it is one batch, or several of some size: it waits where it arrived. */
-  #inPlace: readonly Uint8Array[] | null = null;
+  #takenBytes: number;
+  #stage: Stage | null = null;
   #settled: SettledTail;
 
   private constructor(
@@ -122,21 +132,21 @@ export class ActiveSegment implements ReadableSegment {
     this.#nextOffset = stored.sizeBytes === 0 ? files.baseOffset : stored.nextOffset;
     this.#sizeBytes = stored.sizeBytes;
     this.#readableBytes = stored.sizeBytes;
+    this.#takenBytes = stored.sizeBytes;
     this.#allocatedBytes = stored.sizeBytes;
     this.#room = new RoomAhead(stored.sizeBytes);
     this.#largest = { timestamp: NO_TIMESTAMP, offset: files.baseOffset };
     this.#firstTimestamp = stored.sizeBytes === 0 ? NO_TIMESTAMP : null;
     this.#txnIndex = stored.hasTxnIndex ? null : new GrowingBytes(TXN_ENTRY_BYTES, NOTHING);
-    this.#settled = { ...UNSETTLED };
     if (stored.sizeBytes === 0) {
       this.#offsetIndex = new ActiveOffsetIndex(this.baseOffset, settings.segmentIndexBytes, NOTHING);
       this.#timeIndex = new ActiveTimeIndex(this.baseOffset, settings.segmentIndexBytes, NOTHING);
     }
-    this.#remember();
+    this.#settled = this.#accounts();
   }
 
-  /** Makes the empty log file. An empty one that is there already is taken over. */
-  static create(
+  /** An empty segment, which takes batches before `createFile` has made its file. */
+  static plan(
     disk: Disk,
     dir: string,
     baseOffset: Offset,
@@ -144,10 +154,19 @@ export class ActiveSegment implements ReadableSegment {
     pool: StagePool,
     nowMs: TimestampMs,
   ): ActiveSegment {
-    const files = new SegmentFiles(disk, dir, baseOffset);
-    files.log.create("keep");
-    assert(files.log.size() === 0, "a new segment's file holds something", baseOffset);
-    return new ActiveSegment(files, settings, pool, nowMs, EMPTY);
+    return new ActiveSegment(new SegmentFiles(disk, dir, baseOffset), settings, pool, nowMs, EMPTY);
+  }
+
+  /** An empty file that is there already is taken over. */
+  *createFile(disk: Disk): Steps {
+    const { log } = this.files;
+    try {
+      yield* step.create(log, "refuse");
+    } catch (error) {
+      if (!(error instanceof DiskFault) || error.systemCode !== "EEXIST") throw error;
+      const found = yield* step.stat(disk, log.path);
+      assert(found?.sizeBytes === 0, "a new segment's file holds something", this.baseOffset);
+    }
   }
 
   /** Takes up a segment whose file ends after whole batches. Its indexes are read when needed. */
@@ -177,7 +196,7 @@ export class ActiveSegment implements ReadableSegment {
     segment.#takeIndexes(kept.offsetEntries, kept.timeEntries);
     segment.#txnIndex = new GrowingBytes(TXN_ENTRY_BYTES, kept.txnEntries);
     segment.#largest = kept.largest;
-    segment.#remember();
+    segment.#settled = segment.#accounts();
     return segment;
   }
 
@@ -203,7 +222,7 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   get hasStaged(): boolean {
-    return this.#sizeBytes > this.#readableBytes;
+    return this.#sizeBytes > this.#takenBytes;
   }
 
   get indexesAreFull(): boolean {
@@ -212,6 +231,11 @@ export class ActiveSegment implements ReadableSegment {
 
   get hasTxnIndex(): boolean {
     return this.#txnIndex === null || this.#txnIndex.count > 0;
+  }
+
+  /** Some of its transaction index is written. */
+  get hasTxnFile(): boolean {
+    return this.#txnIndex === null || this.#txnIndex.persistedCount > 0;
   }
 
   /** Applies to what is written from now on. */
@@ -227,7 +251,7 @@ export class ActiveSegment implements ReadableSegment {
 
   // Appending
 
-  /** Takes a batch into the accounts: it will start at `sizeBytes`. Then `stage` or `write` it. */
+  /** Takes a batch into the accounts: it will start at `sizeBytes`. Then `stage` or `keep` it. */
   account(batchBytes: number, lastOffset: Offset, maxTimestamp: TimestampMs): void {
     assert(lastOffset >= this.#nextOffset, "offset goes back", lastOffset, this.#nextOffset);
     assert(lastOffset - this.baseOffset <= SEGMENT_OFFSET_SPAN_MAX, "offset too far", lastOffset);
@@ -252,72 +276,74 @@ export class ActiveSegment implements ReadableSegment {
     index.bytes.set(encodeTxnEntry(aborted), at);
   }
 
-  /** Keeps an accounted batch for the next write. False: there is no room, so `write` it. */
+  /** Keeps an accounted batch for the next write. False: there is no room, so `keep` it. */
   stage(pieces: readonly Uint8Array[], batchBytes: number): boolean {
-    const at = this.#sizeBytes - batchBytes - this.#readableBytes;
-    if (at === 0) {
-      this.#inPlace = pieces;
-      return true;
-    }
-    if (this.#inPlace !== null && batchBytes >= IN_PLACE_BYTES_MIN) {
-      if (at + batchBytes > IN_PLACE_BYTES_MAX) return false;
-      this.#inPlace = [...this.#inPlace, ...pieces];
-      return true;
-    }
-    if (at + batchBytes > STAGE_BUFFER_BYTES) return false;
-    this.#stage ??= this.#pool.take();
-    if (this.#stage === null) return false;
-    if (this.#inPlace !== null) {
-      copyInto(this.#stage, this.#inPlace, 0);
-      this.#inPlace = null;
-    }
-    const end = copyInto(this.#stage, pieces, at);
-    assert(end === at + batchBytes, "pieces of another size than accounted", end - at, batchBytes);
-    return true;
+    return (this.#stage ??= new Stage(this.#pool)).add(pieces, batchBytes);
+  }
+
+  /** The same for any accounted bytes, which stay where they are. */
+  keep(pieces: readonly Uint8Array[]): void {
+    (this.#stage ??= new Stage(this.#pool)).keep(pieces);
+  }
+
+  /** All that is staged, for `write`. Whoever does not write it releases its stage. */
+  takeStaged(): SegmentWrite {
+    const accounts = this.#accounts();
+    const write = { stage: this.#stage!, from: this.#takenBytes, to: this.#sizeBytes, accounts };
+    this.#stage = null;
+    this.#takenBytes = this.#sizeBytes;
+    return write;
   }
 
   /**
-   * Writes what is staged, then `pieces`: everything accounted. `isJournaled`: the file itself will be synced
-   * later, with much else, so that nothing is gained by preparing it. `isDeviceBusy`: with the segment
-   * before. To look for room would wait behind that, and hold up the event loop for up to 200 ms
-   * (bench/load, produce-1m). Throws DiskFault: then `rollback`.
+   * `isJournaled`: the file itself will be synced later, with much else, so that nothing is gained by
+   * preparing it. `isDeviceBusy`: with the segment before. To look for room would wait behind that for up to
+   * 200 ms (bench/load, produce-1m). Throws DiskFault: then `forgetUnwritten` and `takeBack`.
    */
-  write(pieces: readonly Uint8Array[], isJournaled = false, isDeviceBusy = false): void {
-    let stagedBytes = this.#sizeBytes - this.#readableBytes;
-    for (const piece of pieces) stagedBytes -= piece.length;
-    assert(stagedBytes >= 0, "more written than accounted", stagedBytes);
-    if (this.#hasRemains) this.#cut();
-    if (this.#txnIndex !== null) this.#persist(this.#txnIndex, this.files.txnIndex);
-    if (!isJournaled || this.#settings.reserve === "segment") this.#allocate(isDeviceBusy);
-    const all = stagedBytes === 0 ? pieces : this.#staged(stagedBytes, pieces);
-    if (this.#settings.zeroesAhead && !isJournaled) this.#writeZeroed(all);
-    else this.files.log.write(all, this.#readableBytes);
-    this.#readableBytes = this.#sizeBytes;
-    if (this.#allocatedBytes < this.#sizeBytes) this.#allocatedBytes = this.#sizeBytes;
-    this.#giveStage();
-    this.#remember();
+  *write({ accounts, from, stage, to }: SegmentWrite, isJournaled = false, isDeviceBusy = false): Steps {
+    assert(from === this.#readableBytes, "a write out of its order", from, this.#readableBytes);
+    if (this.#hasRemains) yield* this.#cut();
+    const aborted = this.#txnIndex;
+    if (aborted !== null && aborted.persistedCount < accounts.txnEntries) {
+      yield* persist(aborted, accounts.txnEntries, this.files.txnIndex);
+    }
+    if (this.#wantsBlocks(to, isJournaled, isDeviceBusy)) yield* this.#allocate(to);
+    const zeros = this.#settings.zeroesAhead && !isJournaled ? (this.#zeros ??= new ZerosAhead(from)) : null;
+    const ahead = zeros?.behind(from, to, this.#allocatedBytes) ?? NOTHING;
+    yield* step.write(this.files.log, ahead.length > 0 ? [...stage.pieces, ahead] : stage.pieces, from);
+    stage.release();
+    zeros?.wrote(to + ahead.length);
+    this.#readableBytes = to;
+    if (this.#allocatedBytes < to) this.#allocatedBytes = to;
+    // The transaction index may have been loaded since the write was taken.
+    if (accounts.txnEntries < this.#settled.txnEntries) accounts.txnEntries = this.#settled.txnEntries;
+    this.#settled = accounts;
   }
 
-  /**
-   * Forgets what is accounted but not written, and cuts off what a failed write may have left. Throws the
-   * DiskFault of the cut: then the next write, or the roll, cuts first.
-   */
-  rollback(): void {
-    this.#hasRemains = true;
-    this.#giveStage();
+  /** Forgets what is accounted but not written. */
+  forgetUnwritten(): void {
+    this.#dropStage();
     const settled = this.#settled;
-    this.#sizeBytes = this.#readableBytes;
+    this.#sizeBytes = this.#takenBytes = this.#readableBytes;
     this.#nextOffset = settled.nextOffset;
     this.#largest = settled.largest;
     this.#firstTimestamp = settled.firstTimestamp;
     this.#bytesSinceEntry = settled.bytesSinceEntry;
     this.#offsetIndex?.entries.truncate(settled.offsetEntries);
     this.#timeIndex?.entries.truncate(settled.timeEntries);
-    if (this.#txnIndex !== null && this.#txnIndex.count > settled.txnEntries) {
-      this.#txnIndex.truncate(settled.txnEntries);
-      this.files.txnIndex.truncate(settled.txnEntries * TXN_ENTRY_BYTES);
-    }
-    this.#cut();
+    this.#txnIndex?.truncate(settled.txnEntries);
+  }
+
+  /**
+   * Cuts off what a failed write may have left. Throws the DiskFault of the cut: then the next write, or the
+   * roll, cuts first.
+   */
+  *takeBack({ accounts }: SegmentWrite): Steps {
+    this.#hasRemains = true;
+    const { txnEntries } = this.#settled;
+    const { txnIndex } = this.files;
+    if (accounts.txnEntries > txnEntries) yield* step.truncate(txnIndex, txnEntries * TXN_ENTRY_BYTES);
+    yield* this.#cut();
   }
 
   /**
@@ -327,7 +353,7 @@ export class ActiveSegment implements ReadableSegment {
   assumeWritten(fileBytes: number, hadTxnIndex: boolean): SegmentFiles["log"][] {
     assert(fileBytes >= this.#sizeBytes, "a file shorter than its batches", fileBytes);
     assert(this.#stage === null, "staged while rebuilt");
-    this.#readableBytes = this.#sizeBytes;
+    this.#readableBytes = this.#takenBytes = this.#sizeBytes;
     this.#allocatedBytes = fileBytes;
     this.#times.appendIfLater(this.#largest.timestamp, this.#largest.offset);
     const { offsetIndex, timeIndex, txnIndex } = this.files;
@@ -338,36 +364,35 @@ export class ActiveSegment implements ReadableSegment {
     if ((aborted.count > 0 || hadTxnIndex) && replaceEntries(txnIndex, aborted)) {
       changed.push(txnIndex);
     }
-    this.#trim();
-    this.#remember();
+    step.runNow(this.#trim());
+    this.#settled = this.#accounts();
     return changed;
   }
 
-  /** Writes the index entries that their files lack; makes the files when there are none. */
-  persistIndexes(): void {
-    assert(!this.hasStaged, "indexes of staged batches persisted");
+  /**
+   * Writes the index entries of written batches that their files lack; makes the files when there are none.
+   */
+  *persistIndexes(): Steps {
     if (this.#offsetIndex === null || this.#timeIndex === null) return; // never loaded: as stored
-    const { offsetIndex, timeIndex } = this.files;
-    for (const [index, file] of [[this.#offsetIndex, offsetIndex], [this.#timeIndex, timeIndex]] as const) {
-      if (index.entries.count === 0) file.create("keep");
-      else this.#persist(index.entries, file);
-    }
+    const { offsetEntries, timeEntries } = this.#settled;
+    yield* persist(this.#offsetIndex.entries, offsetEntries, this.files.offsetIndex);
+    yield* persist(this.#timeIndex.entries, timeEntries, this.files.timeIndex);
   }
 
   /** The files as a stop leaves them: final time entry, indexes complete, log trimmed. */
-  finish(): void {
-    this.#finishFiles();
-    if (this.hasRoomAhead) this.#cut();
+  *finish(): Steps {
+    yield* this.#finishFiles();
+    if (this.hasRoomAhead) yield* this.#cut();
   }
 
-  #finishFiles(): void {
-    assert(!this.hasStaged, "finished with staged batches");
+  *#finishFiles(): Steps {
+    assert(this.#sizeBytes === this.#readableBytes, "finished with unwritten batches");
     if (this.#offsetIndex !== null && this.#timeIndex !== null) {
       this.#timeIndex.appendIfLater(this.#largest.timestamp, this.#largest.offset);
       this.#settled.timeEntries = this.#timeIndex.entries.count;
-      this.persistIndexes();
+      yield* this.persistIndexes();
     }
-    this.#trim();
+    yield* this.#trim();
   }
 
   /** Blocks are reserved behind the end of the log: `seal` leaves them, to be given back off the loop. */
@@ -376,14 +401,22 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   /** Finishes the files; from here on it is only read. */
-  seal(cache: IndexCache): SealedSegment {
-    this.#finishFiles();
+  *seal(cache: IndexCache): Steps<SealedSegment> {
+    yield* this.#finishFiles();
     return new SealedSegment({
       files: this.files,
       cache,
       nextOffset: this.#nextOffset,
       sizeBytes: this.#readableBytes,
       hasTxnIndex: this.hasTxnIndex,
+      ...(this.#offsetIndex !== null && this.#timeIndex !== null && {
+        known: {
+          offsetIndexBytes: this.#offsetIndex.entries.count * OFFSET_ENTRY_BYTES,
+          largest: this.#largest,
+          firstTimestamp: this.#firstTimestamp,
+          aborted: this.#txnIndex === null ? null : this.abortedTransactions(),
+        },
+      }),
     });
   }
 
@@ -423,7 +456,7 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   close(): void {
-    this.#giveStage();
+    this.#dropStage();
     this.files.close();
   }
 
@@ -457,7 +490,7 @@ export class ActiveSegment implements ReadableSegment {
   #loadIndexes(): void {
     const offsets = readWhole(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
     this.#takeIndexes(offsets, readWhole(this.files.timeIndex, TIME_ENTRY_BYTES));
-    this.#remember();
+    this.#settled = this.#accounts();
   }
 
   #takeIndexes(offsetEntries: Uint8Array, timeEntries: Uint8Array): void {
@@ -477,49 +510,39 @@ export class ActiveSegment implements ReadableSegment {
 
   // Files
 
-  #persist(entries: GrowingBytes, file: SegmentFiles["log"]): void {
-    if (entries.persistedCount === entries.count) return;
-    if (entries.persistedCount === 0) file.create("keep");
-    file.write([entries.unpersisted()], entries.persistedCount * entries.entryBytes);
-    entries.markPersisted();
-  }
-
   /** Gives back what was reserved and not written. */
-  #trim(): void {
-    if (this.#hasRemains || this.#allocatedBytes > this.#readableBytes) this.#cut();
+  *#trim(): Steps {
+    if (this.#hasRemains || this.#allocatedBytes > this.#readableBytes) yield* this.#cut();
   }
 
-  #cut(): void {
-    this.files.log.truncate(this.#readableBytes);
+  *#cut(): Steps {
+    yield* step.truncate(this.files.log, this.#readableBytes);
     this.#hasRemains = false;
     this.#allocatedBytes = this.#readableBytes;
     this.#zeros = null;
     this.#room.cut();
   }
 
-  /** The batches and, now and then, zeros behind them. */
-  #writeZeroed(pieces: readonly Uint8Array[]): void {
-    this.#zeros ??= new ZerosAhead(this.#readableBytes);
-    const ahead = this.#zeros.behind(this.#readableBytes, this.#sizeBytes, this.#allocatedBytes);
-    this.files.log.write(ahead.length > 0 ? [...pieces, ahead] : pieces, this.#readableBytes);
-    this.#zeros.wrote(this.#sizeBytes + ahead.length);
+  #wantsBlocks(endBytes: number, isJournaled: boolean, isDeviceBusy: boolean): boolean {
+    const { reserve, segmentBytes } = this.#settings;
+    if (reserve === "nothing" || endBytes <= this.#allocatedBytes) return false;
+    if (reserve === "segment") return true;
+    if (isJournaled) return false;
+    if (reserve === "steps") return endBytes >= RESERVE_FROM_BYTES;
+    return !isDeviceBusy && this.#room.isDue(endBytes, segmentBytes);
   }
 
   /** Reserves blocks ahead: a sync of a file that does not grow costs less. */
-  #allocate(isDeviceBusy: boolean): void {
+  *#allocate(endBytes: number): Steps {
     const { reserve, segmentBytes } = this.#settings;
-    if (reserve === "nothing" || this.#sizeBytes <= this.#allocatedBytes) return;
-    if (reserve === "room") {
-      if (isDeviceBusy) return;
-      this.#room.prepare(this.files.log, this.#allocatedBytes, this.#sizeBytes, segmentBytes);
-      return;
-    }
-    if (reserve === "steps" && this.#sizeBytes < RESERVE_FROM_BYTES) return;
-    const step = Math.min(RESERVE_BYTES_MAX, Math.max(RESERVE_BYTES_MIN, this.#sizeBytes));
-    const wanted = reserve === "segment" ? segmentBytes : Math.min(this.#sizeBytes + step, segmentBytes);
-    const end = Math.max(this.#sizeBytes, wanted);
+    const { log } = this.files;
+    const from = this.#allocatedBytes;
+    if (reserve === "room") return yield* this.#room.prepare(log, from, endBytes, segmentBytes);
+    const more = Math.min(RESERVE_BYTES_MAX, Math.max(RESERVE_BYTES_MIN, endBytes));
+    const wanted = reserve === "segment" ? segmentBytes : Math.min(endBytes + more, segmentBytes);
+    const end = Math.max(endBytes, wanted);
     try {
-      this.files.log.allocate(this.#allocatedBytes, end - this.#allocatedBytes);
+      yield* step.allocate(log, from, end - from);
       this.#allocatedBytes = end;
     } catch (error) {
       // Reserving is a help, not a need: a nearly full disk may still hold the batch itself.
@@ -527,33 +550,25 @@ export class ActiveSegment implements ReadableSegment {
     }
   }
 
-  /** What is staged, and `pieces` behind it. */
-  #staged(stagedBytes: number, pieces: readonly Uint8Array[]): readonly Uint8Array[] {
-    const staged = this.#inPlace ?? [this.#stage!.subarray(0, stagedBytes)];
-    return pieces.length === 0 ? staged : [...staged, ...pieces];
-  }
-
-  #giveStage(): void {
-    this.#inPlace = null;
-    if (this.#stage === null) return;
-    this.#pool.give(this.#stage);
+  #dropStage(): void {
+    this.#stage?.release();
     this.#stage = null;
   }
 
-  /** What `rollback` comes back to. */
-  #remember(): void {
-    const settled = this.#settled;
-    settled.nextOffset = this.#nextOffset;
-    settled.largest = this.#largest;
-    settled.firstTimestamp = this.#firstTimestamp;
-    settled.bytesSinceEntry = this.#bytesSinceEntry;
-    settled.offsetEntries = this.#offsetIndex?.entries.count ?? 0;
-    settled.timeEntries = this.#timeIndex?.entries.count ?? 0;
-    settled.txnEntries = this.#txnIndex?.count ?? 0;
+  #accounts(): SettledTail {
+    return {
+      nextOffset: this.#nextOffset,
+      largest: this.#largest,
+      firstTimestamp: this.#firstTimestamp,
+      bytesSinceEntry: this.#bytesSinceEntry,
+      offsetEntries: this.#offsetIndex?.entries.count ?? 0,
+      timeEntries: this.#timeIndex?.entries.count ?? 0,
+      txnEntries: this.#txnIndex?.count ?? 0,
+    };
   }
 }
 
-/** The accounts at the last write. */
+/** The accounts at the end of a write: what `forgetUnwritten` comes back to. */
 interface SettledTail {
   nextOffset: Offset;
   largest: TimestampOffset;
@@ -564,15 +579,13 @@ interface SettledTail {
   txnEntries: number;
 }
 
-const UNSETTLED: SettledTail = {
-  nextOffset: -1 as Offset,
-  largest: { timestamp: NO_TIMESTAMP, offset: -1 as Offset },
-  firstTimestamp: null,
-  bytesSinceEntry: 0,
-  offsetEntries: 0,
-  timeEntries: 0,
-  txnEntries: 0,
-};
+/** Makes the file hold the first `count` entries. */
+function* persist(entries: GrowingBytes, count: number, file: SegmentFiles["log"]): Steps {
+  if (entries.persistedCount === 0) yield* step.create(file, "keep");
+  if (entries.persistedCount >= count) return;
+  yield* step.write(file, [entries.unpersisted(count)], entries.persistedCount * entries.entryBytes);
+  entries.markPersisted(count);
+}
 
 /** Makes the file hold exactly these entries. False: it did already. */
 function replaceEntries(file: SegmentFiles["log"], entries: GrowingBytes): boolean {
@@ -593,13 +606,4 @@ function readWhole(file: SegmentFiles["log"], entryBytes: number): Uint8Array {
   const count = file.read(bytes, 0, bytes.length, 0);
   assert(count === bytes.length, "index file shrank while read", file.path);
   return bytes;
-}
-
-function copyInto(target: Uint8Array, pieces: readonly Uint8Array[], at: number): number {
-  let to = at;
-  for (const piece of pieces) {
-    target.set(piece, to);
-    to += piece.length;
-  }
-  return to;
 }

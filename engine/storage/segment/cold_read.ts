@@ -11,18 +11,17 @@ export const COLD_LOOKS_MAX = 8;
  * wait reads it in, off the loop, and asks again.
  */
 export class ColdRead extends Error {
-  readonly #file: DiskFile;
-  readonly #position: number;
+  readonly #load: () => Promise<void>;
 
-  constructor(file: DiskFile, position: number) {
+  /** `load` is by default to read the bytes around `position`. */
+  constructor(file: DiskFile, position: number, load = () => file.warm(position, COLD_READ_BYTES)) {
     super(`${file.path} is not in the page cache at byte ${position}`);
-    this.#file = file;
-    this.#position = position;
+    this.#load = load;
   }
 
   /** Never rejects: what goes wrong is met again by the next look. */
   warm(): Promise<void> {
-    return this.#file.warm(this.#position, COLD_READ_BYTES).catch(ignore);
+    return this.#load().catch(ignore);
   }
 }
 

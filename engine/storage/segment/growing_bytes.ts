@@ -55,14 +55,14 @@ export class GrowingBytes {
     if (this.#persistedCount > count) this.#persistedCount = count;
   }
 
-  /** The entries that the file lacks. */
-  unpersisted(): Uint8Array {
+  /** Those of the first `count` entries that the file lacks. */
+  unpersisted(count = this.#count): Uint8Array {
     // A view would make the runtime move a small array out of its heap, which costs more than a copy.
-    return this.#bytes.slice(this.#persistedCount * this.entryBytes, this.#count * this.entryBytes);
+    return this.#bytes.slice(this.#persistedCount * this.entryBytes, count * this.entryBytes);
   }
 
-  markPersisted(): void {
-    this.#persistedCount = this.#count;
+  markPersisted(count = this.#count): void {
+    this.#persistedCount = count;
   }
 
   #grow(): void {

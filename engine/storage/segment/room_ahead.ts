@@ -1,4 +1,6 @@
 import type { DiskFile } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 
 /** Smaller files get none: the file system has little to do with them. */
 const ROOM_FROM_BYTES = 1 << 20;
@@ -40,16 +42,20 @@ export class RoomAhead {
     return this.#reservedBytes > endBytes;
   }
 
+  /** Whether `prepare` may have something to do. */
+  isDue(nextBytes: number, segmentBytes: number): boolean {
+    return nextBytes >= ROOM_FROM_BYTES && this.#askedBytes < Math.min(segmentBytes, neededFor(nextBytes));
+  }
+
   /** Before a file that ends at `endBytes` grows to `nextBytes`, and to `segmentBytes` at most. */
-  prepare(file: DiskFile, endBytes: number, nextBytes: number, segmentBytes: number): void {
-    if (nextBytes < ROOM_FROM_BYTES || this.#askedBytes >= segmentBytes) return;
-    const needed = nextBytes + Math.min(nextBytes / 4, ROOM_LEFT_BYTES_MAX);
-    if (this.#askedBytes >= needed) return;
-    let step = ROOM_FROM_BYTES;
-    while (step < needed && step < ROOM_STEP_BYTES_MAX) step *= 2;
-    const wanted = Math.min(Math.ceil(needed / step) * step, segmentBytes);
+  *prepare(file: DiskFile, endBytes: number, nextBytes: number, segmentBytes: number): Steps {
+    if (!this.isDue(nextBytes, segmentBytes)) return;
+    const needed = neededFor(nextBytes);
+    let unit = ROOM_FROM_BYTES;
+    while (unit < needed && unit < ROOM_STEP_BYTES_MAX) unit *= 2;
+    const wanted = Math.min(Math.ceil(needed / unit) * unit, segmentBytes);
     if (wanted <= endBytes) return;
-    const answer = file.reserve(endBytes, wanted - endBytes);
+    const answer = yield* step.reserve(file, endBytes, wanted - endBytes);
     if (answer === "later") return;
     this.#askedBytes = wanted;
     if (answer === "made") this.#reservedBytes = wanted;
@@ -60,4 +66,8 @@ export class RoomAhead {
     this.#reservedBytes = 0;
     this.#askedBytes = 0;
   }
+}
+
+function neededFor(nextBytes: number): number {
+  return nextBytes + Math.min(nextBytes / 4, ROOM_LEFT_BYTES_MAX);
 }

@@ -1,4 +1,6 @@
 import type { Disk } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 
 /** Lets a restart go on with the scrub where it was. Kafka ignores a file of this name. */
@@ -39,13 +41,13 @@ export function readScrubNote(disk: Disk, dir: string): ScrubNote {
 }
 
 /** Not synced. Throws DiskFault. */
-export function writeScrubNote(disk: Disk, dir: string, note: ScrubNote): void {
+export function* writeScrubNote(disk: Disk, dir: string, note: ScrubNote): Steps {
   const bytes = new TextEncoder().encode(`${JSON.stringify(note)}\n`);
   const file = disk.file(`${dir}/${SCRUB_NOTE_FILE}`);
   try {
-    file.create("keep");
-    file.write([bytes], 0);
-    file.truncate(bytes.length);
+    yield* step.create(file, "keep");
+    yield* step.write(file, [bytes], 0);
+    yield* step.truncate(file, bytes.length);
   } finally {
     file.close();
   }

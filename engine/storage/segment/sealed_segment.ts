@@ -1,7 +1,10 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Disk } from "../../io/disk.ts";
+import * as step from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { ColdRead } from "./cold_read.ts";
 import { firstTimestampOf } from "./first_timestamp.ts";
 import type { IndexCache, SealedIndexFile } from "./index_cache.ts";
 import {
@@ -29,6 +32,13 @@ export interface SealedSegmentOptions {
   readonly sizeBytes: number;
   /** False saves looking for a file that is seldom there. */
   readonly hasTxnIndex: boolean;
+  /** What the active segment had in memory, and nobody has to read. */
+  readonly known?: {
+    readonly offsetIndexBytes: number;
+    readonly largest: TimestampOffset;
+    readonly firstTimestamp: TimestampMs | null;
+    readonly aborted: Uint8Array | null;
+  };
 }
 
 const NOTHING = new Uint8Array(0);
@@ -54,6 +64,8 @@ export class SealedSegment implements ReadableSegment {
   #txnBytes: Uint8Array | null = null;
   #largest: TimestampOffset | null = null;
   #firstTimestamp: TimestampMs | null = null;
+  #offsetIndexBytes: number | null = null;
+  #timeIndexBytes: number | null = null;
 
   constructor(options: SealedSegmentOptions) {
     assert(options.nextOffset >= options.files.baseOffset, "segment ends before it starts");
@@ -63,6 +75,38 @@ export class SealedSegment implements ReadableSegment {
     this.readableBytes = options.sizeBytes;
     this.#cache = options.cache;
     this.#hasTxnIndex = options.hasTxnIndex;
+    if (options.known === undefined) return;
+    this.#offsetIndexBytes = options.known.offsetIndexBytes;
+    this.#largest = options.known.largest;
+    this.#firstTimestamp = options.known.firstTimestamp;
+    this.#txnBytes = options.known.aborted;
+  }
+
+  requireOpen(disk: Disk): void {
+    if (this.#offsetIndexBytes !== null) return;
+    throw new ColdRead(this.files.offsetIndex, 0, async () => step.runSoon(this.#open(disk)));
+  }
+
+  *#open(disk: Disk): Steps {
+    const { log, offsetIndex, txnIndex } = this.files;
+    const sizeBytes = (yield* step.stat(disk, offsetIndex.path))?.sizeBytes ?? null;
+    yield* step.warm(disk, offsetIndex, 0, sizeBytes ?? 0);
+    yield* step.warm(disk, log, 0, 0);
+    if (this.#hasTxnIndex) yield* step.warm(disk, txnIndex, 0, Infinity);
+    this.#offsetIndexBytes ??= sizeBytes;
+  }
+
+  get knowsLargest(): boolean {
+    return this.#largest !== null;
+  }
+
+  /** `largestTimestamp` reads nothing after this. */
+  *loadLargest(disk: Disk): Steps {
+    const { timeIndex } = this.files;
+    const sizeBytes = (yield* step.stat(disk, timeIndex.path))?.sizeBytes ?? null;
+    yield* step.warm(disk, timeIndex, Math.max(0, (sizeBytes ?? 0) - 2 * TIME_ENTRY_BYTES), Infinity);
+    this.#timeIndexBytes ??= sizeBytes;
+    this.largestTimestamp();
   }
 
   get readableEnd(): Offset {
@@ -95,7 +139,8 @@ export class SealedSegment implements ReadableSegment {
   }
 
   #offsetBytes(): Uint8Array {
-    this.#offsetIndex ??= wholeEntries(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
+    const file = this.files.offsetIndex;
+    this.#offsetIndex ??= wholeEntries(file, this.#offsetIndexBytes ??= file.size(), OFFSET_ENTRY_BYTES);
     return this.#cache.bytes(this.#offsetIndex);
   }
 
@@ -148,13 +193,9 @@ export class SealedSegment implements ReadableSegment {
    * Gives the files their `.deleted` names; the handles stay good for readers that hold ranges. Goes on where
    * a DiskFault ended it.
    */
-  markDeleted(disk: Disk): void {
-    this.unmap();
+  *markDeleted(disk: Disk): Steps {
     for (const file of this.files) {
-      if (file.path.endsWith(DELETED_SUFFIX)) continue;
-      const path = file.path + DELETED_SUFFIX;
-      if (disk.exists(file.path)) file.renameTo(path);
-      else file.moved(path); // what takes its name later is another's
+      if (!file.path.endsWith(DELETED_SUFFIX)) yield* this.#rename(disk, file, file.path + DELETED_SUFFIX);
     }
   }
 
@@ -162,14 +203,18 @@ export class SealedSegment implements ReadableSegment {
    * Gives the files of a cleaning the next ending on their way: `.cleaned`, `.swap`, none. Goes on where a
    * DiskFault ended it.
    */
-  moveOn(disk: Disk, from: SegmentFileState, to: SegmentFileState): void {
-    this.unmap();
+  *moveOn(disk: Disk, from: SegmentFileState, to: SegmentFileState): Steps {
     for (const file of this.files) {
       if (!file.path.endsWith(from)) continue;
-      const path = file.path.slice(0, file.path.length - from.length) + to;
-      if (disk.exists(file.path)) file.renameTo(path);
-      else file.moved(path);
+      yield* this.#rename(disk, file, file.path.slice(0, file.path.length - from.length) + to);
     }
+  }
+
+  *#rename(disk: Disk, file: SegmentFiles["log"], path: string): Steps {
+    const isThere = (yield* step.stat(disk, file.path)) !== null;
+    this.unmap();
+    if (isThere) yield* step.rename(file, path);
+    else file.moved(path); // what takes its name later is another's
   }
 
   /** Removes the files for good, off the loop. */
@@ -192,13 +237,13 @@ export class SealedSegment implements ReadableSegment {
   }
 
   #timeBytes(): Uint8Array {
-    this.#timeIndex ??= wholeEntries(this.files.timeIndex, TIME_ENTRY_BYTES);
+    const file = this.files.timeIndex;
+    this.#timeIndex ??= wholeEntries(file, this.#timeIndexBytes ??= file.size(), TIME_ENTRY_BYTES);
     return this.#cache.bytes(this.#timeIndex);
   }
 }
 
 /** A map over whole entries only: a broken last one is nothing. */
-function wholeEntries(file: SegmentFiles["log"], entryBytes: number): SealedIndexFile {
-  const size = file.size();
+function wholeEntries(file: SegmentFiles["log"], size: number, entryBytes: number): SealedIndexFile {
   return { file, sizeBytes: size - (size % entryBytes) };
 }

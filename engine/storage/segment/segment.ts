@@ -1,4 +1,4 @@
-import type { DiskFile } from "../../io/disk.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 
 /** A batch's largest timestamp and that batch's last offset. */
@@ -15,6 +15,8 @@ export interface ReadableSegment {
   /** Bytes of the log file that hold batches and are written. */
   readonly readableBytes: number;
   readonly file: DiskFile;
+  /** Throws ColdRead if a lookup would have to open its files first. */
+  requireOpen?(disk: Disk): void;
   /** Where a walk that looks for `offset` may start: a batch boundary at or before it. */
   positionBefore(offset: Offset): number;
   /** Where the batch with `offset` starts, among large ones; may be wrong. -1: the index cannot tell. */

@@ -21,9 +21,10 @@ export class SlicedWork {
 
   /**
    * Calls `action` for each item as it is reached. An error of an action rejects the promise. `pauseMs`
-   * between two slices: for what has time, so that it takes a small part of the processor.
+   * between two slices: for what has time, so that it takes a small part of the processor. An action that
+   * returns a promise is waited for, by `stop`, too.
    */
-  run<Item>(items: Iterable<Item>, action: (item: Item) => void, pauseMs = 0): Promise<void> {
+  run<Item>(items: Iterable<Item>, action: (item: Item) => unknown, pauseMs = 0): Promise<void> {
     const iterator = items[Symbol.iterator]();
     return new Promise((resolve, reject) => {
       let cancel: Cancel = () => {};
@@ -32,17 +33,29 @@ export class SlicedWork {
         this.#pending.delete(stop);
         resolve();
       };
+      const fail = (error: unknown) => {
+        this.#pending.delete(stop);
+        reject(error);
+      };
+      const waitFor = (work: Promise<unknown>) => {
+        this.#pending.delete(stop);
+        work.then(() => {
+          if (this.#isStopped) return resolve();
+          this.#pending.add(stop);
+          slice();
+        }, fail);
+      };
       const slice = () => {
         try {
           const until = this.#clock.monotonicMs() + SLICE_MS;
           do {
             const next = iterator.next();
             if (next.done === true) return stop();
-            action(next.value);
+            const work = action(next.value);
+            if (work instanceof Promise) return waitFor(work);
           } while (this.#clock.monotonicMs() < until);
         } catch (error) {
-          this.#pending.delete(stop);
-          return reject(error);
+          return fail(error);
         }
         cancel = this.#clock.after(pauseMs, slice);
       };

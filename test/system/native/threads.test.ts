@@ -11,7 +11,7 @@ const BUILD_AND_RUN_MS_MAX = 300_000;
 const folder = mkdtempSync(join(tmpdir(), "millrace-stress-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const SOURCES = ["reactor_stress.c", "file_syncs_stress.c", "unpack_stress.c", "refused_thread.c"];
+const SOURCES = ["reactor_stress.c", "io_threads_stress.c", "unpack_stress.c", "refused_thread.c"];
 
 const compiler = Bun.which("cc");
 const build = (source: string, sanitizer: string, program: string) =>

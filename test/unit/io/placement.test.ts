@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LoadGauge, ioModeOf, threadCounts } from "../../../engine/io/reactor/placement.ts";
+import { LoadGauge, ioModeOf, threadCounts } from "../../../engine/io/placement.ts";
 
 test.each([
   ["load", null, 1, 0, 1],

@@ -335,7 +335,9 @@ class ProduceCall implements Reply, SettlementWaiter {
   }
 
   #waitForSettlement(): void {
-    const { settlements } = this.#call.services;
+    const { quotas, settlements } = this.#call.services;
+    // Its next requests are on their way already: they must not pass while this one is written.
+    if (this.#acks === 0 && quotas !== null) this.#call.throttle(quotas.charge(this.#call));
     for (const { partitionResponses } of this.#responses) {
       for (const { settled } of partitionResponses) {
         if (settled === null || settled === SETTLED) continue;
@@ -370,9 +372,7 @@ class ProduceCall implements Reply, SettlementWaiter {
   }
 
   #endUnanswered(): void {
-    const { quotas, requestMeter } = this.#call.services;
-    requestMeter?.answered(this.#call);
-    if (quotas !== null) this.#call.throttle(quotas.charge(this.#call));
+    this.#call.services.requestMeter?.answered(this.#call);
     if (!this.#hasErrors()) return;
     for (const answer of this.#answers()) {
       if (answer.errorCode === ErrorCode.NONE) continue;

@@ -7,7 +7,7 @@ import { produceRequest, produceResponse } from "../../../../engine/core/wire/ap
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { Outbox } from "../../../../engine/io/reactor/outbox.ts";
-import { LoadGauge } from "../../../../engine/io/reactor/placement.ts";
+import { LoadGauge } from "../../../../engine/io/placement.ts";
 import type { Lane } from "../../../../engine/io/reactor/reactor.ts";
 import { Chance } from "../../../support/chance.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";

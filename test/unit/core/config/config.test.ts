@@ -98,7 +98,7 @@ describe("broker configs", () => {
     for (const name of BROKER_CONFIGS.keys()) {
       expect(isInertBrokerConfig(name) || REFUSED_BROKER_CONFIGS.has(name), name).toBe(false);
     }
-    for (const name of ["num.io.threads", "ssl.keystore.location", "group.coordinator.threads", "listener.name.x.ssl.key"]) {
+    for (const name of ["background.threads", "ssl.keystore.location", "group.coordinator.threads", "listener.name.x.ssl.key"]) {
       expect(isInertBrokerConfig(name), name).toBe(true);
     }
     expect([...BROKER_CONFIGS.keys()]).toEqual([...BROKER_CONFIGS.keys()].sort());

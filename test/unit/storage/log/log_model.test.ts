@@ -280,7 +280,7 @@ class World {
   async tidy(): Promise<void> {
     const { log } = this.#opened;
     await this.#unlessFull(async () => {
-      const changes = log.tidyFiles();
+      const changes = log.tidyFiles() as number | null;
       if (changes === null) return;
       await log.flush();
       log.tidyProducers(changes);

@@ -1,6 +1,7 @@
 /** Room behind the batches: the policy by itself, then what a log asks of its file. */
 import { describe, expect, test } from "bun:test";
 import type { DiskFile, Reservation } from "../../../../engine/io/disk.ts";
+import { runNow } from "../../../../engine/io/file_steps.ts";
 import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import { RoomAhead } from "../../../../engine/storage/segment/room_ahead.ts";
 import { appended, batchOfSize, openLog, simulatedDisk, verifyAfterEach } from "../../../support/log_harness.ts";
@@ -19,7 +20,7 @@ function grow(end: number, step: number, segmentBytes: number, answer: () => Res
     },
   } as unknown as DiskFile;
   const room = new RoomAhead(0);
-  for (let at = 0; at < end; at += step) room.prepare(file, at, at + step, segmentBytes);
+  for (let at = 0; at < end; at += step) runNow(room.prepare(file, at, at + step, segmentBytes));
   return asked;
 }
 

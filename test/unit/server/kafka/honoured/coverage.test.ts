@@ -54,6 +54,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "quota.window.num": "integration/server/security/quotas.test.ts",
   "quota.window.size.seconds": "integration/server/security/quotas.test.ts",
   "share.coordinator.snapshot.update.records.per.snapshot": "unit/server/coordinators/share/share_state.test.ts",
+  "num.io.threads": "system/io/slow_disk.test.ts",
   "num.network.threads": "integration/server/net/busy.test.ts",
   "socket.listen.backlog.size": "integration/server/kafka/honoured/effects.test.ts",
   "socket.receive.buffer.bytes": "integration/server/kafka/honoured/effects.test.ts",

@@ -1,0 +1,146 @@
+/**
+ * File work as generators of steps. The same code then runs on the caller's time (`runNow`: a recovery, a
+ * tool) or without holding up the event loop (`runSoon`). A step that fails throws inside the generator.
+ * Other code may run at every `yield*`.
+ */
+import { assert } from "../core/base/assert.ts";
+import type { Disk, DiskFile, PathFacts, Reservation, Soon } from "./disk.ts";
+
+export interface Step<Result = unknown> {
+  now(): Result;
+  soon(): Soon<Result>;
+}
+
+export type Steps<Result = void> = Generator<Step, Result, unknown>;
+
+export function runNow<Result>(steps: Steps<Result>): Result {
+  let next = steps.next();
+  while (next.done !== true) {
+    let result: unknown;
+    try {
+      result = next.value.now();
+    } catch (error) {
+      next = steps.throw(error);
+      continue;
+    }
+    next = steps.next(result);
+  }
+  return next.value;
+}
+
+/** Once `reason` is set, no step begins and the generator does not go on: the run rejects with it. */
+export interface Stop {
+  readonly reason: Error | null;
+}
+
+/** Synchronous for as long as the steps are. */
+export function runSoon<Result>(steps: Steps<Result>, stop?: Stop): Soon<Result> {
+  return goOn(steps, steps.next(), stop);
+}
+
+function goOn<Result>(steps: Steps<Result>, first: IteratorResult<Step, Result>, stop?: Stop): Soon<Result> {
+  let next = first;
+  while (next.done !== true) {
+    let result: unknown;
+    try {
+      result = next.value.soon();
+    } catch (error) {
+      next = steps.throw(error);
+      continue;
+    }
+    if (result instanceof Promise) return goOnAfter(result, steps, stop);
+    next = steps.next(result);
+  }
+  return next.value;
+}
+
+function goOnAfter<Result>(step: Promise<unknown>, steps: Steps<Result>, stop?: Stop): Promise<Result> {
+  const unlessStopped = (): Steps<Result> => {
+    if (stop?.reason != null) throw stop.reason;
+    return steps;
+  };
+  return step.then(
+    (result) => goOn(steps, unlessStopped().next(result), stop),
+    (error: unknown) => goOn(steps, unlessStopped().throw(error), stop),
+  );
+}
+
+/** `then`, without a turn of the microtask queue for what is done already. */
+export function andThen<A, B>(first: Soon<A>, then: (first: A) => Soon<B>): Soon<B> {
+  return first instanceof Promise ? first.then(then) : then(first);
+}
+
+/** `catch`, likewise. */
+export function attempt<A>(work: () => Soon<A>, failed: (error: unknown) => void): Soon<A | void> {
+  try {
+    const result = work();
+    return result instanceof Promise ? result.catch(failed) : result;
+  } catch (error) {
+    return failed(error);
+  }
+}
+
+function* step<Result>(now: () => Result, soon: () => Soon<Result>): Steps<Result> {
+  return (yield { now, soon }) as Result;
+}
+
+/** For work that was begun elsewhere. */
+export function waitFor(work: Soon<void>): Steps {
+  return step(() => assert(!(work instanceof Promise), "work on a thread is waited for"), () => work);
+}
+
+export function create(file: DiskFile, ifThere: "refuse" | "keep"): Steps {
+  return step(() => file.create(ifThere), () => file.createSoon(ifThere));
+}
+
+export function write(file: DiskFile, pieces: readonly Uint8Array[], position: number): Steps {
+  return step(() => file.write(pieces, position), () => file.writeSoon(pieces, position));
+}
+
+export function allocate(file: DiskFile, position: number, length: number): Steps {
+  return step(() => file.allocate(position, length), () => file.allocateSoon(position, length));
+}
+
+export function reserve(file: DiskFile, end: number, length: number): Steps<Reservation> {
+  return step(() => file.reserve(end, length), () => file.reserveSoon(end, length));
+}
+
+export function truncate(file: DiskFile, size: number): Steps {
+  return step(() => file.truncate(size), () => file.truncateSoon(size));
+}
+
+export function rename(file: DiskFile, path: string): Steps {
+  return step(() => file.renameTo(path), () => file.renameToSoon(path));
+}
+
+export function remove(file: DiskFile): Steps {
+  return step(() => file.remove(), () => file.removeSoon());
+}
+
+export function stat(disk: Disk, path: string): Steps<PathFacts | null> {
+  return step(() => disk.stat(path), () => disk.statSoon(path));
+}
+
+export function makeDirectory(disk: Disk, path: string): Steps {
+  return step(() => disk.makeDirectory(path), () => disk.makeDirectorySoon(path));
+}
+
+/** Lets the next read of the range find it in the page cache. Only a disk with threads does anything. */
+export function warm(disk: Disk, file: DiskFile, position: number, length: number): Steps {
+  return step(() => {}, () => (disk.hasThreads ? file.warm(position, length) : undefined));
+}
+
+export function replaceFile(disk: Disk, path: string, bytes: Uint8Array): Steps {
+  const now = (): void => disk.replaceFile(path, bytes);
+  return step(now, () => (disk.hasThreads ? disk.replaceFileLater(path, bytes) : now()));
+}
+
+export function syncDirectory(disk: Disk, dir: string): Steps {
+  const now = (): void => disk.syncDirectory(dir);
+  return step(now, () => (disk.hasThreads ? disk.syncDirectoryLater(dir) : now()));
+}
+
+/** For work that no append waits for: off the loop even where the disk has no threads. */
+export function syncDirectoryLater(disk: Disk, dir: string): Steps {
+  return step(() => disk.syncDirectory(dir), () => disk.syncDirectoryLater(dir));
+}

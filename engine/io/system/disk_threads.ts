@@ -1,0 +1,119 @@
+import { NativeError } from "../../../native/errno.ts";
+import { JobKind, PIECES_A_JOB } from "../../../native/io_threads.ts";
+import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads.ts";
+import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
+import { takeScan } from "../../../native/shim_native.ts";
+import type { PathFacts, ScannedBatch } from "../disk.ts";
+import { codeOf } from "../disk_fault.ts";
+import type { PendingSyncs } from "../pending_syncs.ts";
+import type { WritePlacement } from "../placement.ts";
+
+/** To check a smaller batch takes the loop less time than to hand it over. */
+const SCAN_BYTES_MIN = 64 * 1024;
+
+/**
+ * DiskThreads: the system calls of one disk on I/O threads. The stall watch sees each until it has returned.
+ *
+ * Owner: one NodeDisk. Errors: rejects with NativeError, whose `code` is the one that node:fs would give.
+ */
+export class DiskThreads {
+  readonly placement: WritePlacement;
+  readonly #threads: IoThreads;
+  readonly #pending: PendingSyncs;
+  readonly #crew: Crew = [];
+
+  constructor(threads: IoThreads, placement: WritePlacement, pending: PendingSyncs) {
+    this.placement = placement;
+    this.#threads = threads;
+    this.#pending = pending;
+  }
+
+  /** One pwritev of the first pieces: `done` hears the bytes written, or -errno. */
+  write(fd: number, pieces: readonly Uint8Array[], position: number, done: (result: number) => void): void {
+    const first = pieces.length > PIECES_A_JOB ? pieces.slice(0, PIECES_A_JOB) : pieces;
+    this.#run({ kind: JobKind.WRITE, fd, position, pieces: first }, (result, out) => {
+      this.placement.wrote(out[0]!, performance.now());
+      done(result);
+    });
+  }
+
+  /** Null: the event loop is to do it. */
+  scan(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null {
+    if (!this.placement.isSpread || bytes < SCAN_BYTES_MIN || pieces.length > PIECES_A_JOB) return null;
+    return new Promise((resolve) => {
+      this.#run({ kind: JobKind.SCAN, flags: SCAN_PRODUCE, pieces }, (reason, out) => {
+        const scan = new BatchScan();
+        takeScan(out, scan, reason, SCAN_PRODUCE);
+        resolve({ reason, scan });
+      });
+    });
+  }
+
+  open(path: string, flags: number): Promise<number> {
+    return this.#call("open", { kind: JobKind.OPEN, flags, pieces: [terminated(path)] });
+  }
+
+  /** The descriptor is gone, whatever the system says. */
+  close(fd: number): Promise<void> {
+    return new Promise((resolve) => this.#run({ kind: JobKind.CLOSE, fd }, () => resolve()));
+  }
+
+  async makeDirectory(path: string): Promise<void> {
+    await this.#call("mkdir", { kind: JobKind.MAKE_DIRECTORY, pieces: [terminated(path)] });
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#call("rename", { kind: JobKind.RENAME, pieces: [terminated(from), terminated(to)] });
+  }
+
+  /** Nothing there: no error. */
+  async unlink(path: string): Promise<void> {
+    await this.#call("unlink", { kind: JobKind.UNLINK, pieces: [terminated(path)] }).catch(nullIfMissing);
+  }
+
+  stat(path: string): Promise<PathFacts | null> {
+    return new Promise<PathFacts>((resolve, reject) => {
+      this.#run({ kind: JobKind.STAT, pieces: [terminated(path)] }, (result, out) => {
+        if (result < 0) reject(new NativeError("statx", result));
+        else resolve({ sizeBytes: out[0]!, isDirectory: out[1] === 1, modifiedMs: out[2]! });
+      });
+    }).catch(nullIfMissing);
+  }
+
+  freeBytes(dir: string): Promise<number> {
+    return this.#call("statfs", { kind: JobKind.FREE_BYTES, pieces: [terminated(dir)] });
+  }
+
+  async truncate(fd: number, length: number): Promise<void> {
+    await this.#call("ftruncate", { kind: JobKind.TRUNCATE, fd, length });
+  }
+
+  async allocate(fd: number, flags: number, position: number, length: number): Promise<void> {
+    await this.#call("fallocate", { kind: JobKind.ALLOCATE, fd, flags, position, length });
+  }
+
+  #call(name: string, job: IoJob): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#run(job, (result) => (result < 0 ? reject(new NativeError(name, result)) : resolve(result)));
+    });
+  }
+
+  #run(job: IoJob, done: JobDone): void {
+    const cohort = this.#pending.begin();
+    this.placement.look(performance.now());
+    this.#threads.run(this.#crew, this.placement.threadCount, job, (result, out) => {
+      this.#pending.end(cohort);
+      done(result, out);
+    });
+  }
+}
+
+function terminated(path: string): Uint8Array {
+  return Buffer.from(`${path}\0`);
+}
+
+function nullIfMissing(error: unknown): null {
+  const code = codeOf(error);
+  if (code !== "ENOENT" && code !== "ENOTDIR") throw error;
+  return null;
+}

@@ -1,0 +1,266 @@
+/*
+ * I/O threads: they make the system calls that may wait for a disk, and check large batches.
+ *
+ *   JavaScript -- a ring of jobs for each thread --> the thread -- its number on a channel --> JavaScript
+ *
+ * A job, with its descriptor and its pieces, is the thread's from `mr_io_submit` until `mr_io_collect` has
+ * counted it. A thread starts with its first job and stays: it sleeps in between.
+ *
+ * To wake a thread on a processor that sleeps takes ten times as long as on the one at hand, on a virtual
+ * machine above all (3 and 35 us). So while the event loop has time to sleep, threads that fsync follow it to
+ * its processor, which it leaves to them; a loop that has more to do finds them elsewhere.
+ */
+#include "threads.c"
+
+/* As in io_threads.ts. */
+#define JOBS_A_THREAD 64
+#define PIECES_A_JOB 52
+#define DIRECT_ZERO_BYTES_MAX (256 << 10)
+
+enum {
+  IO_WRITE, IO_SYNC, IO_SCAN, IO_OPEN, IO_CLOSE, IO_MAKE_DIRECTORY, IO_RENAME, IO_UNLINK, IO_STAT,
+  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE
+};
+
+#if HAS_THREADS
+
+/* Processors that there may be: as many as the kernel's own table has. */
+#define PROCESSORS_MAX 1024
+struct processors {
+  u64 bits[PROCESSORS_MAX / 64];
+};
+
+#define ANYWHERE -1
+#define CLOCK_MONOTONIC 1
+#define CLOCK_THREAD_CPUTIME_ID 3
+/* Of the time between two syncs: a loop that worked longer than that is busy. */
+#define BUSY_PERCENT 50
+
+struct io_job {
+  double kind, fd, position, length, flags, piece_count, result, unused;
+  double out[16];
+  union piece_slot pieces[PIECES_A_JOB];
+};
+
+struct io_thread {
+  struct io_job jobs[JOBS_A_THREAD];
+  /* Counts since the start; a job's place is its count modulo JOBS_A_THREAD. */
+  u32 given, done;
+  i32 is_asleep, has_rung;
+  i32 number, is_for_syncs;
+  i32 channel; /* the end that threads write to */
+  i32 id;      /* the thread's, once it runs */
+  i32 place;   /* the processor that it is bound to, or ANYWHERE */
+  thread_id thread;
+};
+
+struct io_threads {
+  i32 ends[2];
+  i64 time, worked; /* when the last sync began, and what the event loop had worked until then, in ns */
+  struct processors all;
+};
+
+static i64 read_clock(i32 clock) {
+  i64 now[2] = {0, 0};
+  call(SYS_CLOCK_GETTIME, clock, (i64)now, 0, 0, 0, 0);
+  return now[0] * 1000000000 + now[1];
+}
+
+/* The processor where the next sync should run, seen from the event loop. */
+static i32 find_place(struct io_threads *threads) {
+  i64 time = read_clock(CLOCK_MONOTONIC);
+  i64 worked = read_clock(CLOCK_THREAD_CPUTIME_ID);
+  i32 is_busy = (worked - threads->worked) * 100 > (time - threads->time) * BUSY_PERCENT;
+  u32 processor = PROCESSORS_MAX;
+  threads->time = time;
+  threads->worked = worked;
+  if (!is_busy) call(SYS_GETCPU, (i64)&processor, 0, 0, 0, 0, 0);
+  return processor < PROCESSORS_MAX ? (i32)processor : ANYWHERE;
+}
+
+static void move_to(struct io_threads *threads, struct io_thread *thread, i32 place) {
+  struct processors one = {{0}};
+  i32 id = __atomic_load_n(&thread->id, __ATOMIC_RELAXED);
+  if (id == 0 || place == thread->place) return;
+  if (place != ANYWHERE) one.bits[place / 64] = 1UL << place % 64;
+  call(SYS_SCHED_SETAFFINITY, id, sizeof one, (i64)(place == ANYWHERE ? &threads->all : &one), 0, 0, 0);
+  thread->place = place;
+}
+
+#if defined(__x86_64__)
+#define O_DIRECT 040000
+#else
+#define O_DIRECT 0200000
+#endif
+#define O_CLOEXEC 02000000
+#define AT_FDCWD -100
+#define ERR_NOSPC 28
+
+static u8 direct_zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
+
+/* 0, or the errno. Where the file system refuses O_DIRECT, the page cache takes the bytes. */
+static i64 write_directly(i32 fd, struct piece pages, i64 zeros, i64 position) {
+  struct piece pieces[2] = {pages, {direct_zeros, zeros}};
+  i32 count = zeros > 0 ? 2 : 1;
+  i64 result;
+  call(SYS_FCNTL, fd, F_SETFL, O_DIRECT, 0, 0, 0);
+  result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
+  call(SYS_FCNTL, fd, F_SETFL, 0, 0, 0, 0);
+  if (result == -ERR_INVAL) result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
+  if (result < 0) return -result;
+  return result < pages.size + zeros ? ERR_NOSPC : 0;
+}
+
+static i64 write_timed(struct io_job *job, const struct piece *pieces) {
+  i64 began = read_clock(CLOCK_MONOTONIC);
+  i64 result = call(SYS_PWRITEV, (i32)job->fd, (i64)pieces, (i32)job->piece_count, (i64)job->position, 0, 0);
+  job->out[0] = (double)(read_clock(CLOCK_MONOTONIC) - began) / 1e6;
+  return result;
+}
+
+#define STATX_BASIC_STATS 0x7ff
+#define S_IFMT 0170000
+#define S_IFDIR 0040000
+
+static i64 stat_path(const u8 *path, double *out) {
+  struct {
+    u32 before_mode[7];
+    u16 mode;
+    u64 inode, size, before_modified[8];
+    i64 modified_seconds;
+    u32 modified_ns;
+    u64 rest[16];
+  } stat;
+  i64 result = call(SYS_STATX, AT_FDCWD, (i64)path, 0, STATX_BASIC_STATS, (i64)&stat, 0);
+  if (result < 0) return result;
+  out[0] = (double)(i64)stat.size;
+  out[1] = (stat.mode & S_IFMT) == S_IFDIR;
+  out[2] = (double)(stat.modified_seconds * 1000 + stat.modified_ns / 1000000);
+  return 0;
+}
+
+static i64 free_bytes(const u8 *path) {
+  struct {
+    i64 type, block_bytes, blocks, free_blocks, available_blocks, rest[10];
+  } stat;
+  i64 result = call(SYS_STATFS, (i64)path, (i64)&stat, 0, 0, 0, 0);
+  return result < 0 ? result : stat.available_blocks * stat.block_bytes;
+}
+
+/* IoJob in io_threads.ts says what each kind takes and gives. */
+static i64 run_io_job(struct io_job *job) {
+  i32 fd = (i32)job->fd, count = (i32)job->piece_count, flags = (i32)job->flags;
+  i64 position = (i64)job->position, length = (i64)job->length, result;
+  const struct piece *pieces = take_pieces(job->pieces, count);
+  i64 path = (i64)pieces[0].bytes;
+  switch ((i32)job->kind) {
+  case IO_WRITE: return write_timed(job, pieces);
+  case IO_SYNC:
+    result = count > 0 ? write_directly(fd, pieces[0], length, position) : 0;
+    return result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0);
+  case IO_SCAN: return (i64)scan_batch(job->out, flags, pieces, count);
+  case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, 0644, 0, 0);
+  case IO_CLOSE: return (i64)mr_close(fd);
+  case IO_MAKE_DIRECTORY: return call(SYS_MKDIRAT, AT_FDCWD, path, 0777, 0, 0, 0);
+  case IO_RENAME: return call(SYS_RENAMEAT, AT_FDCWD, path, AT_FDCWD, (i64)pieces[1].bytes, 0, 0);
+  case IO_UNLINK: return call(SYS_UNLINKAT, AT_FDCWD, path, 0, 0, 0, 0);
+  case IO_STAT: return stat_path(pieces[0].bytes, job->out);
+  case IO_FREE_BYTES: return free_bytes(pieces[0].bytes);
+  case IO_TRUNCATE: return call(SYS_FTRUNCATE, fd, length, 0, 0, 0, 0);
+  case IO_ALLOCATE: return call(SYS_FALLOCATE, fd, flags, position, length, 0, 0);
+  }
+  return -ERR_INVAL;
+}
+
+static void *run_io_thread(void *given) {
+  struct io_thread *thread = given;
+  i32 words[2] = {thread->number, 0};
+  u32 done;
+  name_thread(thread->is_for_syncs ? "sync" : "io");
+  if (!thread->is_for_syncs) give_way(WORK_SLICE_NS);
+  __atomic_store_n(&thread->id, (i32)call(SYS_GETTID, 0, 0, 0, 0, 0, 0), __ATOMIC_RELAXED);
+  for (done = 0;; done++) {
+    struct io_job *job = &thread->jobs[done % JOBS_A_THREAD];
+    while (LOAD(thread->given) == done) {
+      STORE(thread->is_asleep, 1);
+      raw_call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAIT_PRIVATE, done, 0, 0, 0);
+      STORE(thread->is_asleep, 0);
+    }
+    job->result = (double)run_io_job(job);
+    STORE(thread->done, done + 1);
+    if (EXCHANGE(thread->has_rung, 1)) continue;
+    call(SYS_SENDTO, thread->channel, (i64)words, sizeof words, MSG_NOSIGNAL, 0, 0);
+  }
+  return 0;
+}
+
+#endif
+
+/* The address of what all threads share, or -errno. */
+EXPORT double mr_io_open(void) {
+#if HAS_THREADS
+  i64 result = (i64)mr_map_memory(sizeof(struct io_threads));
+  struct io_threads *threads = (struct io_threads *)result;
+  if (result < 0) return (double)result;
+  result = open_channel(threads->ends);
+  if (result == 0) {
+    call(SYS_SCHED_GETAFFINITY, 0, sizeof threads->all, (i64)&threads->all, 0, 0, 0);
+    return (double)(i64)threads;
+  }
+  call(SYS_MUNMAP, (i64)threads, sizeof *threads, 0, 0, 0, 0);
+  return (double)result;
+#else
+  return -ERR_NOSYS;
+#endif
+}
+
+/* The end of the channel that JavaScript reads. */
+EXPORT double mr_io_channel(double address) {
+#if HAS_THREADS
+  return ((struct io_threads *)(i64)address)->ends[0];
+#else
+  return -ERR_NOSYS;
+#endif
+}
+
+/* The address of a new thread, which is that of its ring, or -errno. It says `number` on the channel. */
+EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
+#if HAS_THREADS
+  i64 result = (i64)mr_map_memory(sizeof(struct io_thread));
+  struct io_thread *thread = (struct io_thread *)result;
+  if (result < 0) return (double)result;
+  thread->number = (i32)number;
+  thread->is_for_syncs = is_for_syncs != 0;
+  thread->channel = ((struct io_threads *)(i64)address)->ends[1];
+  thread->place = ANYWHERE;
+  result = start_thread(&thread->thread, run_io_thread, thread);
+  if (result == 0) return (double)(i64)thread;
+  call(SYS_MUNMAP, (i64)thread, sizeof *thread, 0, 0, 0, 0);
+  return (double)result;
+#else
+  return -ERR_NOSYS;
+#endif
+}
+
+/* Jobs up to this count are in the thread's ring. */
+EXPORT double mr_io_submit(double address, double thread_address, double given) {
+#if HAS_THREADS
+  struct io_threads *threads = (struct io_threads *)(i64)address;
+  struct io_thread *thread = (struct io_thread *)(i64)thread_address;
+  if (thread->is_for_syncs) move_to(threads, thread, find_place(threads));
+  STORE(thread->given, (u32)(i64)given);
+  if (EXCHANGE(thread->is_asleep, 0)) call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
+#endif
+  return 0;
+}
+
+/* The count of the jobs that are done. The next one that ends is told on the channel. */
+EXPORT double mr_io_collect(double thread_address) {
+#if HAS_THREADS
+  struct io_thread *thread = (struct io_thread *)(i64)thread_address;
+  STORE(thread->has_rung, 0);
+  return (i32)LOAD(thread->done);
+#else
+  return 0;
+#endif
+}

@@ -1,0 +1,216 @@
+import { assert } from "../engine/core/base/assert.ts";
+import { addressOfView, memoryAt } from "./builtins.ts";
+import type { ShimSymbols } from "./symbols.ts";
+import { ThreadChannel } from "./thread_channel.ts";
+
+/** As in io_threads.c. */
+const JOBS_A_THREAD = 64;
+export const PIECES_A_JOB = 52;
+export const DIRECT_ZERO_BYTES_MAX = 256 * 1024;
+const JOB_WORDS = 128;
+const RESULT_AT = 6;
+const OUT_AT = 8;
+const PIECES_AT = 24;
+
+/** Syncs at one time: a log has one, and many logs share theirs. */
+const SYNC_THREADS_MAX = 4;
+
+/** A thread takes more jobs while it has less than this to write: that ends before another one is awake. */
+const LIGHT_BYTES_MAX = 128 * 1024;
+/** What a job costs beside its bytes. */
+const JOB_BYTES = 4096;
+
+/**
+ * What each kind takes, and gives beside -errno. A path is a piece that ends with a zero byte.
+ *
+ *   WRITE           fd, pieces, position -> bytes written; out: milliseconds
+ *   SYNC            fd, and to write first: one piece, `length` zeros, position -> 0, or the write's errno
+ *   SCAN            pieces, flags -> reason; out: as for mr_scan_batch
+ *   OPEN            path, flags -> descriptor
+ *   RENAME          two paths
+ *   STAT            path -> out: size, 1 for a directory, last change in milliseconds
+ *   FREE_BYTES      path -> bytes
+ *   TRUNCATE        fd, length
+ *   ALLOCATE        fd, flags, position, length
+ */
+export const JobKind = {
+  WRITE: 0, SYNC: 1, SCAN: 2, OPEN: 3, CLOSE: 4, MAKE_DIRECTORY: 5, RENAME: 6, UNLINK: 7, STAT: 8,
+  FREE_BYTES: 9, TRUNCATE: 10, ALLOCATE: 11,
+} as const;
+export type JobKind = (typeof JobKind)[keyof typeof JobKind];
+
+export interface IoJob {
+  readonly kind: JobKind;
+  readonly fd?: number;
+  readonly position?: number;
+  readonly length?: number;
+  readonly flags?: number;
+  /** At most PIECES_A_JOB. They stay as they are, and the descriptor open, until the job is done. */
+  readonly pieces?: readonly Uint8Array[];
+}
+
+/** Called later, and once. `out` is valid during the call. */
+export type JobDone = (result: number, out: Float64Array) => void;
+
+/** A write that bypasses the page cache. Address, position and both lengths are multiples of 4 KiB. */
+export interface DirectWrite {
+  readonly pages: Uint8Array;
+  /** Zeros behind them, up to DIRECT_ZERO_BYTES_MAX. */
+  readonly zeroBytes: number;
+  readonly position: number;
+}
+
+/** The threads that work for one disk now. A disk that hangs holds no thread but its own. */
+export type Crew = IoThread[];
+
+interface Given {
+  /** Keeps its pieces from the collector. */
+  readonly job: IoJob;
+  readonly done: JobDone;
+  readonly bytes: number;
+}
+
+export interface IoThread {
+  readonly address: number;
+  readonly words: Float64Array;
+  /** Where it waits while it has no job. */
+  readonly home: IoThread[];
+  /** Oldest first. Those beyond JOBS_A_THREAD wait for room in the ring. */
+  readonly jobs: Given[];
+  crew: Crew;
+  bytes: number;
+  /** Counts wrap at 32 bits. */
+  submitted: number;
+  collected: number;
+}
+
+const NO_PIECES: readonly Uint8Array[] = [];
+
+/**
+ * IoThreads: gives jobs to the threads of io_threads.c. Jobs may end in any order, so whoever needs an order
+ * gives one at a time.
+ *
+ * Owner: the shim, for as long as the process lives. Errors: results.
+ */
+export class IoThreads {
+  readonly #c: ShimSymbols;
+  readonly #address: number;
+  readonly #channel: ThreadChannel;
+  readonly #all: IoThread[] = [];
+  /** The one that worked last has the next turn: it is most likely still awake. */
+  readonly #idle: IoThread[] = [];
+  readonly #idleForSyncs: IoThread[] = [];
+  readonly #syncCrew: Crew = [];
+  readonly #out = new Float64Array(PIECES_AT - OUT_AT);
+  #busyCount = 0;
+
+  private constructor(symbols: ShimSymbols, address: number) {
+    this.#c = symbols;
+    this.#address = address;
+    this.#channel = new ThreadChannel(symbols.mr_io_channel(address), this.#collect);
+  }
+
+  /** Null: the system refuses. */
+  static open(symbols: ShimSymbols): IoThreads | null {
+    const address = symbols.mr_io_open();
+    return address < 0 ? null : new IoThreads(symbols, address);
+  }
+
+  /** Starts a thread unless there is one. False: the system refuses, and `run` must not be called. */
+  prepare(): boolean {
+    if (this.#all.some(({ home }) => home === this.#idle)) return true;
+    const thread = this.#start(this.#idle);
+    if (thread !== null) this.#idle.push(thread);
+    return thread !== null;
+  }
+
+  /** On one of at most `threadsMax` threads of the crew. */
+  run(crew: Crew, threadsMax: number, job: IoJob, done: JobDone): void {
+    let idlest: IoThread | undefined;
+    for (const thread of crew) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
+    const wantsMore = idlest === undefined || (idlest.bytes >= LIGHT_BYTES_MAX && crew.length < threadsMax);
+    const thread = (wantsMore ? this.#hire(this.#idle, crew) : null) ?? idlest ??
+      this.#all.find(({ home }) => home === this.#idle)!;
+    this.#give(thread, job, done);
+  }
+
+  /** See Native.fdatasyncBeside. */
+  sync(fd: number, done: JobDone, write?: DirectWrite): boolean {
+    const isFull = this.#syncCrew.length === SYNC_THREADS_MAX;
+    const thread = isFull ? null : this.#hire(this.#idleForSyncs, this.#syncCrew);
+    if (thread === null) return false;
+    const kind = JobKind.SYNC;
+    const first = write && { position: write.position, length: write.zeroBytes, pieces: [write.pages] };
+    this.#give(thread, { kind, fd, ...first }, done);
+    return true;
+  }
+
+  #hire(home: IoThread[], crew: Crew): IoThread | null {
+    const thread = home.pop() ?? this.#start(home);
+    if (thread === null) return null;
+    thread.crew = crew;
+    crew.push(thread);
+    if (this.#busyCount++ === 0) this.#channel.hold();
+    return thread;
+  }
+
+  #start(home: IoThread[]): IoThread | null {
+    const address = this.#c.mr_io_start(this.#address, this.#all.length, home === this.#idle ? 0 : 1);
+    if (address < 0) return null;
+    const words = new Float64Array(memoryAt(address, JOBS_A_THREAD * JOB_WORDS * 8));
+    const thread = { address, words, home, jobs: [], crew: [], bytes: 0, submitted: 0, collected: 0 };
+    this.#all.push(thread);
+    return thread;
+  }
+
+  #give(thread: IoThread, job: IoJob, done: JobDone): void {
+    // A call that changes or looks up a name is the likeliest to wait.
+    let bytes = job.kind <= JobKind.SCAN ? JOB_BYTES : LIGHT_BYTES_MAX;
+    for (const piece of job.pieces ?? NO_PIECES) bytes += piece.length;
+    thread.bytes += bytes;
+    if (thread.jobs.push({ job, done, bytes }) <= JOBS_A_THREAD) this.#submit(thread, job);
+  }
+
+  #submit(thread: IoThread, { fd, flags, kind, length, pieces = NO_PIECES, position }: IoJob): void {
+    assert(pieces.length <= PIECES_A_JOB, "a job of too many pieces", pieces.length);
+    const { words } = thread;
+    const at = (thread.submitted & (JOBS_A_THREAD - 1)) * JOB_WORDS;
+    let count = 0;
+    for (const piece of pieces) {
+      if (piece.length === 0) continue;
+      words[at + PIECES_AT + 2 * count] = addressOfView(piece);
+      words[at + PIECES_AT + 2 * count++ + 1] = piece.length;
+    }
+    words[at] = kind;
+    words[at + 1] = fd ?? -1;
+    words[at + 2] = position ?? 0;
+    words[at + 3] = length ?? 0;
+    words[at + 4] = flags ?? 0;
+    words[at + 5] = count;
+    thread.submitted = (thread.submitted + 1) | 0;
+    this.#c.mr_io_submit(this.#address, thread.address, thread.submitted);
+  }
+
+  readonly #collect = (number: number): void => {
+    const thread = this.#all[number]!;
+    const { jobs, words } = thread;
+    const end = this.#c.mr_io_collect(thread.address) | 0;
+    while (thread.collected !== end) {
+      const at = (thread.collected & (JOBS_A_THREAD - 1)) * JOB_WORDS;
+      const result = words[at + RESULT_AT]!;
+      for (let word = 0; word < this.#out.length; word++) this.#out[word] = words[at + OUT_AT + word]!;
+      thread.collected = (thread.collected + 1) | 0;
+      const { bytes, done } = jobs.shift()!;
+      thread.bytes -= bytes;
+      if (jobs.length >= JOBS_A_THREAD) this.#submit(thread, jobs[JOBS_A_THREAD - 1]!.job);
+      else if (jobs.length === 0) this.#dismiss(thread);
+      done(result, this.#out);
+    }
+  };
+
+  #dismiss(thread: IoThread): void {
+    thread.crew.splice(thread.crew.indexOf(thread), 1);
+    thread.home.push(thread);
+    if (--this.#busyCount === 0) this.#channel.release();
+  }
+}
