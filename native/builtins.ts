@@ -39,9 +39,9 @@ export function addressOf(memory: ArrayBuffer): number {
   return Number(ptr(memory));
 }
 
-/** The same for a view. A small array moves when its buffer is first asked for, and never again. */
+/** The same for a view. One of up to 1,000 bytes moves when its buffer is first asked for, and never again. */
 export function addressOfView(view: Uint8Array): number {
-  return view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
+  return view.length <= 1000 && view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
 }
 
 /** A view of memory that native code has mapped. The collector never frees it. */

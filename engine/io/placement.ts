@@ -65,10 +65,15 @@ export function processCpuMs(): number {
   return (system + user) / 1_000;
 }
 
-/** A write into the page cache that takes longer has waited for the disk, not for a processor. */
-const SLOW_WRITE_MS = 25;
-/** After such a write, threads write for so long. */
-const SLOW_FOR_MS = 10_000;
+/**
+ * The disk is slow when several writes into the page cache in a row are, or one takes very long. A busy
+ * virtual machine holds up a single one for 100 ms now and then, and threads cost a third more CPU time.
+ */
+const SLOW_WRITE_MS = 10;
+const SLOW_IN_ROW = 3;
+const STALLED_WRITE_MS = 500;
+/** After that, threads write for so long. */
+const SLOW_FOR_MS = 2_000;
 /** A fast write vouches for the disk for so long. After a pause, a thread finds out how it is. */
 const FAST_FOR_MS = 100;
 
@@ -93,6 +98,7 @@ export class WritePlacement {
   #lookedMs = -Infinity;
   #fastUntilMs = -Infinity;
   #slowUntilMs = -Infinity;
+  #slowInRow = 0;
 
   constructor(options: WritePlacementOptions) {
     this.#options = options;
@@ -117,7 +123,8 @@ export class WritePlacement {
   }
 
   wrote(tookMs: number, nowMs: number): void {
-    if (tookMs < SLOW_WRITE_MS) this.#fastUntilMs = nowMs + FAST_FOR_MS;
+    this.#slowInRow = tookMs < SLOW_WRITE_MS ? 0 : this.#slowInRow + 1;
+    if (this.#slowInRow < SLOW_IN_ROW && tookMs < STALLED_WRITE_MS) this.#fastUntilMs = nowMs + FAST_FOR_MS;
     else this.#slowUntilMs = nowMs + SLOW_FOR_MS;
   }
 }

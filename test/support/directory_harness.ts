@@ -28,8 +28,8 @@ export function topicIdOf(topic: string): Uuid {
   return Buffer.from(bytes).toString("base64url") as Uuid;
 }
 
-export function formattedDisk(): SimulatedDisk {
-  const disk = new SimulatedDisk();
+export function formattedDisk(wallMs = () => 0): SimulatedDisk {
+  const disk = new SimulatedDisk({ wallMs });
   disk.install(`${DATA}/meta.properties`, formatMetaProperties(META, 0));
   return disk;
 }

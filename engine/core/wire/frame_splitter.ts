@@ -149,7 +149,8 @@ export class FrameSplitter {
     const head = isHeadWhole ? 0 : Math.min(count, missing);
     if (head > 0) this.#gather(head);
     const left = count - head;
-    if (left >= FRAME_PIECE_BYTES_MIN) this.#keepPiece(left);
+    const isAtEdge = this.#received === 0 || this.#received + left === this.#length;
+    if (left >= (isAtEdge ? FRAME_HEAD_BYTES : FRAME_PIECE_BYTES_MIN)) this.#keepPiece(left);
     else if (left > 0) this.#gather(left);
   }
 
@@ -160,7 +161,7 @@ export class FrameSplitter {
     this.#received += count;
   }
 
-  /** Copies `count` bytes, a head or less, into a piece that grows by doubling. */
+  /** Copies `count` bytes into a piece that grows by doubling. */
   #gather(count: number): void {
     if (this.#gatheredBytes + count > FRAME_PIECE_BYTES_MAX) this.#closeGathered();
     const needed = this.#gatheredBytes + count;

@@ -307,9 +307,9 @@ export class NodeDiskFile implements DiskFile {
     });
   }
 
-  /** Without a free thread of our own, the loop writes into the page cache. */
+  /** Without a free sync thread, the bytes go through the page cache. */
   #writeAndSync(fd: number, write: DirectWrite, done: (error: unknown) => void): void {
-    const { latch, native } = this.#context;
+    const { latch, native, threads } = this.#context;
     const isTaken = native.fdatasyncBeside(fd, (result) => {
       if (result > 0) done(new WriteFault(this.path, errnoName(-result), 0));
       else done(result < 0 ? new NativeError("fdatasync", result) : null);
@@ -317,12 +317,15 @@ export class NodeDiskFile implements DiskFile {
     if (isTaken) return;
     const { pages, position, zeroBytes } = write;
     const pieces = zeroBytes === 0 ? [pages] : [pages, new Uint8Array(zeroBytes)];
+    const whole = { fd, path: this.path, pieces, position };
+    const sync = (fault: unknown): void => (fault === null ? fs.fdatasync(fd, done) : done(fault));
+    if (threads !== null) return writeWholeBeside(threads, latch, whole, sync);
     try {
-      writeWhole(native, latch, { fd, path: this.path, pieces, position });
+      writeWhole(native, latch, whole);
     } catch (error) {
       return done(error);
     }
-    fs.fdatasync(fd, done);
+    sync(null);
   }
 
   /** A help, whose own errors say nothing: the sync behind it reports what went wrong. */

@@ -1,6 +1,7 @@
 import { readInt16, readInt32 } from "../../core/base/int64.ts";
 import { findApi, isSupported, requestHeaderVersion } from "../../core/wire/apis.ts";
 import type { Api } from "../../core/wire/apis.ts";
+import { joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import { internString } from "../../core/wire/string_cache.ts";
@@ -44,7 +45,8 @@ export class Router<S extends NodeServices = Services> {
   }
 
   /** Null: the connection was ended. Throws WireError for bad bytes. */
-  dispatch(caller: Caller, frame: Frame): Call<S> | null {
+  dispatch(caller: Caller, pieced: Frame): Call<S> | null {
+    const frame = pieced.rest.length === 0 || hasShortHeader(pieced) ? pieced : joinFrame(pieced);
     const { bytes, start, end } = frame;
     if (end - start < HEADER_BYTES_MIN) throw new WireError("TRUNCATED", "request without a header");
     const apiKey = readInt16(bytes, start);
@@ -106,6 +108,15 @@ export class Router<S extends NodeServices = Services> {
 /** A node that is alone starts without it. */
 function loadForwarding(): typeof Forwarding {
   return require("./forwarding.ts") as typeof Forwarding;
+}
+
+/** Whether the header surely lies in the first piece. The byte behind the client id counts tags, if any. */
+function hasShortHeader({ bytes, start, end }: Frame): boolean {
+  const at = start + HEADER_BYTES_MIN + 2 + Math.max(readInt16(bytes, start + HEADER_BYTES_MIN), 0);
+  if (at >= end) return false;
+  const api = findApi(readInt16(bytes, start));
+  if (bytes[at] === 0 || api === undefined) return true;
+  return headerVersion(api, readInt16(bytes, start + 2)) < TAGGED_SINCE;
 }
 
 function truncated(): never {

@@ -1,3 +1,4 @@
+import { runSoon } from "../../io/file_steps.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { Codec } from "../../core/model/compression.ts";
@@ -18,6 +19,7 @@ import type { BatchFate, CleaningRules } from "./clean_rules.ts";
 import type { DirtyRange } from "./clean_selection.ts";
 import { CleanedTransactions } from "./clean_transactions.ts";
 import type { Log } from "../log/log.ts";
+import { COLD_LOOKS_MAX, ColdRead } from "../segment/cold_read.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { segmentSettings } from "../log/log_segments.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
@@ -170,14 +172,13 @@ class LogCleaning {
   // Step 1
 
   async #fillMap(): Promise<void> {
-    const { environment, log, range } = this.#task;
+    const { log, range } = this.#task;
     const { firstDirtyOffset } = range;
     const map = this.#map;
     const transactions = new CleanedTransactions();
     transactions.expect(log.abortedTransactions(firstDirtyOffset, range.endOffset));
     for (const segment of this.#dirty()) {
-      this.#guard([segment]);
-      const position = positionOf(segment, firstDirtyOffset, environment.scanner);
+      const position = await this.#positionIn(segment, firstDirtyOffset);
       this.#reader.begin(segment, position < 0 ? segment.readableBytes : position);
       if (!await this.#mapSegment(transactions)) return;
       map.advanceTo((segment.nextOffset - 1) as Offset);
@@ -247,11 +248,13 @@ class LogCleaning {
 
   /** The segments below `endOffset`, as grouping sees them: asking for sizes takes its time. */
   async #withIndexSizes(endOffset: Offset): Promise<IndexedSegment[]> {
-    const { log, pace } = this.#task;
+    const { environment, log, pace } = this.#task;
     const found: IndexedSegment[] = [];
     for (const segment of log.sealedSegments) {
       if (segment.baseOffset >= endOffset) break;
       if (pace.isOver) await pace.rest();
+      this.#guard([segment]);
+      await runSoon(segment.open(environment.disk));
       this.#guard([segment]);
       const { baseOffset, nextOffset, offsetIndexBytes, readableBytes, timeIndexBytes } = segment;
       const sizeBytes = readableBytes;
@@ -260,13 +263,33 @@ class LogCleaning {
     return found;
   }
 
+  async #positionIn(segment: SealedSegment, offset: Offset): Promise<number> {
+    const { environment: { disk, scanner }, pace } = this.#task;
+    this.#guard([segment]);
+    await runSoon(segment.open(disk));
+    for (let looks = 0; ; looks++) {
+      this.#guard([segment]);
+      scanner.mayWait = looks >= COLD_LOOKS_MAX;
+      let cold: ColdRead;
+      try {
+        return positionOf(segment, offset, scanner);
+      } catch (error) {
+        if (!(error instanceof ColdRead)) throw error;
+        cold = error;
+      } finally {
+        scanner.mayWait = true;
+      }
+      await pace.during(cold.warm());
+    }
+  }
+
   async #cleanGroup(group: readonly SealedSegment[], transactions: CleanedTransactions): Promise<void> {
     const { environment, log } = this.#task;
     this.#guard(group);
     const first = group[0]!;
     const last = group.at(-1)!;
     const bytes = group.reduce((sum, segment) => sum + segment.readableBytes, 0);
-    if (environment.disk.freeBytes(log.dir) < bytes) {
+    if (await environment.disk.freeBytesSoon(log.dir) < bytes) {
       throw new CleaningAborted(`no space for ${bytes} bytes beside the segments that they replace`);
     }
     const output = new CleanedOutput({

@@ -8,7 +8,7 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import type { SegmentSettings } from "../segment/active_segment.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { SealedSegment } from "../segment/sealed_segment.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { SegmentFiles } from "../segment/segment_files.ts";
 import { CLEANED_SUFFIX } from "../segment/segment_names.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
@@ -122,16 +122,10 @@ export class CleanedOutput {
     const { disk } = this.#environment;
     await this.flush();
     assert(this.#segment.nextOffset <= nextOffset, "cleaned beyond the end", nextOffset);
-    await step.runSoon(this.#segment.finish());
+    const sealed = await step.runSoon(this.#segment.seal(this.#environment.indexCache, nextOffset));
     const old = await disk.statSoon(like.path);
-    if (old !== null) await disk.setModifiedMsSoon(this.#segment.file.path, old.modifiedMs);
-    return new SealedSegment({
-      files: this.#segment.files,
-      cache: this.#environment.indexCache,
-      nextOffset,
-      sizeBytes: this.#segment.readableBytes,
-      hasTxnIndex: this.#segment.hasTxnIndex,
-    });
+    if (old !== null) await disk.setModifiedMsSoon(sealed.file.path, old.modifiedMs);
+    return sealed;
   }
 
   /** Removes what was written; what cannot be removed is left to the next start. */

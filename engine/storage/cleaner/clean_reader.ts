@@ -130,11 +130,12 @@ export class CleanReader {
   async #read(length: number): Promise<void> {
     const { guard, pace } = this.#options;
     const segment = this.#segment!;
-    if (!segment.file.isResident(this.#position, length)) {
+    this.#filled = segment.file.readCached(this.#chunk, 0, length, this.#position);
+    if (this.#filled < length) {
       await pace.during(segment.file.warm(this.#position, length));
       guard(segment);
+      this.#filled = segment.file.read(this.#chunk, 0, length, this.#position);
     }
-    this.#filled = segment.file.read(this.#chunk, 0, length, this.#position);
     pace.spend(this.#filled);
     if (this.#filled < length) throw this.#damaged("the file became shorter");
   }

@@ -401,17 +401,18 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   /** Finishes the files; from here on it is only read. */
-  *seal(cache: IndexCache): Steps<SealedSegment> {
+  *seal(cache: IndexCache, nextOffset = this.#nextOffset): Steps<SealedSegment> {
     yield* this.#finishFiles();
     return new SealedSegment({
       files: this.files,
       cache,
-      nextOffset: this.#nextOffset,
+      nextOffset,
       sizeBytes: this.#readableBytes,
       hasTxnIndex: this.hasTxnIndex,
       ...(this.#offsetIndex !== null && this.#timeIndex !== null && {
         known: {
           offsetIndexBytes: this.#offsetIndex.entries.count * OFFSET_ENTRY_BYTES,
+          timeIndexBytes: this.#timeIndex.entries.count * TIME_ENTRY_BYTES,
           largest: this.#largest,
           firstTimestamp: this.#firstTimestamp,
           aborted: this.#txnIndex === null ? null : this.abortedTransactions(),

@@ -35,6 +35,7 @@ export interface SealedSegmentOptions {
   /** What the active segment had in memory, and nobody has to read. */
   readonly known?: {
     readonly offsetIndexBytes: number;
+    readonly timeIndexBytes: number;
     readonly largest: TimestampOffset;
     readonly firstTimestamp: TimestampMs | null;
     readonly aborted: Uint8Array | null;
@@ -77,6 +78,7 @@ export class SealedSegment implements ReadableSegment {
     this.#hasTxnIndex = options.hasTxnIndex;
     if (options.known === undefined) return;
     this.#offsetIndexBytes = options.known.offsetIndexBytes;
+    this.#timeIndexBytes = options.known.timeIndexBytes;
     this.#largest = options.known.largest;
     this.#firstTimestamp = options.known.firstTimestamp;
     this.#txnBytes = options.known.aborted;
@@ -84,11 +86,14 @@ export class SealedSegment implements ReadableSegment {
 
   requireOpen(disk: Disk): void {
     if (this.#offsetIndexBytes !== null) return;
-    throw new ColdRead(this.files.offsetIndex, 0, async () => step.runSoon(this.#open(disk)));
+    throw new ColdRead(this.files.offsetIndex, 0, async () => step.runSoon(this.open(disk)));
   }
 
-  *#open(disk: Disk): Steps {
-    const { log, offsetIndex, txnIndex } = this.files;
+  /** After this, lookups and the sizes of its indexes need no file opened. */
+  *open(disk: Disk): Steps {
+    if (this.#offsetIndexBytes !== null && this.#timeIndexBytes !== null) return;
+    const { log, offsetIndex, timeIndex, txnIndex } = this.files;
+    this.#timeIndexBytes ??= (yield* step.stat(disk, timeIndex.path))?.sizeBytes ?? null;
     const sizeBytes = (yield* step.stat(disk, offsetIndex.path))?.sizeBytes ?? null;
     yield* step.warm(disk, offsetIndex, 0, sizeBytes ?? 0);
     yield* step.warm(disk, log, 0, 0);
@@ -139,8 +144,7 @@ export class SealedSegment implements ReadableSegment {
   }
 
   #offsetBytes(): Uint8Array {
-    const file = this.files.offsetIndex;
-    this.#offsetIndex ??= wholeEntries(file, this.#offsetIndexBytes ??= file.size(), OFFSET_ENTRY_BYTES);
+    this.#offsetIndex ??= wholeEntries(this.files.offsetIndex, this.offsetIndexBytes, OFFSET_ENTRY_BYTES);
     return this.#cache.bytes(this.#offsetIndex);
   }
 
@@ -171,11 +175,11 @@ export class SealedSegment implements ReadableSegment {
   }
 
   get offsetIndexBytes(): number {
-    return this.files.offsetIndex.size();
+    return (this.#offsetIndexBytes ??= this.files.offsetIndex.size());
   }
 
   get timeIndexBytes(): number {
-    return this.files.timeIndex.size();
+    return (this.#timeIndexBytes ??= this.files.timeIndex.size());
   }
 
   abortedTransactions(): Uint8Array {
@@ -237,8 +241,7 @@ export class SealedSegment implements ReadableSegment {
   }
 
   #timeBytes(): Uint8Array {
-    const file = this.files.timeIndex;
-    this.#timeIndex ??= wholeEntries(file, this.#timeIndexBytes ??= file.size(), TIME_ENTRY_BYTES);
+    this.#timeIndex ??= wholeEntries(this.files.timeIndex, this.timeIndexBytes, TIME_ENTRY_BYTES);
     return this.#cache.bytes(this.#timeIndex);
   }
 }

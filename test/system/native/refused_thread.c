@@ -1,6 +1,6 @@
 /*
- * A sync thread that the system refuses at first, as it does when there are too many: the next sync of that slot
- * asks for it again. The C library may have written an id by then, and glibc has. Prints "ok", or dies.
+ * An I/O thread that the system refuses at first, as it does when there are too many, can be asked for
+ * again. The C library may have written an id by then, and glibc has. Prints "ok", or dies.
  */
 #define _GNU_SOURCE
 #define pthread_create create_second_time
@@ -29,14 +29,21 @@ static void check(int holds, const char *what) {
 
 int main(void) {
   i32 file = memfd_create("file", 0);
-  double syncs = mr_file_syncs_open();
-  i32 channel = (i32)mr_file_syncs_channel(syncs);
+  double all = mr_io_open(), address;
+  i32 channel = (i32)mr_io_channel(all);
+  struct io_job *job;
   i32 words[2];
   fcntl(channel, F_SETFL, 0);
-  check(mr_file_syncs_begin(syncs, 0, file, 0, 0, 0, 0) == -ERR_AGAIN, "a sync without a thread");
-  check(mr_file_syncs_begin(syncs, 0, file, 0, 0, 0, 0) == 0, "begin again");
-  check(asked == 2, "nobody asked for a thread again: the sync would never end");
-  check(read(channel, words, sizeof words) == sizeof words && words[1] == 0, "the result");
+  check(mr_io_start(all, 0, 1) == -ERR_AGAIN, "a refused thread is taken for one");
+  address = mr_io_start(all, 0, 1);
+  check(address > 0 && asked == 2, "start again");
+  job = ((struct io_thread *)(i64)address)->jobs;
+  job->kind = IO_SYNC;
+  job->fd = file;
+  job->result = 1;
+  mr_io_submit(all, address, 1);
+  check(read(channel, words, sizeof words) == sizeof words && mr_io_collect(address) == 1, "the end of the job");
+  check(job->result == 0, "the result");
   printf("ok\n");
   return 0;
 }

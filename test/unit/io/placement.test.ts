@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LoadGauge, ioModeOf, threadCounts } from "../../../engine/io/placement.ts";
+import { LoadGauge, WritePlacement, ioModeOf, threadCounts } from "../../../engine/io/placement.ts";
 
 test.each([
   ["load", null, 1, 0, 1],
@@ -28,4 +28,38 @@ test("sockets spread above 60% of a processor, and gather only below 25%", () =>
 
 test("an unknown mode is refused", () => {
   expect(() => ioModeOf("fast")).toThrow("give threads or inline");
+});
+
+function placementOf(options = {}) {
+  return new WritePlacement({ mode: "load", processors: 2, configured: () => null, cpuMs: () => 0, ...options });
+}
+
+test("the loop writes only while recent writes vouch for the disk", () => {
+  const placement = placementOf();
+  expect(placement.isInline(0)).toBe(false);
+  placement.wrote(0.1, 1);
+  expect([placement.isInline(2), placement.isInline(102)]).toEqual([true, false]);
+});
+
+test.each([[[120], true], [[20, 20, 1, 20], true], [[20, 20, 20], false], [[600], false]])(
+  "after writes of %j ms, the loop writes: %p",
+  (durations, isInline) => {
+    const placement = placementOf();
+    for (const ms of [1, ...durations, 1]) placement.wrote(ms, 1_000);
+    expect(placement.isInline(1_001)).toBe(isInline);
+    placement.wrote(1, 3_100);
+    expect(placement.isInline(3_101)).toBe(true);
+  },
+);
+
+test("threads write when num.io.threads is set, and under load where processors are to spare", () => {
+  let cpuMs = 0;
+  const placements = [{ configured: () => 5 }, { processors: 16, cpuMs: () => cpuMs }, { cpuMs: () => cpuMs }].map(placementOf);
+  const at = (nowMs: number) => placements.map((placement) => {
+    placement.wrote(0.1, nowMs);
+    return [placement.isInline(nowMs), placement.threadCount];
+  });
+  expect(at(0)).toEqual([[false, 5], [true, 8], [true, 2]]);
+  cpuMs = 90;
+  expect(at(100)).toEqual([[false, 5], [false, 8], [true, 2]]);
 });

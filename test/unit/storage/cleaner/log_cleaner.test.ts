@@ -16,7 +16,7 @@ import { readSeen } from "../../../support/clean_harness.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { append, appended, codecs, makeBatch, microtasks } from "../../../support/log_harness.ts";
-import type { ManualClock } from "../../../support/manual_clock.ts";
+import { ManualClock } from "../../../support/manual_clock.ts";
 
 const COMPACTED: Partial<LogConfig> = {
   cleanupPolicy: ["compact"],
@@ -360,7 +360,9 @@ describe("readers", () => {
 });
 
 test("compact,delete also deletes what is too old, as often as it compacts", async () => {
-  const opened = open();
+  // A segment that compaction has emptied is as old as its file.
+  const time = new ManualClock(1_700_000_000_000);
+  const opened = open(formattedDisk(() => time.wallMs()), {}, time);
   const { clock, directory, log } = opened;
   const config: Partial<LogConfig> = { ...COMPACTED, cleanupPolicy: ["compact", "delete"], retentionMs: 20_000 };
   const both = log("c", 0, config);

@@ -4,7 +4,7 @@
  * producers can tell is compared. A failure names its seed and the steps that led there.
  *
  * log_property.test.ts reopens in the middle of a tick; here each step ends settled, and so the model knows
- * exactly what is there, also after a fault.
+ * exactly what is there, also after a fault. With I/O threads, one step has many things under way at once.
  */
 import { describe, expect, test } from "bun:test";
 import type { Disk } from "../../../../engine/io/disk.ts";
@@ -106,11 +106,15 @@ class Model {
     this.#sent.push(sent);
   }
 
-  /** What failed is as if it had never been sent. */
   settle(): void {
     expect(this.#sent.filter(({ outcome }) => outcome === "pending")).toEqual([]);
+    this.dropFailed();
+  }
+
+  /** What failed is as if it had never been sent. */
+  dropFailed(): void {
     this.#failed.push(...this.#sent.filter(({ outcome }) => outcome === "failed"));
-    this.#sent = this.#sent.filter(({ outcome }) => outcome === "stored");
+    this.#sent = this.#sent.filter(({ outcome }) => outcome !== "failed");
   }
 
   /**
@@ -214,7 +218,11 @@ class World {
   /** The share of what needs space that fails. */
   #fullness = 0;
 
-  constructor(seed: number) {
+  /** The calls that I/O threads have been given; null: there are no threads. */
+  readonly #calls: (() => void)[] | null;
+
+  constructor(seed: number, hasThreads: boolean) {
+    this.#calls = hasThreads ? [] : null;
     const chance = new Chance(seed);
     this.#chance = chance;
     this.#hasLargeSegments = chance.is(0.5);
@@ -248,10 +256,41 @@ class World {
   }
 
   async append(): Promise<void> {
+    if (this.#calls !== null) return this.#overlap();
     for (let left = 1 + this.#chance.below(4); left > 0; left--) {
       if (!this.#appendOne()) break; // and what was staged before it may fail, too
     }
     await this.#settle();
+  }
+
+  /** Appends and upkeep while the threads go on a call at a time. */
+  async #overlap(): Promise<void> {
+    const { clock, log } = this.#opened;
+    const upkeep = [
+      () => log.roll(),
+      () => log.checkpoint(),
+      () => log.flush(),
+      () => log.enforceRetentionSoon(clock.wallMs(), log.stableOffset, 2),
+      () => log.deleteRecordsBefore(this.#chance.below(log.stableOffset + 1) as Offset),
+      () => this.#tidy(),
+    ];
+    const running: Promise<boolean>[] = [];
+    for (let left = 1 + this.#chance.below(12); left > 0; left--) {
+      if (this.#chance.is(0.2)) running.push(this.#attempt(this.#chance.one(upkeep)));
+      else this.#appendOne();
+      if (this.#chance.is(0.4)) clock.endTick();
+      for (let calls = this.#chance.below(4); calls >= 0; calls--) {
+        await microtasks();
+        if (calls > 0) this.#endOneCall();
+      }
+      this.#model.dropFailed();
+      expect<number>(log.logEndOffset).toBe(this.#model.endOffset);
+    }
+    await this.#finish(Promise.all(running));
+  }
+
+  #endOneCall(): void {
+    if (this.#calls?.length) this.#calls.splice(this.#chance.below(this.#calls.length), 1)[0]!();
   }
 
   async roll(): Promise<void> {
@@ -261,7 +300,8 @@ class World {
   async retain(): Promise<void> {
     const { clock, log } = this.#opened;
     const countMax = 1 + this.#chance.below(3);
-    await this.#unlessFull(() => log.enforceRetention(clock.wallMs(), log.stableOffset, countMax));
+    const enforce = this.#calls === null ? "enforceRetention" : "enforceRetentionSoon";
+    await this.#unlessFull(() => log[enforce](clock.wallMs(), log.stableOffset, countMax));
     clock.advance(this.#chance.below(30));
     await this.#settle();
   }
@@ -276,17 +316,19 @@ class World {
     await this.#unlessFull(() => this.#opened.log.checkpoint());
   }
 
-  /** The steps of tidy_logs.ts. */
   async tidy(): Promise<void> {
+    await this.#unlessFull(() => this.#tidy());
+  }
+
+  /** The steps of tidy_logs.ts. */
+  async #tidy(): Promise<void> {
     const { log } = this.#opened;
-    await this.#unlessFull(async () => {
-      const changes = log.tidyFiles() as number | null;
-      if (changes === null) return;
-      await log.flush();
-      log.tidyProducers(changes);
-      await log.flush();
-      log.tidied(changes);
-    });
+    const changes = await log.tidyFiles();
+    if (changes === null) return;
+    await log.flush();
+    await log.tidyProducers(changes);
+    await log.flush();
+    log.tidied(changes);
   }
 
   async stop(): Promise<void> {
@@ -320,16 +362,25 @@ class World {
     const bytes = isEnd
       ? marker(producerId, 0, kind === "abort")
       : this.#makeData(values, producerId, baseSequence);
-    const result = append(log, bytes, isEnd ? "coordinator" : "client");
+    const lent = bytes.slice();
+    const result = append(log, lent, isEnd ? "coordinator" : "client");
     if (!result.ok) {
       expect(result).toMatchObject({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR });
       expect(this.#fullness).toBeGreaterThan(0);
       return false;
     }
     const { baseOffset, lastOffset, settled } = result;
+    // A producer whose records were all deleted begins again at 0, and a recovery may remember its old batches.
+    if (result.duplicate) {
+      expect<number>(lastOffset).toBeLessThan(log.logStartOffset);
+      return true;
+    }
     const nextSequence = baseSequence + values.length;
     const sent: Sent = { bytes, baseOffset, lastOffset, producerId, kind, nextSequence, outcome: "pending" };
     this.#model.add(sent);
+    // The array is the caller's again once the append is settled.
+    bytes.set(lent);
+    settled.then(() => lent.fill(7), () => {});
     settled.then(() => (sent.outcome = "stored"), () => (sent.outcome = "failed"));
     return true;
   }
@@ -348,22 +399,34 @@ class World {
   }
 
   /** Whether it could be done. */
-  async #unlessFull(act: () => unknown): Promise<boolean> {
+  #unlessFull(act: () => unknown): Promise<boolean> {
+    return this.#finish(this.#attempt(act));
+  }
+
+  async #attempt(act: () => unknown): Promise<boolean> {
     try {
       await act();
       return true;
     } catch (error) {
       if (this.#fullness > 0 && error instanceof DiskFault) return false;
       throw error;
-    } finally {
-      await this.#settle();
     }
+  }
+
+  async #finish<Result>(work: Promise<Result>): Promise<Result> {
+    work.catch(() => {});
+    if (this.#calls !== null) await this.#settle();
+    const result = await work;
+    await this.#settle();
+    return result;
   }
 
   async #settle(): Promise<void> {
     for (let tick = 0; tick < TICKS_TO_SETTLE; tick++) {
       this.#opened.clock.endTick();
       await microtasks();
+      if (this.#calls?.length) tick = -1;
+      this.#endOneCall();
     }
     this.#model.settle();
     expect(this.#opened.disk.fault).toBe(null);
@@ -384,6 +447,10 @@ class World {
       ...opening,
     });
     opened.disk.plan = (point) => this.#outcomeOf(point);
+    const calls = this.#calls;
+    if (calls === null) return opened;
+    opened.disk.whileWorking = () => (this.#chance.is(0.2) ? null : new Promise((resolve) => calls.push(resolve)));
+    opened.disk.useThreads();
     return opened;
   }
 
@@ -393,8 +460,8 @@ class World {
   }
 }
 
-async function run(seed: number): Promise<void> {
-  const world = new World(seed);
+async function run(seed: number, hasThreads: boolean): Promise<void> {
+  const world = new World(seed, hasThreads);
   try {
     for (let step = 0; step < STEPS_PER_SEED; step++) await world.step();
     await world.end();
@@ -405,5 +472,6 @@ async function run(seed: number): Promise<void> {
 }
 
 describe("a log is what its model says, whatever happens", () => {
-  test.each(SEEDS)("seed %d", run);
+  test.each(SEEDS)("seed %d", (seed) => run(seed, false));
+  test.each([...Array(Number(process.env["MILLRACE_ROUNDS"] ?? 30)).keys()])("seed %d with I/O threads", (seed) => run(seed, true));
 });

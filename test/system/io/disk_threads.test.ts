@@ -1,0 +1,103 @@
+/** What NodeDisk does on I/O threads has the results and faults of what it does on the caller's time. */
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DescriptorPool } from "../../../engine/io/system/disk_descriptors.ts";
+import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
+import { alignedBytes } from "../../../native/builtins.ts";
+import { loadNative } from "../../../native/native.ts";
+import { BatchScan } from "../../../native/scan.ts";
+import { batchOf } from "../../support/broker/harness.ts";
+
+const random = (count: number) => crypto.getRandomValues(new Uint8Array(count));
+
+describe.each([undefined, "off"] as const)("a disk that is told to use threads, native build %s", (build) => {
+  const native = loadNative(build);
+  let descriptors: DescriptorPool;
+  let disk: NodeDisk;
+  let dir: string;
+  beforeEach(() => {
+    dir = mkdtempSync(join(tmpdir(), "millrace-threads-"));
+    descriptors = new DescriptorPool(3);
+    disk = new NodeDisk({ native, descriptors, readOnly: false });
+    disk.useThreads(() => 2);
+    expect(disk.hasThreads).toBe(native.capabilities.threads);
+  });
+  afterEach(() => {
+    expect(descriptors.pinned).toBe(0);
+    disk.closeIdle();
+    rmSync(dir, { recursive: true });
+  });
+
+  test("writes any number of pieces to more files than it has descriptors or places in its rings", async () => {
+    await Promise.all(Array.from({ length: 200 }, async (_, index) => {
+      const file = disk.file(`${dir}/${index}`);
+      const pieces = Array.from({ length: index }, (_, at) => random(at % 7));
+      await file.createSoon();
+      await file.writeSoon(pieces, 0);
+      await file.writeSoon([random(5), random(5)], 2_000);
+      await file.truncateSoon(Buffer.concat(pieces).length);
+      expect(readFileSync(file.path).equals(Buffer.concat(pieces))).toBe(true);
+    }));
+    expect(descriptors.count).toBeLessThanOrEqual(3);
+  });
+
+  test("makes, describes, renames and removes names", async () => {
+    await disk.makeDirectorySoon(`${dir}/ä`);
+    await disk.makeDirectorySoon(`${dir}/ä`);
+    const file = disk.file(`${dir}/ä/file`);
+    await file.createSoon();
+    await file.allocateSoon(0, 5_000);
+    await disk.setModifiedMsSoon(file.path, 1_234_500);
+    await file.renameToSoon(`${dir}/moved`);
+    expect(await disk.statSoon(file.path)).toEqual({ sizeBytes: 5_000, isDirectory: false, modifiedMs: 1_234_500 });
+    expect(await disk.statSoon(`${dir}/ä/file`)).toBeNull();
+    await disk.renameSoon(`${dir}/ä`, `${dir}/b`);
+    expect(await disk.statSoon(`${dir}/b`)).toMatchObject({ isDirectory: true });
+    await disk.replaceFileLater(`${dir}/b/note`, Buffer.from("text"));
+    expect(readFileSync(`${dir}/b/note`, "utf8")).toBe("text");
+    await file.removeSoon();
+    expect(readdirSync(dir, { recursive: true }).sort()).toEqual(["b", "b/note"]);
+    expect(await disk.freeBytesSoon(dir) / disk.freeBytes(dir)).toBeCloseTo(1, 0);
+  });
+
+  test("names its faults", async () => {
+    writeFileSync(`${dir}/there`, "");
+    const codeOf = async (call: () => unknown) => Promise.try(call).then(() => "none", (fault) => fault.systemCode);
+    expect(await codeOf(() => disk.file(`${dir}/there`).createSoon())).toBe("EEXIST");
+    expect(await codeOf(() => disk.makeDirectorySoon(`${dir}/there`))).toBe("EEXIST");
+    expect(await codeOf(() => disk.file(`${dir}/absent`).writeSoon([random(1)], 0))).toBe("ENOENT");
+    expect(await codeOf(() => disk.file("/dev/full").writeSoon([random(1)], 0))).toBe("ENOSPC");
+    expect(disk.fault).toBeNull();
+  });
+
+  test("a file can be synced and read while it gets another name", async () => {
+    writeFileSync(`${dir}/old`, "bytes");
+    const file = disk.file(`${dir}/old`);
+    await Promise.all([file.renameToSoon(`${dir}/new`), file.sync(), file.warm(0, 5)]);
+    expect(file.read(new Uint8Array(9), 0, 9, 0)).toBe(5);
+  });
+
+  // The second is refused with O_DIRECT, and goes through the page cache.
+  test.each([0, 3])("writes pages durably that lie %d bytes off a page boundary, with zeros behind", async (off) => {
+    const pages = alignedBytes(3 * 4096, 4096).subarray(off, off + 2 * 4096);
+    pages.set(random(pages.length));
+    const file = disk.file(`${dir}/journal`);
+    await file.createSoon();
+    await file.writeDurably({ pages, position: 4096, zeroBytes: 4096 });
+    expect(statSync(file.path).size).toBe(4 * 4096);
+    expect(readFileSync(file.path).equals(Buffer.concat([Buffer.alloc(4096), pages, Buffer.alloc(4096)]))).toBe(true);
+  });
+
+  test.skipIf(!native.capabilities.threads).each([false, true])("checks a large batch; damaged: %p", async (isDamaged) => {
+    await disk.statSoon(dir);
+    const batch = batchOf(Array.from({ length: 100 }, () => ({ value: random(1_000) })));
+    if (isDamaged) batch[50_000]! ^= 1;
+    const pieces = [batch.subarray(0, 70), batch.subarray(70)];
+    const scan = new BatchScan();
+    const reason = native.scanBatch(pieces, scan);
+    expect(reason === 0).toBe(!isDamaged);
+    expect(await disk.scanBeside(pieces, batch.length)).toEqual({ reason, scan });
+  });
+});

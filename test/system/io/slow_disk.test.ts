@@ -1,0 +1,153 @@
+/** The event loop of a serving broker does not wait for its disk. strace shows, and delays, the system calls. */
+import { afterEach, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { batchOf, native, until } from "../../support/broker/harness.ts";
+import { deleteTopic } from "../../support/group/wire_groups.ts";
+import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
+
+setDefaultTimeout(240_000);
+
+/** All that can wait for a disk. Cached reads are made with preadv2, which refuses to wait, and sendfile. */
+const CALLS = "%file,%fstat,fstatfs,getdents64,pread64,pwrite64,pwritev,ftruncate,fallocate,fsync,fdatasync,syncfs,sync_file_range";
+const MIB = 1 << 20;
+const BUSY = {
+  "log.retention.check.interval.ms": 100,
+  "log.initial.task.delay.ms": 0,
+  "log.segment.delete.delay.ms": 100,
+  "log.cleaner.backoff.ms": 100,
+  "log.flush.offset.checkpoint.interval.ms": 200,
+  "log.flush.start.offset.checkpoint.interval.ms": 200,
+  "replica.high.watermark.checkpoint.interval.ms": 200,
+};
+
+const canRun = native.capabilities.threads && Bun.which("strace") !== null;
+if (!canRun) console.error("skipped: a slow disk: it needs strace and the native build with threads");
+
+describe.skipIf(!canRun)("the event loop", () => {
+  let root: string;
+  let broker: Millrace;
+  let producer: Client;
+  let reader: Client;
+  beforeEach(() => void (root = mkdtempSync(join(tmpdir(), "millrace-slow-"))));
+  afterEach(async () => {
+    producer.close();
+    reader.close();
+    await broker.stop();
+    expect(await problemsIn(broker.dataDir)).toBe("");
+    rmSync(root, { recursive: true });
+  });
+
+  async function start(properties: object) {
+    const args = Object.entries({ ...BUSY, ...properties }).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
+    broker = await Millrace.start({ dataDir: join(root, "data"), args });
+    const connect = () => Client.connect({ host: "127.0.0.1", port: broker.port, clientId: "test" });
+    [producer, reader] = [await connect(), await connect()];
+  }
+
+  /** A log is opened on the loop, by its first request. */
+  async function create(name: string, numPartitions: number, configs: object = {}) {
+    const listed = Object.entries({ "segment.bytes": MIB, ...configs }).map(([name, value]) => ({ name, value: `${value}` }));
+    const topics = [{ name, numPartitions, replicationFactor: 1, assignments: [], configs: listed }];
+    const created = await producer.call({ request: createTopicsRequest, response: createTopicsResponse }, { topics, timeoutMs: 60_000 });
+    expect(created.topics[0]!.errorCode).toBe(0);
+    for (let partition = 0; partition < numPartitions; partition++) await fetched(name, partition);
+  }
+
+  async function produce(name: string, bytes: number, partitions = 1) {
+    const records = () => batchOf([{ key: Buffer.from("key"), value: new Uint8Array(bytes) }]);
+    const partitionData = Array.from({ length: partitions }, (_, index) => ({ index, records: records() }));
+    const request = { acks: -1, timeoutMs: 200_000, topicData: [{ name, partitionData }] };
+    const { responses } = await producer.call({ request: produceRequest, response: produceResponse }, request, 9);
+    for (const { errorCode } of responses[0]!.partitionResponses) expect(errorCode).toBe(0);
+  }
+
+  async function fetched(topic: string, partition = 0) {
+    const partitions = [{ partition, fetchOffset: 0, partitionMaxBytes: MIB }];
+    const request = { maxWaitMs: 0, minBytes: 0, topics: [{ topic, partitions }], forgottenTopicsData: [] };
+    return (await reader.call({ request: fetchRequest, response: fetchResponse }, request, 12)).responses[0]!.partitions[0]!;
+  }
+
+  const has = (partition: string, name: string) => readdirSync(join(broker.dataDir, partition)).includes(name);
+  const FIRST_LOG = `${"0".repeat(20)}.log`;
+
+  /** The calls on the data directory during `work`, each as "thread call(arguments". */
+  async function traced(options: string[], work: () => Promise<void>) {
+    const output = join(root, "trace");
+    const command = ["strace", "-f", "-y", "-s", "200", "-o", output, "-e", `trace=${CALLS}`, ...options, "-p", `${broker.pid}`];
+    const strace = Bun.spawn(command, { stderr: "pipe" });
+    try {
+      expect(Buffer.from((await strace.stderr.getReader().read()).value!).toString()).toContain("attached");
+      await work();
+    } finally {
+      strace.kill("SIGINT");
+      await strace.exited;
+    }
+    const calls = readFileSync(output, "utf8").split("\n").filter((line) => line.includes(broker.dataDir));
+    return { calls, ofLoop: calls.filter((line) => line.startsWith(`${broker.pid} `)).map((line) => line.slice(0, 200)) };
+  }
+
+  test.each(["commit", "os"])("with num.io.threads makes no call on the data directory, in mode %s", async (mode) => {
+    await start({ "num.io.threads": 3, "flush.mode": mode });
+    await create("kept", 6);
+    await create("short", 1, { "retention.bytes": MIB });
+    await create("compacted", 1, { "cleanup.policy": "compact" });
+    await create("doomed", 2);
+    const { calls, ofLoop } = await traced([], async () => {
+      for (let round = 0; round < 40; round++) await produce("kept", 30_000, 6);
+      for (const topic of ["short", "compacted", "doomed"]) {
+        for (let round = 0; round < 12; round++) await produce(topic, 300_000);
+      }
+      expect((await fetched("kept")).records!.length).toBe(MIB);
+      expect(await deleteTopic(producer, "doomed")).toBe(0);
+      await until(() => !has("short-0", FIRST_LOG) && !has("short-0", `${FIRST_LOG}.deleted`), "retention has deleted");
+      await until(async () => Buffer.from((await fetched("compacted")).records as Uint8Array).readBigInt64BE() > 0n, "compaction has run");
+      await until(() => !readdirSync(broker.dataDir).some((name) => name.startsWith("doomed")), "the topic is gone");
+    });
+    expect(ofLoop).toEqual([]);
+    for (const seen of [/mkdirat/, /rename.*\.deleted/, /\.cleaned/, /\.snapshot/, /recovery-point-offset-checkpoint/]) {
+      expect(calls.some((line) => seen.test(line)), `${seen}`).toBe(true);
+    }
+    const names = readdirSync(`/proc/${broker.pid}/task`).map((id) => readFileSync(`/proc/${broker.pid}/task/${id}/comm`, "utf8"));
+    expect(names.filter((name) => name === "io\n").length).toBe(3);
+  });
+
+  test("by default answers Metadata and cached fetches while every call takes a second", async () => {
+    await start({ "log.flush.stall.timeout.ms": 600_000, "log.flush.offset.checkpoint.interval.ms": 5_000 });
+    await create("read", 1);
+    await create("short", 1, { "retention.bytes": 1 << 19 });
+    await produce("read", 100_000);
+    await produce("short", 700_000);
+    // By name, because the runtime's collector reads /proc on the loop.
+    const ofSegments = [0, 1, 2].flatMap((offset) =>
+      ["log", "index", "timeindex", "snapshot"].map((suffix) => `short-0/${`${offset}`.padStart(20, "0")}.${suffix}`));
+    const names = [...readdirSync(broker.dataDir, { recursive: true }), ...ofSegments, "recovery-point-offset-checkpoint"];
+    const paths = ["", ...names.flatMap((name) => [`/${name}`, `/${name}.tmp`, `/${name}.deleted`])];
+    const delay = ["-e", `inject=${CALLS}:delay_enter=1s`, ...paths.flatMap((path) => ["-P", broker.dataDir + path])];
+    let answers = 0;
+    const { calls, ofLoop } = await traced(delay, async () => {
+      let isOver = false;
+      const asking = (async () => {
+        for (; !isOver; answers++) {
+          await reader.call({ request: metadataRequest, response: metadataResponse }, { topics: [{ name: "read" }] });
+          expect((await fetched("read")).records!.length).toBeGreaterThan(100_000);
+          await Bun.sleep(10);
+        }
+      })();
+      await until(() => readFileSync(join(root, "trace"), "utf8").includes("DELAYED"), "the disk is slow");
+      await produce("short", 700_000);
+      while (has("short-0", FIRST_LOG)) await Bun.sleep(50);
+      isOver = true;
+      await asking;
+    });
+    expect(ofLoop).toEqual([]);
+    // A loop that waited would answer once for each call at most.
+    expect(answers).toBeGreaterThan(3 * calls.length);
+  });
+});
