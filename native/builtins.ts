@@ -39,7 +39,9 @@ export function addressOf(memory: ArrayBuffer): number {
   return Number(ptr(memory));
 }
 
-/** The same for a view. One of up to 1,000 bytes moves when its buffer is first asked for, and never again. */
+/**
+ * The same for a view. One of up to 1,000 bytes moves when its buffer is first asked for, and never again.
+ */
 export function addressOfView(view: Uint8Array): number {
   return view.length <= 1000 && view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
 }

@@ -10,6 +10,7 @@
  *   a slab         the shard from DO_TAKE_SLAB to IS_SLAB_FULL; what IS_DATA names is JavaScript's at once
  *   a job          the shard from DO_SEND until `send_state` is SEND_IDLE, with its bytes and files
  *   a slot's input the shard from DO_READ to IS_STOPPED
+ *   a target       the shard that reads, until IS_FILLED or IS_STOPPED
  *   descriptors    JavaScript, which closes a socket when DO_STOP_AND_TELL and DO_CANCEL have been confirmed
  * A socket's input and its job may be with different shards, unless it uses TLS.
  *
@@ -127,6 +128,7 @@ static void receive(struct shard *shard, struct slot *slot) {
   do {
     u8 *target = shard->slab.bytes + shard->slab_at;
     room = SLAB_BYTES - shard->slab_at;
+    if (slot->read_max > 0) room = min_i64(room, slot->read_max);
     count = slot->tls ? tls_receive(slot, target, room)
                       : call(SYS_RECVFROM, slot->fd, (i64)target, room, MSG_DONTWAIT, 0, 0);
     if (count == -ERR_AGAIN) break;
@@ -137,8 +139,24 @@ static void receive(struct shard *shard, struct slot *slot) {
     post(shard, IS_DATA, slot->id, (i32)count);
     shard->slab_at += (i32)(count + 63) & ~63; /* JavaScript reads one cache line while the next is written */
     turn += count;
-  } while (count == room && turn < READ_TURN_BYTES && has_event_room(shard) && has_slab(shard));
+  } while (count == room && slot->read_max == 0 && turn < READ_TURN_BYTES && has_event_room(shard) && has_slab(shard));
   keep_reading(shard, slot);
+}
+
+/* A thread gives the socket back once the target is full. */
+static void fill_target(struct shard *shard, struct slot *slot) {
+  i64 room = min_i64(slot->target_left, READ_TURN_BYTES);
+  i64 count = call(SYS_RECVFROM, slot->fd, (i64)slot->target, room, MSG_DONTWAIT, 0, 0);
+  if (count == -ERR_AGAIN) return;
+  if (count <= 0) {
+    stop_reading(shard, slot, count == 0 ? IS_ENDED : IS_FAILED, count);
+    return;
+  }
+  slot->target += (double)count;
+  slot->target_left -= (i32)count;
+  if (slot->target_left > 0) return;
+  if (shard->loop_bell >= 0) set_interest(shard, slot, 0);
+  post(shard, IS_FILLED, slot->id, 0);
 }
 
 /* Sending */
@@ -279,6 +297,7 @@ static void run_ready(struct shard *shard) {
     if (ready == READY_WRITERS) run_writers(shard);
     else if (slot->is_listener) post(shard, IS_ACCEPTABLE, slot->id, 0);
     else if (slot->tls && !slot->is_secured) shake_hands(shard, slot);
+    else if (slot->target_left > 0) fill_target(shard, slot);
     else receive(shard, slot);
   }
 }

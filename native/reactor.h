@@ -16,7 +16,9 @@
 #define SCRATCH_BYTES (64 << 10)
 
 enum { DO_READ, DO_STOP, DO_STOP_AND_TELL, DO_SEND, DO_CANCEL, DO_TAKE_SLAB, DO_QUIT };
-enum { IS_DATA, IS_SLAB_FULL, IS_ENDED, IS_FAILED, IS_SENT, IS_STOPPED, IS_ACCEPTABLE, IS_SECURED, IS_REFUSED };
+enum {
+  IS_DATA, IS_SLAB_FULL, IS_ENDED, IS_FAILED, IS_SENT, IS_STOPPED, IS_ACCEPTABLE, IS_SECURED, IS_REFUSED, IS_FILLED
+};
 enum { SEND_IDLE, SEND_RUNNING, SEND_WATCHED };
 /* After a job of the third kind, a thread leaves its processor to clients that wait for small responses. */
 enum { JOB_SMALL, JOB_LARGE, JOB_YIELDING };
@@ -52,7 +54,10 @@ struct slot {
   i32 is_secured, tls_has_more;
   void *tls;
   u64 tls_error;
-  u8 unused[48];
+  /* An outgoing connection reads little into slabs, and the rest of a long frame into memory of its own. */
+  double target;
+  i32 target_left, read_max;
+  u8 unused[32];
 };
 
 struct slab {

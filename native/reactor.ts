@@ -1,5 +1,5 @@
 /** The JavaScript side of reactor.c, which says who owns what. Numbers and offsets are those of reactor.h. */
-import { memoryAt } from "./builtins.ts";
+import { addressOfView, memoryAt } from "./builtins.ts";
 import { Doorbell } from "./doorbell.ts";
 import { NativeError } from "./errno.ts";
 import { Shard } from "./shard.ts";
@@ -15,7 +15,8 @@ export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 const SLOT_BYTES = 128;
 const SLOTS_A_MAPPING = 512;
 const [ID, FD, IS_LISTENER, SEND_STATE, JOB_KIND, JOB_SENT] = [0, 1, 2, 3, 4, 5];
-const JOB_ADDRESS = 3;
+const [TARGET_LEFT, READ_MAX] = [22, 23];
+const [JOB_ADDRESS, TARGET_ADDRESS] = [3, 10];
 const [SEND_RUNNING, SEND_WATCHED] = [1, 2];
 
 const ADDRESS_BYTES = 32;
@@ -42,6 +43,17 @@ export class Slot {
     this.#words[ID] = this.id;
     this.#words[FD] = fd;
     this.#words[IS_LISTENER] = Number(isListener);
+  }
+
+  /** Before Command.READ: the socket gets one read of at most so many bytes in a turn. */
+  limitReads(bytesMax: number): void {
+    this.#words[READ_MAX] = bytesMax;
+  }
+
+  /** The next bytes go there. No thread may be reading; the caller keeps the array until it is given back. */
+  setTarget(target: Uint8Array): void {
+    this.#doubles[TARGET_ADDRESS] = addressOfView(target);
+    this.#words[TARGET_LEFT] = target.length;
   }
 
   /** Before Command.SEND. The shard reports the end of a job only if it is watched. */

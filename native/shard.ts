@@ -8,6 +8,7 @@ export type Command = (typeof Command)[keyof typeof Command];
 
 export const ShardEvent = {
   DATA: 0, SLAB_FULL: 1, ENDED: 2, FAILED: 3, SENT: 4, STOPPED: 5, ACCEPTABLE: 6, SECURED: 7, REFUSED: 8,
+  FILLED: 9,
 } as const;
 export type ShardEvent = (typeof ShardEvent)[keyof typeof ShardEvent];
 

@@ -1,6 +1,6 @@
 /** A broker that has just lost its connection to a leader waits for the replacement before it answers Metadata. */
-import { expect, test } from "bun:test";
-import { HOLD_MS_MAX } from "../../engine/cluster/replication/lost_leaders.ts";
+import { expect, spyOn, test } from "bun:test";
+import { HOLD_MS_MAX, LISTED_MS } from "../../engine/cluster/replication/lost_leaders.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
@@ -39,4 +39,27 @@ test("without news from the controller the wait is bounded, and happens once", (
   };
   expect(msOf()).toBeWithin(HOLD_MS_MAX / 2, HOLD_MS_MAX + 50);
   expect(msOf()).toBeLessThan(50);
+});
+
+test("a request that comes just before the broker notices the death waits, too", () => {
+  const harness = new ClusterHarness(72, 3);
+  harness.createTopic("t", [[1, 2, 3]]);
+  expect(harness.produce("t", "one").errorCode).toBe(0);
+  const { lostLeaders } = harness.node(3).store!.peers!;
+  const outcomeOf = lostLeaders.outcomeOf.bind(lostLeaders);
+  using asked = spyOn(lostLeaders, "outcomeOf").mockImplementationOnce((...given) => {
+    harness.node(1).kill();
+    return outcomeOf(...given);
+  });
+  expect(harness.call(3, METADATA, { topics: [{ name: "t" }] }).topics[0]!.partitions[0]!.leaderId).toBe(2);
+  expect(asked).toHaveBeenCalledTimes(2);
+});
+
+test("the dead leader stays among the brokers for a moment, for clients that ask for topics", () => {
+  const { harness } = withLostLeader();
+  const brokersFor = (topics: { name: string }[]) => harness.call(3, METADATA, { topics }).brokers.map(({ nodeId }) => nodeId);
+  const lostMs = harness.world.time.nowMs;
+  expect([brokersFor([{ name: "t" }]), brokersFor([])]).toEqual([[1, 2, 3], [2, 3]]);
+  harness.until(() => harness.world.time.nowMs > lostMs + LISTED_MS);
+  expect(brokersFor([{ name: "t" }])).toEqual([2, 3]);
 });

@@ -6,6 +6,16 @@ import type { Cancel, Clock } from "../../io/clock.ts";
  */
 export const HOLD_MS_MAX = 500;
 
+/** A client can hear of a death a millisecond before this broker does. */
+export const NOTICE_MS = 4;
+
+/**
+ * If one response moves a partition and drops its old leader from the list of brokers, librdkafka 2.15
+ * detaches the partition from the new leader, too, and waits for its one-second timer. So a dead broker stays
+ * listed for so long. Apache Kafka lists it for its whole session.
+ */
+export const LISTED_MS = 3_000;
+
 interface Loss {
   readonly over: PromiseWithResolvers<void>;
   readonly cancel: Cancel;
@@ -23,6 +33,7 @@ interface Loss {
 export class LostLeaders {
   readonly #clock: Clock;
   readonly #losses = new Map<number, Loss>();
+  readonly #lostAtMs = new Map<number, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,6 +45,7 @@ export class LostLeaders {
 
   add(brokerId: number): void {
     if (this.#losses.has(brokerId)) return;
+    this.#lostAtMs.set(brokerId, this.#clock.monotonicMs());
     const cancel = this.#clock.after(HOLD_MS_MAX, () => this.remove(brokerId));
     this.#losses.set(brokerId, { over: Promise.withResolvers(), cancel });
   }
@@ -46,9 +58,18 @@ export class LostLeaders {
     loss?.over.resolve();
   }
 
-  /** Resolves when none of these is in doubt any more; null if none is now. */
-  outcomeOf(brokerIds: ReadonlySet<number>): Promise<unknown> | null {
+  isStillListed(brokerId: number): boolean {
+    return this.#clock.monotonicMs() - (this.#lostAtMs.get(brokerId) ?? -Infinity) < LISTED_MS;
+  }
+
+  /**
+   * Resolves when none of these is in doubt any more; null if none is now. `mayBeNews`: the client may be
+   * asking because of a death that this broker is about to notice.
+   */
+  outcomeOf(brokerIds: ReadonlySet<number>, mayBeNews = false): Promise<unknown> | null {
     const waits = [...this.#losses].filter(([id]) => brokerIds.has(id)).map(([, { over }]) => over.promise);
-    return waits.length === 0 ? null : Promise.all(waits);
+    if (waits.length > 0) return Promise.all(waits);
+    if (!mayBeNews) return null;
+    return new Promise((resolve) => this.#clock.after(NOTICE_MS, () => resolve(this.outcomeOf(brokerIds))));
   }
 }

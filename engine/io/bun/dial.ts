@@ -32,7 +32,7 @@ export async function dial(
   const addresses = NUMERIC_HOST.test(host) ? [host] : await tracked(resolve(host));
   return dialFirst(addresses, events, (address, own) =>
     tracked(connect(address, own)).catch(async (error: unknown) => {
-      if (codeOf(error) !== "ECONNREFUSED") throw error;
+      if (error instanceof NetError || codeOf(error) !== "ECONNREFUSED") throw error;
       const code = await connectFailure(loadNative(), address, port);
       throw new NetError(code, `cannot connect to ${address} port ${port} (${code})`);
     }));

@@ -9,9 +9,13 @@ import { ioModeOf, threadCounts } from "../placement.ts";
 import type { IoMode } from "../placement.ts";
 import { Reactor } from "../reactor/reactor.ts";
 import { ReactorListener } from "../reactor/reactor_listener.ts";
+import type * as ReactorStreams from "../reactor/reactor_stream.ts";
 import type * as TlsAcceptors from "../reactor/tls_acceptor.ts";
 import { descriptorBudget, processDescriptorLimit } from "../system/disk_descriptors.ts";
+import type { Dialer } from "../tcp_stream.ts";
 import type * as BunSockets from "./bun_socket.ts";
+import type * as Dials from "./dial.ts";
+import type * as Tcp from "./tcp.ts";
 
 /** One in so many of the descriptors for connections is for the files of responses that are on their way. */
 const FILES_SHARE = 8;
@@ -77,6 +81,20 @@ export class SystemNet implements Net {
       if (fd >= 0) this.#native.close(fd);
       throw error instanceof NativeError ? cannotListen(options, error.code, error) : error;
     }
+  }
+
+  /** For peers that send frames. The runtime's sockets serve where there is no reactor. */
+  dialer(): Dialer {
+    const reactor = this.#reactor();
+    const { dial } = require("./dial.ts") as typeof Dials;
+    const { connectTcp } = require("./tcp.ts") as typeof Tcp;
+    const { ReactorStream } = require("../reactor/reactor_stream.ts") as typeof ReactorStreams;
+    return {
+      // The reactor knows no zones of IPv6 addresses.
+      connect: (host, port, events) => reactor === null || host.includes("%")
+        ? connectTcp(host, port, events)
+        : dial(host, port, events, (address, own) => ReactorStream.connect(reactor, address, port, own)),
+    };
   }
 
   async resolve(host: string): Promise<readonly string[]> {

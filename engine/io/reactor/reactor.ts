@@ -69,6 +69,8 @@ export class Reactor {
   servedInRow = 0;
   /** Large jobs that are still to yield, because somebody got a small response and may soon ask again. */
   yieldingJobs = 0;
+  /** Threads that take sockets under load, as the listeners last said. */
+  socketThreads = 0;
   /** Bytes that were copied into jobs since the doorbell last rang. */
   turnBytes = 0;
   #flushedBytes = 0;

@@ -41,6 +41,7 @@ export class ReactorListener implements Member, SocketHome {
     this.#fd = fd;
     this.#threadsNow = home.threadsNow;
     this.threads = this.#threadsNow();
+    reactor.socketThreads = this.threads.forSockets;
     this.#slot = reactor.join(this, fd, true);
     reactor.command(reactor.loop, Command.READ, this.#slot);
   }
@@ -60,6 +61,7 @@ export class ReactorListener implements Member, SocketHome {
   onEvent(kind: ShardEvent): void {
     if (kind === ShardEvent.STOPPED) return this.reactor.leave(this.#slot, true);
     this.threads = this.#threadsNow();
+    this.reactor.socketThreads = this.threads.forSockets;
     for (let count = 0; count < ACCEPTS_A_TURN && !this.#isStopped; count++) {
       const accepted = this.reactor.calls.accept(this.#fd);
       if (accepted === -EAGAIN) return;

@@ -120,6 +120,12 @@ export class SendJob {
     return true;
   }
 
+  /** A send of no bytes, which ends when the socket is connected, or with the reason why it is not. */
+  addConnect(): void {
+    this.#reserve(0);
+    this.#addHeader(SEGMENT_BYTES, 0, 0);
+  }
+
   addEnd(): void {
     this.#reserve(0);
     this.#addHeader(SEGMENT_END, 0, 0);

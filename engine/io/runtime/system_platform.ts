@@ -5,7 +5,6 @@ import { NativeCodecs } from "../codecs/compression.ts";
 import type { Platform } from "../platform.ts";
 import { SystemRandom } from "../random.ts";
 import { systemDisk } from "../system/disk_system.ts";
-import type * as DirectDialers from "../bun/direct_dialer.ts";
 import { SystemNet } from "../bun/net_system.ts";
 import type * as Dialers from "./dialer.ts";
 
@@ -22,8 +21,7 @@ export function systemPlatform(clock = new SystemClock()): Platform {
     netOf: () => new SystemNet(loadNative()),
     dialerOf(role) {
       if (role === "controller") return (require("./dialer.ts") as typeof Dialers).SYSTEM_DIALER;
-      // Followers receive large fetch responses past the runtime.
-      return new (require("../bun/direct_dialer.ts") as typeof DirectDialers).DirectDialer(loadNative());
+      return new SystemNet(loadNative()).dialer();
     },
   };
 }

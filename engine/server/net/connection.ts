@@ -332,7 +332,11 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
       do this.#flush();
       while (!this.#isClosed && this.#takeUp(turnEndsAt) > 0);
     } catch (error) {
-      if (!(error instanceof WireError)) throw error;
+      if (!(error instanceof WireError)) {
+        // The socket resets the connection, and tells nobody.
+        this.#host.logger.error(`a connection failed: ${describeError(error)}`, { peer: this.remoteAddress });
+        throw error;
+      }
       this.#refuse(error);
     } finally {
       this.#isRunning = false;

@@ -22,6 +22,7 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { ensureTopicFor } from "../automatic_topics.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
+import type { NodeAnswer } from "../cluster_view.ts";
 import { once } from "../turns.ts";
 import {
   CLUSTER_OPERATIONS,
@@ -50,10 +51,26 @@ export const metadata = servedApi(
 
 function handle(request: Request, call: Call): Response | Promise<Response> {
   const response = describe(request, call);
-  const lost = call.services.store.peers?.lostLeaders;
-  if (lost === undefined || lost.isEmpty || response instanceof Promise) return response;
-  const leaders = response.topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId));
-  return lost.outcomeOf(new Set(leaders))?.then(() => describe(request, call)) ?? response;
+  const { nodeId, peers } = call.services.store;
+  if (peers === null || response instanceof Promise) return response;
+  const { lostLeaders } = peers;
+  const isNamed = request.topics !== null;
+  if (lostLeaders.isEmpty && !isNamed) return response;
+  const followed = response.topics.flatMap(({ partitions }) => partitions)
+    .filter(({ leaderId }) => leaderId >= 0 && leaderId !== nodeId);
+  const mayBeNews = isNamed && followed.some(({ replicaNodes }) => replicaNodes.includes(nodeId));
+  const outcome = lostLeaders.outcomeOf(new Set(followed.map(({ leaderId }) => leaderId)), mayBeNews);
+  return outcome?.then(() => describe(request, call)) ?? response;
+}
+
+/**
+ * Who asks for certain topics is a producer or a consumer; tools that list the brokers ask for none or all.
+ */
+function brokersFor(request: Request, call: Call): NodeAnswer[] {
+  const { image, nodeId, peers } = call.services.store;
+  if (peers === null || request.topics === null || request.topics.length === 0) return nodesInService(call);
+  return nodesInService(call, true).filter(({ nodeId: id }) =>
+    id === nodeId || !image.brokers.get(id)!.fenced || peers.lostLeaders.isStillListed(id));
 }
 
 function describe(request: Request, call: Call): Response | Promise<Response> {
@@ -143,7 +160,7 @@ function failedTopic(
 function respond(request: Request, call: Call, topics: Response["topics"]): Response {
   const { store } = call.services;
   return {
-    brokers: nodesInService(call),
+    brokers: brokersFor(request, call),
     clusterId: store.clusterId,
     controllerId: store.nodeId,
     topics,

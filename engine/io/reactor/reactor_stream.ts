@@ -1,0 +1,203 @@
+import { EINPROGRESS, errnoName } from "../../../native/errno.ts";
+import type { Slot } from "../../../native/reactor.ts";
+import { Command, ShardEvent } from "../../../native/shard.ts";
+import { addressBytes } from "../../core/base/ip_address.ts";
+import { NetError } from "../net.ts";
+import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
+import { FrameReceiver } from "./frame_receiver.ts";
+import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
+import type { Lane, Member, Reactor } from "./reactor.ts";
+import type { Slab } from "./slabs.ts";
+
+/** What is read before the length of a frame is known is copied once more. */
+const READ_BYTES_MAX = 48 * 1024;
+
+/**
+ * ReactorStream: an outgoing connection that carries frames, a follower's above all. The loop's shard sends,
+ * and receives the beginning of each response. The rest of a long one goes straight into one piece of memory,
+ * under load by a network thread.
+ *
+ * Owner: whoever connects, until `close`, `reset` or `onEnd`. Errors: an exception of `onData` ends it.
+ */
+export class ReactorStream implements TcpStream, Member {
+  readonly #reactor: Reactor;
+  readonly #fd: number;
+  readonly #slot: Slot;
+  readonly #outbox: Outbox;
+  readonly #events: TcpEvents;
+  readonly #receiver: FrameReceiver;
+  #connecting: PromiseWithResolvers<void> | null = Promise.withResolvers();
+  /** The one that reads. */
+  #lane: Lane;
+  /** What the outbox had no room for. */
+  #queue: Uint8Array[] = [];
+  #queuedBytes = 0;
+  #drainWaiters: (() => void)[] = [];
+  /** ShardEvent.STOPPED that are still to come; null until it has ended. */
+  #stops: number | null = null;
+
+  private constructor(reactor: Reactor, fd: number, events: TcpEvents) {
+    this.#reactor = reactor;
+    this.#fd = fd;
+    this.#events = events;
+    this.#receiver = new FrameReceiver((bytes) => events.onData(bytes));
+    this.#slot = reactor.join(this, fd, false);
+    this.#slot.limitReads(READ_BYTES_MAX);
+    this.#lane = reactor.loop;
+    this.#outbox = new Outbox(reactor, this.#slot);
+    this.#outbox.next.addConnect();
+    this.#outbox.start(reactor.loop, true);
+  }
+
+  /** To a numeric address. Rejects with a NetError that has the kernel's own code. */
+  static async connect(
+    reactor: Reactor,
+    address: string,
+    port: number,
+    events: TcpEvents,
+  ): Promise<TcpStream> {
+    const { native } = reactor;
+    const ip = addressBytes(address);
+    const fd = native.tcpSocket(ip);
+    let stream: ReactorStream | null = null;
+    try {
+      const result = fd < 0 ? fd : native.connectSocket(fd, ip, port);
+      if (result < 0 && result !== -EINPROGRESS) throw failureOf(result);
+      native.setNoDelay(fd, true);
+      stream = new ReactorStream(reactor, fd, events);
+      await stream.#connecting!.promise;
+      return stream;
+    } catch (error) {
+      if (stream === null && fd >= 0) native.close(fd);
+      const { code } = error as NetError;
+      throw new NetError(code, `cannot connect to ${address} port ${port} (${code})`);
+    }
+  }
+
+  // Receiving
+
+  onData(slab: Slab, at: number, count: number): void {
+    this.#guarded(() => this.#receiver.received(slab.bytes!.slice(at, at + count)));
+    const { missing } = this.#receiver;
+    if (missing === null || this.#stops !== null) return;
+    this.#slot.setTarget(missing);
+    const reactor = this.#reactor;
+    if (missing.length < BULK_BYTES_MIN || reactor.socketThreads === 0 || !reactor.isSpread) return;
+    reactor.command(reactor.loop, Command.STOP, this.#slot);
+    // The loop's shard must have let go before another one begins.
+    if (reactor.loop.shard.submit()) this.#lane = reactor.nextThread(reactor.socketThreads);
+    reactor.command(this.#lane, Command.READ, this.#slot);
+  }
+
+  #filled(): void {
+    if (this.#lane.shard.isThread) {
+      this.#lane = this.#reactor.loop;
+      this.#reactor.command(this.#lane, Command.READ, this.#slot);
+    }
+    this.#guarded(() => this.#receiver.filled());
+  }
+
+  giveBack(bytes: Uint8Array): void {
+    if (bytes.buffer.byteLength > READ_BYTES_MAX) setImmediate(() => this.#receiver.giveBack(bytes));
+  }
+
+  // Sending
+
+  get pendingBytes(): number {
+    return this.#stops === null ? this.#queuedBytes + this.#outbox.pendingBytes : 0;
+  }
+
+  drained(): Promise<void> {
+    if (this.pendingBytes === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#drainWaiters.push(resolve));
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.#stops !== null || bytes.length === 0) return;
+    this.#queue.push(bytes);
+    this.#queuedBytes += bytes.length;
+    this.#send();
+  }
+
+  /** The kernel has what it can take when this returns, so a `close` may follow. */
+  #send(): void {
+    const outbox = this.#outbox;
+    const { loop } = this.#reactor;
+    while (!outbox.watch() && this.#queue.length > 0) {
+      const bytes = this.#queue[0]!;
+      const taken = outbox.next.addBytes(bytes, 0, bytes.length);
+      if (taken === bytes.length) this.#queue.shift();
+      else this.#queue[0] = bytes.subarray(taken);
+      this.#queuedBytes -= taken;
+      outbox.start(loop, false);
+      loop.shard.submit();
+    }
+    if (this.#drainWaiters.length > 0 && this.pendingBytes === 0) this.#wakeDrainWaiters();
+  }
+
+  #sent(): void {
+    this.#outbox.ended();
+    if (this.#stops !== null) return;
+    if (this.#connecting !== null) this.#reactor.command(this.#lane, Command.READ, this.#slot);
+    this.#connecting?.resolve();
+    this.#connecting = null;
+    this.#send();
+  }
+
+  #wakeDrainWaiters(): void {
+    for (const wake of this.#drainWaiters.splice(0)) wake();
+  }
+
+  flush(): void {}
+
+  flushed(): void {}
+
+  onEvent(kind: ShardEvent, value: number): void {
+    if (kind === ShardEvent.SENT) this.#sent();
+    else if (kind === ShardEvent.STOPPED) this.#stopped();
+    else if (kind === ShardEvent.FILLED && this.#stops === null) this.#filled();
+    else if (kind === ShardEvent.FAILED && this.#connecting !== null) this.#end(failureOf(value));
+    else this.#end(null);
+  }
+
+  // Ending
+
+  close(): void {
+    this.#end(null);
+  }
+
+  reset(): void {
+    if (this.#stops === null) this.#reactor.calls.resetOnClose(this.#fd);
+    this.#end(null);
+  }
+
+  #end(error: Error | null): void {
+    if (this.#stops !== null) return;
+    this.#stops = this.#outbox.cancel() ? 2 : 1;
+    this.#reactor.command(this.#lane, Command.STOP_AND_TELL, this.#slot);
+    this.#reactor.letGo();
+    this.#queue = [];
+    this.#wakeDrainWaiters();
+    if (this.#connecting === null) this.#events.onEnd(error);
+    else this.#connecting.reject(error);
+  }
+
+  #stopped(): void {
+    if (--this.#stops! > 0) return;
+    this.#outbox.ended();
+    this.#reactor.native.close(this.#fd);
+    this.#reactor.leave(this.#slot, false);
+  }
+
+  #guarded(tell: () => void): void {
+    try {
+      if (this.#stops === null) tell();
+    } catch (error) {
+      this.#end(error as Error);
+    }
+  }
+}
+
+function failureOf(result: number): NetError {
+  return new NetError(errnoName(result), errnoName(result));
+}
