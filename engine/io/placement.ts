@@ -69,7 +69,9 @@ export function processCpuMs(): number {
  * The disk is slow when several writes into the page cache in a row are, or one takes very long. A busy
  * virtual machine holds up a single one for 100 ms now and then, and threads cost a third more CPU time.
  */
-const SLOW_WRITE_MS = 10;
+const SLOW_WRITE_MS = 20;
+/** Memory that the host of such a machine has yet to provide is filled no faster. */
+const SLOW_BYTES_PER_MS = 20_000;
 const SLOW_IN_ROW = 3;
 const STALLED_WRITE_MS = 500;
 /** After that, threads write for so long. */
@@ -122,7 +124,8 @@ export class WritePlacement {
     return !this.isSpread && nowMs < this.#fastUntilMs && nowMs >= this.#slowUntilMs;
   }
 
-  wrote(tookMs: number, nowMs: number): void {
+  wrote(bytes: number, wholeMs: number, nowMs: number): void {
+    const tookMs = wholeMs - bytes / SLOW_BYTES_PER_MS;
     this.#slowInRow = tookMs < SLOW_WRITE_MS ? 0 : this.#slowInRow + 1;
     if (this.#slowInRow < SLOW_IN_ROW && tookMs < STALLED_WRITE_MS) this.#fastUntilMs = nowMs + FAST_FOR_MS;
     else this.#slowUntilMs = nowMs + SLOW_FOR_MS;

@@ -155,7 +155,7 @@ export class NodeDiskFile implements DiskFile {
     if (!threads.placement.isInline(beganMs)) return this.#writeBeside(threads, pieces, position);
     this.write(pieces, position);
     const endedMs = performance.now();
-    threads.placement.wrote(endedMs - beganMs, endedMs);
+    threads.placement.wrote(this.#runEnd - position, endedMs - beganMs, endedMs);
   }
 
   #writeBeside(threads: DiskThreads, pieces: readonly Uint8Array[], position: number): Promise<void> {

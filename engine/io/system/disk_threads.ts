@@ -32,7 +32,7 @@ export class DiskThreads {
   write(fd: number, pieces: readonly Uint8Array[], position: number, done: (result: number) => void): void {
     const first = pieces.length > PIECES_A_JOB ? pieces.slice(0, PIECES_A_JOB) : pieces;
     this.#run({ kind: JobKind.WRITE, fd, position, pieces: first }, (result, out) => {
-      this.placement.wrote(out[0]!, performance.now());
+      this.placement.wrote(Math.max(result, 0), out[0]!, performance.now());
       done(result);
     });
   }

@@ -37,7 +37,7 @@ function placementOf(options = {}) {
 test("the loop writes only while recent writes vouch for the disk", () => {
   const placement = placementOf();
   expect(placement.isInline(0)).toBe(false);
-  placement.wrote(0.1, 1);
+  placement.wrote(0, 0.1, 1);
   expect([placement.isInline(2), placement.isInline(102)]).toEqual([true, false]);
 });
 
@@ -45,9 +45,9 @@ test.each([[[120], true], [[20, 20, 1, 20], true], [[20, 20, 20], false], [[600]
   "after writes of %j ms, the loop writes: %p",
   (durations, isInline) => {
     const placement = placementOf();
-    for (const ms of [1, ...durations, 1]) placement.wrote(ms, 1_000);
+    for (const ms of [1, ...durations, 1]) placement.wrote(0, ms, 1_000);
     expect(placement.isInline(1_001)).toBe(isInline);
-    placement.wrote(1, 3_100);
+    placement.wrote(0, 1, 3_100);
     expect(placement.isInline(3_101)).toBe(true);
   },
 );
@@ -56,7 +56,7 @@ test("threads write when num.io.threads is set, and under load where processors 
   let cpuMs = 0;
   const placements = [{ configured: () => 5 }, { processors: 16, cpuMs: () => cpuMs }, { cpuMs: () => cpuMs }].map(placementOf);
   const at = (nowMs: number) => placements.map((placement) => {
-    placement.wrote(0.1, nowMs);
+    placement.wrote(0, 0.1, nowMs);
     return [placement.isInline(nowMs), placement.threadCount];
   });
   expect(at(0)).toEqual([[false, 5], [true, 8], [true, 2]]);
