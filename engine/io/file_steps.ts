@@ -89,6 +89,13 @@ export function waitFor(work: Soon<void>): Steps {
   return step(() => assert(!(work instanceof Promise), "work on a thread is waited for"), () => work);
 }
 
+export function fail(error: unknown): Steps {
+  const call = (): never => {
+    throw error;
+  };
+  return step(call, call);
+}
+
 export function create(file: DiskFile, ifThere: "refuse" | "keep"): Steps {
   return step(() => file.create(ifThere), () => file.createSoon(ifThere));
 }

@@ -302,20 +302,30 @@ export class LogTail implements StagedTail {
       fault: null,
     };
     this.#group = this.#records = null;
+    const isFirst = !this.#queue.isBusy && !remembers;
+    const { isJournaled } = this.#commit;
+    const isDeviceBusy = this.#commit.isSyncingBelow(segment.baseOffset);
+    const writing = isFirst
+      ? segment.beginWrite(write.part, isJournaled, isDeviceBusy)
+      : segment.write(write.part, isJournaled, isDeviceBusy);
+    if (writing === null) {
+      this.#producers.settle();
+      this.#wrote(write);
+      return write;
+    }
     this.#producers.mark();
     this.#writes.push(write);
-    const job = this.#queue.run(this.#steps(write));
+    const job = this.#queue.run(this.#steps(write, writing));
     write.isLate = job instanceof Promise;
     unattended(job);
     return write;
   }
 
-  *#steps(write: TailWrite): Steps {
-    const commit = this.#commit;
+  *#steps(write: TailWrite, writing: Steps): Steps {
     const { segment } = write;
     const { hasTxnFile } = segment;
     try {
-      yield* segment.write(write.part, commit.isJournaled, commit.isSyncingBelow(segment.baseOffset));
+      yield* writing;
     } catch (error) {
       this.#undo(error);
       if (!(error instanceof DiskFault)) throw error;
@@ -330,6 +340,8 @@ export class LogTail implements StagedTail {
       // The batches are written. Without room for more the next start scans them.
       if (!(error instanceof DiskFault)) throw error;
     }
+    this.#writes.shift();
+    this.#producers.settleMark();
     this.#wrote(write);
     if (!write.isLate) return;
     this.#settleWritten();
@@ -337,14 +349,12 @@ export class LogTail implements StagedTail {
   }
 
   #wrote({ endOffset, epochs, group, part, records, segment }: TailWrite): void {
-    this.#writes.shift();
     this.#countUnwritten(part.from - part.to);
     // No later write of this tick takes them along when it fails.
     if (group !== null) this.#addWritten(group);
     // Without a gap: they are what was written last.
     if (records !== null && this.#wantsJournal) for (const piece of records) this.#pieces.push(piece);
     else if (this.#pieces.length > 0) this.#pieces = [];
-    this.#producers.settleMark();
     this.#writtenEpochs = epochs;
     this.#commit.wrote(segment.file, endOffset, part.from, part.to);
     if (segment.hasTxnFile) this.#commit.touchDerived(segment.files.txnIndex);

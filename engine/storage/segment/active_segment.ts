@@ -300,19 +300,54 @@ export class ActiveSegment implements ReadableSegment {
    * preparing it. `isDeviceBusy`: with the segment before. To look for room would wait behind that for up to
    * 200 ms (bench/load, produce-1m). Throws DiskFault: then `forgetUnwritten` and `takeBack`.
    */
-  *write({ accounts, from, stage, to }: SegmentWrite, isJournaled = false, isDeviceBusy = false): Steps {
-    assert(from === this.#readableBytes, "a write out of its order", from, this.#readableBytes);
+  *write(write: SegmentWrite, isJournaled = false, isDeviceBusy = false): Steps {
+    const { accounts, from, to } = write;
     if (this.#hasRemains) yield* this.#cut();
-    const aborted = this.#txnIndex;
-    if (aborted !== null && aborted.persistedCount < accounts.txnEntries) {
-      yield* persist(aborted, accounts.txnEntries, this.files.txnIndex);
-    }
+    if (this.#lacksAborted(write)) yield* persist(this.#txnIndex!, accounts.txnEntries, this.files.txnIndex);
     if (this.#wantsBlocks(to, isJournaled, isDeviceBusy)) yield* this.#allocate(to);
-    const zeros = this.#settings.zeroesAhead && !isJournaled ? (this.#zeros ??= new ZerosAhead(from)) : null;
-    const ahead = zeros?.behind(from, to, this.#allocatedBytes) ?? NOTHING;
-    yield* step.write(this.files.log, ahead.length > 0 ? [...stage.pieces, ahead] : stage.pieces, from);
+    yield* step.write(this.files.log, this.#piecesOf(write, isJournaled), from);
+    this.#wrote(write);
+  }
+
+  /**
+   * Begins `write` at once, and returns the steps that are left. Null: it is done. Most writes are a single
+   * call, to which generators would add a third (bench/micro/embed.bench.ts).
+   */
+  beginWrite(write: SegmentWrite, isJournaled: boolean, isDeviceBusy: boolean): Steps | null {
+    const isPlain = !this.#hasRemains && !this.#lacksAborted(write) &&
+      !this.#wantsBlocks(write.to, isJournaled, isDeviceBusy);
+    if (!isPlain) return this.write(write, isJournaled, isDeviceBusy);
+    try {
+      const writing = this.files.log.writeSoon(this.#piecesOf(write, isJournaled), write.from);
+      if (writing instanceof Promise) return this.#finishWrite(write, writing);
+    } catch (error) {
+      return step.fail(error);
+    }
+    this.#wrote(write);
+    return null;
+  }
+
+  *#finishWrite(write: SegmentWrite, writing: Promise<void>): Steps {
+    yield* step.waitFor(writing);
+    this.#wrote(write);
+  }
+
+  #lacksAborted({ accounts }: SegmentWrite): boolean {
+    return this.#txnIndex !== null && this.#txnIndex.persistedCount < accounts.txnEntries;
+  }
+
+  /** The batches and, now and then, zeros behind them. */
+  #piecesOf({ from, stage, to }: SegmentWrite, isJournaled: boolean): readonly Uint8Array[] {
+    assert(from === this.#readableBytes, "a write out of its order", from, this.#readableBytes);
+    if (!this.#settings.zeroesAhead || isJournaled) return stage.pieces;
+    this.#zeros ??= new ZerosAhead(from);
+    const ahead = this.#zeros.behind(from, to, this.#allocatedBytes);
+    this.#zeros.wrote(to + ahead.length);
+    return ahead.length > 0 ? [...stage.pieces, ahead] : stage.pieces;
+  }
+
+  #wrote({ accounts, stage, to }: SegmentWrite): void {
     stage.release();
-    zeros?.wrote(to + ahead.length);
     this.#readableBytes = to;
     if (this.#allocatedBytes < to) this.#allocatedBytes = to;
     // The transaction index may have been loaded since the write was taken.

@@ -6,8 +6,8 @@ import type { Logger } from "../../io/logger.ts";
 const CHECKS_PER_TIMEOUT = 10;
 
 /**
- * Notices when an fsync of a data directory does not return. Nothing fails because of it: the fsync may still
- * succeed, and the stall is over when it does.
+ * Notices when an fsync or write in a data directory does not return. Nothing fails because of it: it may
+ * still succeed, and the stall is over when it does.
  *
  * Owner: the LogEnvironment of the directory; the LogDirectory starts and stops it.
  */
