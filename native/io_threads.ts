@@ -61,13 +61,24 @@ export interface DirectWrite {
 }
 
 /** The threads that work for one disk now. A disk that hangs holds no thread but its own. */
-export type Crew = IoThread[];
+export interface Crew {
+  readonly threads: IoThread[];
+  /** Hears when a job is in a thread's ring, and when it is done: not of its wait for room in the ring. */
+  readonly watch?: JobWatch;
+}
+
+export interface JobWatch<Mark = unknown> {
+  begin(): Mark;
+  end(mark: Mark): void;
+}
 
 interface Given {
   /** Keeps its pieces from the collector. */
   readonly job: IoJob;
   readonly done: JobDone;
   readonly bytes: number;
+  readonly watch: JobWatch | undefined;
+  mark: unknown;
 }
 
 export interface IoThread {
@@ -100,7 +111,7 @@ export class IoThreads {
   /** The one that worked last has the next turn: it is most likely still awake. */
   readonly #idle: IoThread[] = [];
   readonly #idleForSyncs: IoThread[] = [];
-  readonly #syncCrew: Crew = [];
+  readonly #syncCrew: Crew = { threads: [] };
   readonly #out = new Float64Array(PIECES_AT - OUT_AT);
   #busyCount = 0;
 
@@ -127,16 +138,17 @@ export class IoThreads {
   /** On one of at most `threadsMax` threads of the crew. */
   run(crew: Crew, threadsMax: number, job: IoJob, done: JobDone): void {
     let idlest: IoThread | undefined;
-    for (const thread of crew) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
-    const wantsMore = idlest === undefined || (idlest.bytes >= LIGHT_BYTES_MAX && crew.length < threadsMax);
+    const { threads } = crew;
+    for (const thread of threads) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
+    const wantsMore = idlest === undefined || idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax;
     const thread = (wantsMore ? this.#hire(this.#idle, crew) : null) ?? idlest ??
       this.#all.find(({ home }) => home === this.#idle)!;
-    this.#give(thread, job, done);
+    this.#give(thread, job, done, crew.watch);
   }
 
   /** See Native.fdatasyncBeside. */
   sync(fd: number, done: JobDone, write?: DirectWrite): boolean {
-    const isFull = this.#syncCrew.length === SYNC_THREADS_MAX;
+    const isFull = this.#syncCrew.threads.length === SYNC_THREADS_MAX;
     const thread = isFull ? null : this.#hire(this.#idleForSyncs, this.#syncCrew);
     if (thread === null) return false;
     const kind = JobKind.SYNC;
@@ -149,7 +161,7 @@ export class IoThreads {
     const thread = home.pop() ?? this.#start(home);
     if (thread === null) return null;
     thread.crew = crew;
-    crew.push(thread);
+    crew.threads.push(thread);
     if (this.#busyCount++ === 0) this.#channel.hold();
     return thread;
   }
@@ -158,20 +170,24 @@ export class IoThreads {
     const address = this.#c.mr_io_start(this.#address, this.#all.length, home === this.#idle ? 0 : 1);
     if (address < 0) return null;
     const words = new Float64Array(memoryAt(address, JOBS_A_THREAD * JOB_WORDS * 8));
-    const thread = { address, words, home, jobs: [], crew: [], bytes: 0, submitted: 0, collected: 0 };
+    const crew = { threads: [] };
+    const thread = { address, words, home, jobs: [], crew, bytes: 0, submitted: 0, collected: 0 };
     this.#all.push(thread);
     return thread;
   }
 
-  #give(thread: IoThread, job: IoJob, done: JobDone): void {
+  #give(thread: IoThread, job: IoJob, done: JobDone, watch?: JobWatch): void {
     // A call that changes or looks up a name is the likeliest to wait.
     let bytes = job.kind <= JobKind.SCAN ? JOB_BYTES : LIGHT_BYTES_MAX;
     for (const piece of job.pieces ?? NO_PIECES) bytes += piece.length;
     thread.bytes += bytes;
-    if (thread.jobs.push({ job, done, bytes }) <= JOBS_A_THREAD) this.#submit(thread, job);
+    const given = { job, done, bytes, watch, mark: null };
+    if (thread.jobs.push(given) <= JOBS_A_THREAD) this.#submit(thread, given);
   }
 
-  #submit(thread: IoThread, { fd, flags, kind, length, pieces = NO_PIECES, position }: IoJob): void {
+  #submit(thread: IoThread, given: Given): void {
+    const { fd, flags, kind, length, pieces = NO_PIECES, position } = given.job;
+    given.mark = given.watch?.begin();
     assert(pieces.length <= PIECES_A_JOB, "a job of too many pieces", pieces.length);
     const { words } = thread;
     const at = (thread.submitted & (JOBS_A_THREAD - 1)) * JOB_WORDS;
@@ -200,16 +216,18 @@ export class IoThreads {
       const result = words[at + RESULT_AT]!;
       for (let word = 0; word < this.#out.length; word++) this.#out[word] = words[at + OUT_AT + word]!;
       thread.collected = (thread.collected + 1) | 0;
-      const { bytes, done } = jobs.shift()!;
+      const { bytes, done, mark, watch } = jobs.shift()!;
+      watch?.end(mark);
       thread.bytes -= bytes;
-      if (jobs.length >= JOBS_A_THREAD) this.#submit(thread, jobs[JOBS_A_THREAD - 1]!.job);
+      if (jobs.length >= JOBS_A_THREAD) this.#submit(thread, jobs[JOBS_A_THREAD - 1]!);
       else if (jobs.length === 0) this.#dismiss(thread);
       done(result, this.#out);
     }
   };
 
   #dismiss(thread: IoThread): void {
-    thread.crew.splice(thread.crew.indexOf(thread), 1);
+    const { threads } = thread.crew;
+    threads.splice(threads.indexOf(thread), 1);
     thread.home.push(thread);
     if (--this.#busyCount === 0) this.#channel.release();
   }

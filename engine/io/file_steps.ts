@@ -84,6 +84,10 @@ function* step<Result>(now: () => Result, soon: () => Soon<Result>): Steps<Resul
   return (yield { now, soon }) as Result;
 }
 
+export function* inOrder(...all: readonly Steps[]): Steps {
+  for (const steps of all) yield* steps;
+}
+
 /** For work that was begun elsewhere. */
 export function waitFor(work: Soon<void>): Steps {
   return step(() => assert(!(work instanceof Promise), "work on a thread is waited for"), () => work);

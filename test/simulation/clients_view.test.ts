@@ -1,5 +1,6 @@
 /** What clients are told while leaders and coordinators move. */
 import { expect, spyOn, test } from "bun:test";
+import { LISTED_MS } from "../../engine/cluster/replication/lost_leaders.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
@@ -45,6 +46,7 @@ test("a broker that does not lead names the new leader, and the dead one is list
   const topics = [{ topicId, partitions: [{ partition: 0, currentLeaderEpoch: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }] }];
   expect(harness.call(3, { request: fetchRequest, response: fetchResponse }, { maxWaitMs: 0, minBytes: 0, topics }))
     .toMatchObject({ nodeEndpoints, responses: [{ partitions: [{ errorCode: ErrorCode.FENCED_LEADER_EPOCH, currentLeader }] }] });
+  harness.world.time.advance(LISTED_MS);
   const metadata = harness.call(3, { request: metadataRequest, response: metadataResponse }, { topics: [{ name: "t" }] });
   expect(metadata.topics[0]!.partitions).toMatchObject([{ ...currentLeader, isrNodes: [2, 3], offlineReplicas: [1] }]);
   const described = harness.call(3, { request: describeClusterRequest, response: describeClusterResponse }, { includeClusterAuthorizedOperations: false });

@@ -1,5 +1,5 @@
 /** Damage that no start reads: it is found, and the way of docs/cluster.md brings the replica back. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
@@ -92,10 +92,14 @@ test.each(FLIPS)("a bit of %s on the leader: who copies stops before it, and say
   const { first, harness, restart, state, third, untilWhole, warnings, whole } = filled();
   restart(first, () => flip(first, 2, at, bit));
   untilWhole();
+  // At that very moment: the leader repairs itself milliseconds later.
+  const seen: { isr: readonly number[]; bytes: Uint8Array }[] = [];
+  using _push = spyOn(warnings, "push").mockImplementation((line) =>
+    /^n3 .*"leaderId":1.*offset 2.*millrace check/.test(line) ? seen.push({ isr: state().isr, bytes: bytesOn(third) }) : 0);
   restart(third, () => giveUpReplica(third.disk, DIR));
-  harness.until(() => warnings.some((line) => /^n3 .*"leaderId":1.*offset 2.*millrace check/.test(line)), 5_000);
-  expect(state().isr).not.toContain(third.id);
-  expect(bytesOn(third)).toEqual(whole.subarray(0, 2 * whole.length / BATCHES));
+  harness.until(() => seen.length > 0, 5_000);
+  expect(seen[0]!.isr).not.toContain(third.id);
+  expect(seen[0]!.bytes).toEqual(whole.subarray(0, 2 * whole.length / BATCHES));
   restart(first, () => giveUpReplica(first.disk, DIR));
   untilWhole();
   for (const node of harness.cluster.nodes) expect(bytesOn(node)).toEqual(whole);

@@ -388,7 +388,7 @@ export class Faults {
     const { chance, cluster: { world: { time } } } = this.#options;
     const ms = chance.below(HUNG_MS_MAX);
     this.hungUntilMs = Math.max(this.hungUntilMs, time.nowMs + ms);
-    node.stallDisk(ms);
+    node.stallDisk(ms, Math.round(ms) % 2 === 0 ? "everything" : "syncs");
   }
 
   #cut(from: string, to: string): void {

@@ -41,6 +41,22 @@ test.each([true, false])("a leader whose fsyncs hang hands over within 10 s; it 
   expect(harness.valuesAt(hung.id, "t")).toEqual(harness.valuesAt(others[0]!, "t"));
 });
 
+test.each([true, false])("so does one whose writes hang, without fsyncs; it is the active controller: %p", (isActive) => {
+  const harness = new DiskHarness({ ...TIMES, "flush.mode": "os" });
+  const { cluster } = harness;
+  const hung = cluster.nodes.find((node) => (node === cluster.active) === isActive)!;
+  const others = [1, 2, 3].filter((id) => id !== hung.id);
+  harness.createTopic("t", [hung.id, ...others]);
+  expect(harness.produce("t", "one")).toBe(ErrorCode.NONE);
+  hung.stallDisk(30_000, "everything");
+  void harness.send("t", "waits");
+  harness.until(() => harness.state("t").leader !== hung.id, 10_000);
+  expect(harness.produce("t", "two")).toBe(ErrorCode.NONE);
+  expect(hung.broker!.health()).toMatchObject({ ok: false, details: { problems: [{ kind: "disk_stalled" }] } });
+  harness.until(() => harness.state("t").isr.length === 3);
+  for (const id of [1, 2, 3]) expect(harness.valuesAt(id, "t")).toEqual(["one", "two"]);
+});
+
 test("brokers find the next active controller at once when the last one's fsyncs hang", () => {
   const harness = new WholeHarness({ isApart: true, properties: { "log.flush.stall.timeout.ms": "400" } });
   const { cluster, world } = harness;

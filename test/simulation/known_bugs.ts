@@ -161,7 +161,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "forgotten-start": {
     what: "a replica that begins empty at its leader's start offset stores nothing, and is at 0 after a restart",
     file: "engine/storage/log/log.ts",
-    right: "if (this.isOnDisk || this.logEndOffset === 0) return;",
+    right: "if (this.#segments.newest !== null || this.logEndOffset === 0) return;",
     wrong: "return;",
   },
   "start-inside-batch": {

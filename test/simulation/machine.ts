@@ -58,6 +58,7 @@ export abstract class Machine {
   #clock: SimulatedClock | null = null;
   #starts = 0;
   #stalledUntilMs = 0;
+  #hungUntilMs = 0;
   #exhaustedUntilMs = 0;
 
   constructor(world: World, id: number, hosts: readonly string[], options: MachineOptions) {
@@ -114,9 +115,10 @@ export abstract class Machine {
     for (const host of this.hosts) this.world.network.freeze(host, ms);
   }
 
-  /** The device answers no sync for so long. */
-  stallDisk(ms: number): void {
+  /** The device answers no sync for so long; with "everything", no call of an I/O thread either. */
+  stallDisk(ms: number, what: "syncs" | "everything" = "syncs"): void {
     this.#stalledUntilMs = this.world.time.nowMs + ms;
+    if (what === "everything") this.#hungUntilMs = this.#stalledUntilMs;
   }
 
   /** There is no descriptor for a new connection, in or out, for so long. */
@@ -191,9 +193,9 @@ export abstract class Machine {
     return handler;
   }
 
-  /** An I/O thread: mostly quicker than a sync, and held up by a stall like one. A third of the calls are inline. */
+  /** An I/O thread: mostly quicker than a sync. A third of the calls are inline. */
   #working(): Promise<void> | null {
-    const stalledMs = this.#stalledUntilMs - this.world.time.nowMs;
+    const stalledMs = this.#hungUntilMs - this.world.time.nowMs;
     const roll = this.#device.below(30);
     if (stalledMs <= 0 && roll < 10) return null;
     const usualMs = roll === 29 ? this.#options.syncMsMax ?? 0 : 0.05;

@@ -19,13 +19,12 @@ const SCAN_BYTES_MIN = 64 * 1024;
 export class DiskThreads {
   readonly placement: WritePlacement;
   readonly #threads: IoThreads;
-  readonly #pending: PendingSyncs;
-  readonly #crew: Crew = [];
+  readonly #crew: Crew;
 
   constructor(threads: IoThreads, placement: WritePlacement, pending: PendingSyncs) {
     this.placement = placement;
     this.#threads = threads;
-    this.#pending = pending;
+    this.#crew = { threads: [], watch: pending };
   }
 
   /** One pwritev of the first pieces: `done` hears the bytes written, or -errno. */
@@ -99,12 +98,8 @@ export class DiskThreads {
   }
 
   #run(job: IoJob, done: JobDone): void {
-    const cohort = this.#pending.begin();
     this.placement.look(performance.now());
-    this.#threads.run(this.#crew, this.placement.threadCount, job, (result, out) => {
-      this.#pending.end(cohort);
-      done(result, out);
-    });
+    this.#threads.run(this.#crew, this.placement.threadCount, job, done);
   }
 }
 

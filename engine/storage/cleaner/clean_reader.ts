@@ -132,8 +132,10 @@ export class CleanReader {
     const segment = this.#segment!;
     this.#filled = segment.file.readCached(this.#chunk, 0, length, this.#position);
     if (this.#filled < length) {
-      await pace.during(segment.file.warm(this.#position, length));
-      guard(segment);
+      if (!segment.file.isResident(this.#position, length)) {
+        await pace.during(segment.file.warm(this.#position, length));
+        guard(segment);
+      }
       this.#filled = segment.file.read(this.#chunk, 0, length, this.#position);
     }
     pace.spend(this.#filled);

@@ -14,6 +14,7 @@ import {
   formatCleanShutdown,
   parseCleanShutdown,
 } from "./clean_shutdown.ts";
+import { DeletedFolders } from "./deleted_folders.ts";
 import { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import { LOCK_FILE, partitionDirectoryName, suffixedDirectoryName } from "../log/directory_names.ts";
 import { inspectDirectory } from "./directory_state.ts";
@@ -95,7 +96,6 @@ export class LogDirectory {
   readonly #environment: LogEnvironment;
   readonly #disk: Disk;
   readonly #logger: Logger;
-  readonly #settings: DirectorySettings;
   readonly #lock: DiskLock;
   readonly #checkpoints: DirectoryCheckpoints;
   readonly #upkeep: DirectoryUpkeep;
@@ -114,10 +114,7 @@ export class LogDirectory {
   /** Folders that nothing opens, and why. */
   readonly #unused = new Map<string, string>();
   readonly #arrivals: FoundPartition[] = [];
-  /** Directories of deleted partitions that are still there. */
-  readonly #deleted = new Map<string, Log | null>();
-  /** Deletions whose directories I/O threads are still renaming, with their topics. */
-  readonly #deleting = new Map<Promise<void>, string>();
+  readonly #deleted: DeletedFolders;
 
   /** Throws DataDirectoryError with one line that says what to do. */
   static open(options: LogDirectoryOptions): LogDirectory {
@@ -144,8 +141,12 @@ export class LogDirectory {
     this.#environment = options.environment;
     this.#disk = options.environment.disk;
     this.#logger = options.logger;
-    this.#settings = options.settings;
     this.#lock = lock;
+    this.#deleted = new DeletedFolders({
+      ...options,
+      delayMs: options.settings.fileDeleteDelayMs,
+      onLeft: (path) => this.#unused.set(path, UNUSED_KINDS.delete),
+    });
     this.#replayJournal();
     this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger);
     const marker = this.#takeMarker();
@@ -491,7 +492,7 @@ export class LogDirectory {
     for (const { directoryName } of arrivals) {
       const path = `${this.dir}/${directoryName}`;
       this.#unused.delete(path);
-      await this.#removeDeleted(path);
+      await this.#deleted.remove(path);
     }
     return arrivals;
   }
@@ -551,48 +552,23 @@ export class LogDirectory {
    */
   deleteLogs(topic: string, partitions: Iterable<number>): void {
     if (!this.#disk.hasThreads) return this.#deleteNow(topic, partitions);
-    const logs = new Map(Array.from(partitions, (partition) => [partition, this.findLog(topic, partition)]));
-    for (const [partition, log] of logs) {
+    const folders = Array.from(partitions, (partition) => {
+      const log = this.findLog(topic, partition);
       log?.withdraw();
       this.#drop(topic, partition);
-    }
-    const deleting = this.#deleteBeside(topic, logs).finally(() => this.#deleting.delete(deleting));
-    this.#deleting.set(deleting, topic);
+      return { partition, log, ...this.#pathsFor(topic, partition, "delete") };
+    });
+    this.#deleted.rename(topic, folders, (left) => {
+      for (const { partition } of left) this.#add({ ...NEW_ENTRY, topic, partition });
+      // Not earlier: a directory that a crash brings back needs its checkpoints.
+      for (const { partition } of folders) this.#checkpoints.forget(topic, partition);
+      void this.#checkpoints.writeCleaned();
+    });
   }
 
-  async #deleteBeside(topic: string, logs: ReadonlyMap<number, Log | null>): Promise<void> {
-    const failed = (error: unknown): void => {
-      if (!(error instanceof DiskFault)) throw error;
-      this.#logger.error("a deleted topic's directories remain", { topic, reason: error.message });
-    };
-    for (const [partition, log] of logs) {
-      await log?.quiet();
-      const { from, to } = this.#pathsFor(topic, partition, "delete");
-      try {
-        const isThere = await this.#disk.statSoon(from) !== null;
-        if (isThere) await this.#disk.renameSoon(from, to);
-        if (isThere) this.#wasRenamed(log, to);
-        else log?.closeFiles();
-      } catch (error) {
-        log?.closeFiles();
-        this.#add({ ...NEW_ENTRY, topic, partition });
-        failed(error);
-      }
-    }
-    await this.#disk.syncDirectoryLater(this.dir).catch(failed);
-    // Not earlier: a directory that a crash brings back needs its checkpoints.
-    for (const partition of logs.keys()) this.#checkpoints.forget(topic, partition);
-    void this.#checkpoints.writeCleaned();
-  }
-
-  #wasRenamed(log: Log | null, path: string): void {
-    log?.movedTo(path);
-    this.#removeAfter(path, log?.config.fileDeleteDelayMs ?? this.#settings.fileDeleteDelayMs, log);
-  }
-
-  /** When the directories of the partitions that were deleted so far have their other names. */
+  /** Resolves when the directories of the partitions that were deleted so far have their other names. */
   deletionsDone(): Promise<unknown> {
-    return Promise.all(this.#deleting.keys());
+    return this.#deleted.renamed();
   }
 
   #deleteNow(topic: string, partitions: Iterable<number>): void {
@@ -613,7 +589,7 @@ export class LogDirectory {
         continue;
       }
       isRenamed = true;
-      this.#wasRenamed(log, path);
+      this.#deleted.add(path, log);
     }
     if (isRenamed) this.#disk.syncDirectory(this.dir);
     // A topic of the same name must not be taken for clean where the old one was.
@@ -626,13 +602,13 @@ export class LogDirectory {
    * logs start where the old ones did, and lose what lies below. Rejects with the DiskFault.
    */
   async persistDeletions(): Promise<void> {
-    if (this.#deleting.size > 0) await this.deletionsDone();
+    await this.deletionsDone();
     return this.#checkpoints.persistForgotten();
   }
 
   /** Whether `persistDeletions` has to come before a topic of this name. */
   isForgetting(topic: string): boolean {
-    return this.#checkpoints.isForgetting(topic) || this.#deleting.values().some((name) => name === topic);
+    return this.#checkpoints.isForgetting(topic) || this.#deleted.isRenaming(topic);
   }
 
   /** Keeps a directory that the metadata does not know, under a name that nothing opens. */
@@ -672,6 +648,7 @@ export class LogDirectory {
     if (this.#replacing.size > 0) await Promise.allSettled(this.#replacing);
     assert(!this.#isClosed, "directory closed twice", this.dir);
     this.#isClosed = true;
+    this.#deleted.stop();
     this.#hasCloseFailed = !othersClosed;
     this.#environment.stall.stop();
     const works = [this.#upkeep, this.#scrubber, this.#cleaner];
@@ -694,6 +671,7 @@ export class LogDirectory {
   abandon(isUnchanged: boolean, keepsPageCache = false): void {
     assert(!this.#isClosed, "a directory that is closed is abandoned", this.dir);
     this.#isClosed = true;
+    this.#deleted.stop();
     // A start can fail after the background work has begun, which must not outlive the lock.
     for (const work of [this.#upkeep, this.#scrubber, this.#cleaner]) void work.stop();
     this.#environment.stall.stop();
@@ -716,7 +694,7 @@ export class LogDirectory {
     try {
       await this.#closeLogs();
       // The delay is for readers, of whom none is left; and their files were not trimmed.
-      for (const path of [...this.#deleted.keys()]) await this.#removeDeleted(path);
+      await this.#deleted.removeAll();
       if (othersClosed) await this.#environment.syncer.close();
       for (const entry of this.#entries()) this.#upkeep.noteOffsets(entry);
       await this.#checkpoints.writeAllNow();
@@ -783,7 +761,7 @@ export class LogDirectory {
       if (kind === "live") {
         this.#add({ ...NEW_ENTRY, topic, partition, needsRecovery: !this.wasCleanlyClosed });
       } else if (kind === "delete") {
-        this.#removeAfter(path, this.#settings.fileDeleteDelayMs, null);
+        this.#deleted.add(path, null);
       } else {
         this.#logger.warn("partition directory is not used", { path, kind });
         this.#unused.set(path, UNUSED_KINDS[kind]);
@@ -827,26 +805,6 @@ export class LogDirectory {
       from: `${this.dir}/${partitionDirectoryName(topic, partition)}`,
       to: `${this.dir}/${suffixedDirectoryName(topic, partition, kind, unique)}`,
     };
-  }
-
-  /** `log`: has the files open for those who were promised a part of them. */
-  #removeAfter(path: string, delayMs: number, log: Log | null): void {
-    this.#deleted.set(path, log);
-    this.#environment.clock.after(delayMs, () => {
-      if (!this.#isClosed) void this.#removeDeleted(path);
-    });
-  }
-
-  async #removeDeleted(path: string): Promise<void> {
-    this.#deleted.get(path)?.closeFiles();
-    this.#deleted.delete(path);
-    try {
-      await this.#disk.removeLater(path);
-    } catch (error) {
-      // The next start finds it by its name.
-      this.#logger.warn("deleted partition could not be removed", { path, reason: String(error) });
-      this.#unused.set(path, "it was deleted and could not be removed: the next start tries again");
-    }
   }
 
   #find(topic: string, partition: number): PartitionEntry | null {
@@ -894,6 +852,7 @@ export interface PartitionEntry {
 const NEW_ENTRY = { log: null, needsRecovery: false, outlook: null, failure: null, isStranger: false };
 
 const UNUSED_KINDS = {
+  delete: "it was deleted and could not be removed: the next start tries again",
   stray: "the metadata does not know it: delete it, or take off the suffix and start once with --adopt",
   future: "it was being moved here from another directory",
 };

@@ -19,7 +19,7 @@ import {
 } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { ScannedBatch, Soon } from "../../io/disk.ts";
-import { andThen, runNow, waitFor } from "../../io/file_steps.ts";
+import { andThen, inOrder, runNow, waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
@@ -33,6 +33,7 @@ import type { EndTransactionMarker, TransactionEnd } from "../segment/control_re
 import { planCopy } from "./copy_plan.ts";
 import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
+import { finishRecovery } from "./finish_recovery.ts";
 import { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
@@ -41,7 +42,6 @@ import type { SegmentView } from "./log_segments.ts";
 import { LogTail } from "./log_tail.ts";
 import { PartitionFiles } from "./partition_files.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
-import type { ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type {
   DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState,
 } from "../producers/producer_state.ts";
@@ -131,7 +131,6 @@ export class Log {
   readonly #epochs: EpochHistory;
   readonly #segments: LogSegments;
   readonly #files: PartitionFiles;
-  readonly #snapshots: ProducerSnapshots;
   readonly #epochFile: EpochFile;
   readonly #aids: RecoveryAids;
   readonly #queue = new StepQueue();
@@ -176,7 +175,6 @@ export class Log {
     });
     this.#segments = new LogSegments({ ...recovered, ...options, commit: this.#commit });
     this.#files = new PartitionFiles(environment.disk, dir, this.topicId, this.#commit);
-    this.#snapshots = recovered.snapshots;
     this.#epochFile = new EpochFile(this.#epochs, this.#files);
     this.#aids = new RecoveryAids({
       dir,
@@ -184,11 +182,13 @@ export class Log {
       commit: this.#commit,
       queue: this.#queue,
       segments: this.#segments,
-      snapshots: this.#snapshots,
+      snapshots: recovered.snapshots,
       producers: this.#producers,
       epochFile: this.#epochFile,
     });
-    this.#finishRecovery(recovered, options.recoveryPoint);
+    const parts = { commit: this.#commit, files: this.#files, epochFile: this.#epochFile };
+    finishRecovery(recovered, options, parts);
+    if (recovered.scannedLogs.length > 0) this.#changes++;
     this.#tail = new LogTail({
       environment,
       config,
@@ -640,7 +640,7 @@ export class Log {
     this.#changes++;
     const rolled = this.#planSegment(baseOffset, () => inOrder(
       this.#epochFile.storeIfLacking(),
-      this.#segments.roll(this.#snapshots.encodeFinal(this.#producers)),
+      this.#segments.roll(this.#producers),
     ));
     // Nobody may be waiting, but the recovery point should move on.
     return andThen(rolled, () => this.#flushAside());
@@ -990,50 +990,10 @@ export class Log {
     this.#segments.stop();
     this.#tail.close(reason);
   }
-
-  /**
-   * What recovery kept must be on the device before anybody reads it in mode "commit". What lies below the
-   * recovery point is: most logs of a large directory end there, and need no sync.
-   */
-  #finishRecovery(recovered: RecoveredLog, recoveryPoint: Offset): void {
-    const hasScanned = recovered.scannedLogs.length > 0;
-    for (const file of recovered.writtenFiles) this.#commit.touchFile(file);
-    for (const { file } of recovered.remembered) this.#commit.touchFile(file);
-    for (const file of recovered.indexFiles) this.#commit.touchDerived(file);
-    if (recovered.namesChanged) this.#commit.touchDirectory(this.dir);
-    if (hasScanned) this.#changes++;
-    // Without a recovery point no sync is known. A journal is replayed only where the topic's id is found.
-    if (hasScanned && recoveryPoint === 0) runNow(this.#files.touchFound());
-    if (recovered.epochsChanged && this.#environment.disk.isDirectory(this.dir)) {
-      runNow(this.#epochFile.store());
-    }
-    if (durabilityOf(this.#config).syncsBeforeAck) {
-      if (hasScanned && recovered.logEndOffset > recoveryPoint) {
-        for (const { files } of recovered.remembered) files.log.syncNow();
-        for (const file of recovered.scannedLogs) file.syncNow();
-        this.#files.syncNames();
-      } else if (hasScanned && recovered.active !== null) {
-        // It may have been cut, of which no journal tells: a crash could bring back what followed. Or it was
-        // just made, and has no name on the device.
-        this.#commit.touchFile(recovered.active.file);
-        // Sealed by whoever was killed, and perhaps not cut on the device.
-        for (const file of recovered.scannedLogs) this.#commit.touchFile(file);
-        this.#files.touchNames();
-      }
-      this.#commit.assumeSynced();
-    } else if (hasScanned) {
-      for (const file of recovered.scannedLogs) this.#commit.touchFile(file);
-      this.#files.touchNames();
-    }
-  }
 }
 
 /** One for all logs: to make an error takes a twentieth of the time that a short log needs to close. */
 const CLOSED = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
-
-function* inOrder(...all: readonly Steps[]): Steps {
-  for (const steps of all) yield* steps;
-}
 
 function refusedByDisk(fault: DiskFault): AppendRefusal {
   return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);

@@ -14,6 +14,7 @@ import type { SegmentSettings } from "../segment/active_segment.ts";
 import type { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
+import type { ProducerState } from "../producers/producer_state.ts";
 import { countExpired } from "./retention.ts";
 import type { RetainedSegment, RetentionBounds } from "./retention.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
@@ -205,10 +206,14 @@ export class LogSegments {
   }
 
   /**
-   * Seals the active segment and starts the planned one; `producers` are as of that place. Until the next
-   * sync covers both files and the directory, nothing in it is acknowledged in mode "commit".
+   * Seals the active segment and starts the planned one; `producers` count as they are at this call. Until
+   * the next sync covers both files and the directory, nothing in it is acknowledged in mode "commit".
    */
-  *roll(producers: EncodedSnapshot): Steps {
+  roll(producers: ProducerState): Steps {
+    return this.#roll(this.#snapshots.encodeFinal(producers));
+  }
+
+  *#roll(producers: EncodedSnapshot): Steps {
     const active = this.#active!;
     if (active.sizeBytes === 0) return yield* this.#replaceEmpty(active);
     yield* this.#keepFirstName(active);

@@ -1,6 +1,6 @@
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Soon } from "../../io/disk.ts";
-import { runSoon } from "../../io/file_steps.ts";
+import { inOrder, runSoon } from "../../io/file_steps.ts";
 import type { Steps, Stop } from "../../io/file_steps.ts";
 
 interface Job extends PromiseWithResolvers<void> {
@@ -44,7 +44,8 @@ export class StepQueue implements Stop {
   /** Resolves when the jobs that were given so far are over, however they ended. */
   drained(): Soon<void> {
     if (!this.#isBusy || this.reason !== null) return this.idle();
-    return (this.run(nothing()) as Promise<void>).catch(ignore);
+    const last = this.run(inOrder()) as Promise<void>;
+    return last.catch(() => (this.reason === null ? undefined : this.idle()));
   }
 
   /** Resolves when no job runs: after `stop`, nothing touches a file from then on. */
@@ -87,9 +88,3 @@ export function unattended(job: Soon<void>): void {
 function throwIfMistake(error: unknown): void {
   if (!(error instanceof KafkaError)) throw error;
 }
-
-function* nothing(): Steps {
-  yield* [];
-}
-
-function ignore(): void {}

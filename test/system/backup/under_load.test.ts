@@ -36,7 +36,7 @@ async function churn(node: Node, acknowledged: number[], isOver: () => boolean) 
     await producer.sendBatch({ topicMessages: ["plain", "table", "short"].map((topic) => ({ topic, messages })) });
     acknowledged.push(Date.now());
     if (number % 20 !== 0) continue;
-    for (const topic of ["table", "short", ...number % 100 === 0 ? ["plain", "ledger"] : []]) node.partition(topic).log.roll();
+    for (const topic of ["table", "short", ...number % 100 === 0 ? ["plain", "ledger"] : []]) await node.partition(topic).log.roll();
     node.store.moves.request(node.partition("plain"), node.store.directories[number / 20 % 2]!.dir);
     await deleteTopics(node.store, [{ name: "passing", topicId: ZERO_UUID }]);
     await node.create({ passing: 1 });

@@ -1,5 +1,5 @@
 /** What NodeDisk does on I/O threads has the results and faults of what it does on the caller's time. */
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -41,6 +41,15 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
       expect(readFileSync(file.path).equals(Buffer.concat(pieces))).toBe(true);
     }));
     expect(descriptors.count).toBeLessThanOrEqual(3);
+  });
+
+  test.skipIf(!native.capabilities.threads)("a long queue of calls is no stall, but a call that is under way is watched", async () => {
+    using begun = spyOn(disk.pendingSyncs, "begin");
+    const calls = Array.from({ length: 1_000 }, async () => disk.statSoon(dir));
+    expect(begun.mock.calls.length).toBe(2 * 64);
+    expect([disk.pendingSyncs.check(), disk.pendingSyncs.check()]).toEqual([0, 1]);
+    await Promise.all(calls);
+    expect(disk.pendingSyncs.check()).toBe(0);
   });
 
   test("makes, describes, renames and removes names", async () => {

@@ -48,7 +48,9 @@ test("a fourth controller gets a vote by itself, and gives it back", async () =>
   const gone = voters.find(({ replicaId }) => replicaId !== leader.id && replicaId !== 4)!;
   await nodes.node(gone.replicaId).stop();
   const voter = { clusterId: CLUSTER_ID, voterId: gone.replicaId, voterDirectoryId: gone.replicaDirectoryId };
-  expect(await leader.ask(removeRaftVoterRequest, removeRaftVoterResponse, voter)).toMatchObject({ errorCode: ErrorCode.NONE });
+  // The new voter is listed before its addition is committed, and until then another change is refused.
+  const remove = () => leader.ask(removeRaftVoterRequest, removeRaftVoterResponse, voter);
+  expect(await eventually(remove, ({ errorCode }) => errorCode !== ErrorCode.REQUEST_TIMED_OUT)).toMatchObject({ errorCode: ErrorCode.NONE });
   await leader.kill();
   const after = await eventually(quorum);
   expect(after.voters).toHaveLength(3);

@@ -22,7 +22,7 @@ async function commit(dir: string, value: string, compacts: boolean): Promise<vo
   await transaction.commit();
   await until(() => node.values("t").filter((one) => one === value).length === 2, "the markers");
   if (!compacts) return;
-  for (const index of [0, 1]) node.partition("t", index).log.roll();
+  for (const index of [0, 1]) await node.partition("t", index).log.roll();
   await until(() => node.values("t").length === 2, "compaction");
 }
 

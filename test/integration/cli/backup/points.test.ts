@@ -57,7 +57,7 @@ test("a time before topics and records were deleted, and before a compaction", a
   const table = { config: { "cleanup.policy": "compact" } };
   await using node = await startNode(path(), { gone: 1, trimmed: 1, table }, { "log.cleaner.backoff.ms": 10 });
   for (const topic of ["gone", "trimmed", "table"]) await node.append(topic, ["first"], "k");
-  node.partition("trimmed").log.roll();
+  await node.partition("trimmed").log.roll();
   await command("backup", node.dir, backups);
   await node.append("trimmed", ["second"]);
   const time = await moment();
@@ -67,7 +67,7 @@ test("a time before topics and records were deleted, and before a compaction", a
   node.partition("trimmed").deleteRecordsBefore(2 as Offset);
   node.partition("trimmed").log.enforceRetention(Date.now() as TimestampMs, 3 as Offset);
   await node.store.persistLogStarts();
-  node.partition("table").log.roll();
+  await node.partition("table").log.roll();
   await until(async () => (await Bun.file(`${node.dir}/cleaner-offset-checkpoint`).text()).includes("table 0 2"), "compaction");
   await command("backup", node.dir, backups);
   expect(await refusal(command("restore", backups, dir, "--to-time", time))).toMatch(/gone was deleted[^]*table-0 was compacted[^]*--force/);

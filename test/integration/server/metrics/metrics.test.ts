@@ -128,6 +128,6 @@ test("compaction that cannot keep up", async () => {
   await start({ properties: { "log.cleanup.policy": "compact", ...slow } });
   const batch = batchOf([{ key: new Uint8Array(1), value: new Uint8Array(500_000) }]);
   await produce(batch);
-  running.store.partitions.find("t", 0)!.log.roll();
+  await running.store.partitions.find("t", 0)!.log.roll();
   await until(async () => await valueOf("millrace_compaction_backlog") === batch.length, "a backlog");
 });

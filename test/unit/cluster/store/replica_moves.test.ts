@@ -31,7 +31,7 @@ async function filled(store: Store, configs: Readonly<Record<string, string>> = 
   const partition = store.partitions.find("t", 0)!;
   for (let index = 0; index < 10; index++) {
     await append(partition, `${index}`);
-    if (index % 2 === 1) partition.log.roll();
+    if (index % 2 === 1) await partition.log.roll();
   }
   expect(directoryOf(partition)).toBe("/a");
   return partition;
@@ -140,7 +140,7 @@ test("a log that is being compacted moves with the last value of each key", asyn
       const appended = partition.append([makeBatch([record])], "client");
       if (!appended.ok) throw new Error(appended.message);
       await appended.settled;
-      if (index % 5 === 4) partition.log.roll();
+      if (index % 5 === 4) await partition.log.roll();
     }
     clock.advance(15_000);
     for (let turn = 0; turn < turns; turn++) {

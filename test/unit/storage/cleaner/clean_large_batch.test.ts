@@ -15,7 +15,7 @@ test.each(["none", "lz4"] as const)("with codec %s it is compacted part by part"
   const records = Array.from({ length: RECORDS }, (_, index) =>
     ({ key: utf8.encode(`k${index % KEYS}`), value: utf8.encode(`v${index}`), timestamp: NOW }));
   appended(log, makeBatch(records, { codec: Codec[codec] }));
-  log.roll();
+  await log.roll();
   clock.endTick();
   await log.flush();
 

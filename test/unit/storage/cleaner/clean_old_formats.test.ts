@@ -28,7 +28,7 @@ test("each message becomes a batch with its codec; what is superseded goes, dele
   const opened = openLog({ disk, config: CONFIG });
   const { clock, environment, log } = opened;
   appended(log, makeBatch([{ key: Buffer.from("key 0"), value: Buffer.from("newest") }]));
-  log.roll();
+  await log.roll();
   clock.endTick();
   await log.flush();
   const newest = { offset: old.endOffset, timestamp: NOW as number, key: "key 0", value: "newest" };
@@ -56,7 +56,7 @@ test("a log without anything to drop still leaves the old formats, with the code
   disk.install(`${LOG_DIR}/${String(base).padStart(20, "0")}.log`, bytes);
   const { clock, environment, log } = openLog({ disk, config: { ...CONFIG, segmentBytes: 1 << 20 } });
   appended(log, makeBatch([{ key: Buffer.from("z"), value: null }]));
-  log.roll();
+  await log.roll();
   clock.endTick();
   await log.flush();
   await clean(log, environment);

@@ -14,7 +14,7 @@ async function written(segments: readonly (readonly number[])[], hasPeers = fals
   const { disk, log } = openLog();
   if (hasPeers) log.shareCommits();
   for (const epochs of segments) {
-    log.roll();
+    await log.roll();
     for (const epoch of epochs) appended(log, makeBatch(["x"]), "client", epoch);
     await log.flush();
   }

@@ -87,7 +87,7 @@ test("a batch that is too large to be unpacked in one piece is searched by time,
   const timed = many.map((record, index) => ({ ...record, timestamp: (NOW + index) as TimestampMs }));
   appended(log, makeBatch(timed, { codec: Codec.zstd }));
   appended(log, makeBatch([{ key: Buffer.from("key 3"), value: Buffer.from("newest") }]));
-  log.roll();
+  await log.roll();
   clock.endTick();
   await log.flush();
   const end = log.stableOffset;

@@ -128,7 +128,7 @@ function compactedPair(): { clean: Replica; dirty: Replica } {
   for (const [index, batches] of segments.entries()) {
     for (const replica of [clean, dirty]) {
       for (const batch of batches) replica.append(batch);
-      replica.log.roll();
+      void replica.log.roll();
     }
     clean.log.configure({ ...clean.log.config, segmentIndexBytes: 1_000, segmentBytes: 200 }); // no merging
     if (index > 0) clean.compact();

@@ -92,7 +92,7 @@ describe("a log", () => {
     const { log } = openLog({ disk, config: { flushMode: "os" } });
     await appended(log, batchOfSize(MIB / 2)).settled;
     disk.holdSyncs = true;
-    log.roll();
+    await log.roll();
     for (let index = 0; index < 3; index++) await appended(log, batchOfSize(MIB / 2)).settled;
     expect(calls).toEqual([]);
     disk.holdSyncs = false;

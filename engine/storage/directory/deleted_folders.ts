@@ -1,0 +1,112 @@
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Log } from "../log/log.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+
+/** The folder of a deleted partition, and the name that it is to get. */
+export interface DoomedFolder {
+  readonly partition: number;
+  readonly log: Log | null;
+  readonly from: string;
+  readonly to: string;
+}
+
+export interface DeletedFoldersOptions {
+  readonly environment: LogEnvironment;
+  readonly logger: Logger;
+  readonly dir: string;
+  /** log.segment.delete.delay.ms, for a folder whose log is not open. */
+  readonly delayMs: number;
+  /** It still has its `-delete` name. */
+  readonly onLeft: (path: string) => void;
+}
+
+/**
+ * DeletedFolders: takes the folders of deleted partitions off the disk. They are renamed at once, and removed
+ * after a delay in which readers may finish.
+ *
+ * Owner: one LogDirectory. Errors: logged; the next start finds what is left.
+ */
+export class DeletedFolders {
+  readonly #options: DeletedFoldersOptions;
+  /** By their new paths. A log has the files open for those who were promised a part of them. */
+  readonly #renamed = new Map<string, Log | null>();
+  /** With their topics. */
+  readonly #renaming = new Map<Promise<void>, string>();
+  #isStopped = false;
+
+  constructor(options: DeletedFoldersOptions) {
+    this.#options = options;
+  }
+
+  /** Renames them on I/O threads. `then` hears which are still there, once the others are gone durably. */
+  rename(topic: string, folders: readonly DoomedFolder[], then: (left: DoomedFolder[]) => void): void {
+    const renaming = this.#rename(topic, folders).then(then).finally(() => this.#renaming.delete(renaming));
+    this.#renaming.set(renaming, topic);
+  }
+
+  async #rename(topic: string, folders: readonly DoomedFolder[]): Promise<DoomedFolder[]> {
+    const { dir, environment: { disk }, logger } = this.#options;
+    const failed = (error: unknown): void => {
+      if (!(error instanceof DiskFault)) throw error;
+      logger.error("a deleted topic's directories remain", { topic, reason: error.message });
+    };
+    const left: DoomedFolder[] = [];
+    for (const folder of folders) {
+      const { from, log, to } = folder;
+      await log?.quiet();
+      try {
+        if (await disk.statSoon(from) === null) {
+          log?.closeFiles();
+          continue;
+        }
+        await disk.renameSoon(from, to);
+        this.add(to, log);
+      } catch (error) {
+        log?.closeFiles();
+        if (left.push(folder) === 1) failed(error);
+      }
+    }
+    await disk.syncDirectoryLater(dir).catch(failed);
+    return left;
+  }
+
+  isRenaming(topic: string): boolean {
+    return this.#renaming.values().some((name) => name === topic);
+  }
+
+  /** Resolves when the renames that were asked for so far are over. */
+  renamed(): Promise<unknown> {
+    return Promise.all(this.#renaming.keys());
+  }
+
+  /** A folder that has its `-delete` name. */
+  add(path: string, log: Log | null): void {
+    log?.movedTo(path);
+    this.#renamed.set(path, log);
+    this.#options.environment.clock.after(log?.config.fileDeleteDelayMs ?? this.#options.delayMs, () => {
+      if (!this.#isStopped) void this.remove(path);
+    });
+  }
+
+  async remove(path: string): Promise<void> {
+    const { environment: { disk }, logger, onLeft } = this.#options;
+    this.#renamed.get(path)?.closeFiles();
+    this.#renamed.delete(path);
+    try {
+      await disk.removeLater(path);
+    } catch (error) {
+      logger.warn("deleted partition could not be removed", { path, reason: String(error) });
+      onLeft(path);
+    }
+  }
+
+  /** No delay ends from here on. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async removeAll(): Promise<void> {
+    for (const path of [...this.#renamed.keys()]) await this.remove(path);
+  }
+}

@@ -1,0 +1,59 @@
+import { durabilityOf } from "../../core/config/durability.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { runNow } from "../../io/file_steps.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import type { EpochFile } from "./epoch_file.ts";
+import type { GroupCommit } from "./group_commit.ts";
+import type { PartitionFiles } from "./partition_files.ts";
+import type { RecoveredLog } from "./recovery.ts";
+
+interface Opening {
+  readonly environment: LogEnvironment;
+  readonly dir: string;
+  readonly config: LogConfig;
+  readonly recoveryPoint: Offset;
+}
+
+interface RecoveryParts {
+  readonly commit: GroupCommit;
+  readonly files: PartitionFiles;
+  readonly epochFile: EpochFile;
+}
+
+/**
+ * What recovery kept must be on the device before anybody reads it in mode "commit". What lies below the
+ * recovery point is: most logs of a large directory end there, and need no sync.
+ */
+export function finishRecovery(recovered: RecoveredLog, options: Opening, parts: RecoveryParts): void {
+  const { config, dir, environment, recoveryPoint } = options;
+  const { commit, epochFile, files } = parts;
+  const hasScanned = recovered.scannedLogs.length > 0;
+  for (const file of recovered.writtenFiles) commit.touchFile(file);
+  for (const { file } of recovered.remembered) commit.touchFile(file);
+  for (const file of recovered.indexFiles) commit.touchDerived(file);
+  if (recovered.namesChanged) commit.touchDirectory(dir);
+  // Without a recovery point no sync is known. A journal is replayed only where the topic's id is found.
+  if (hasScanned && recoveryPoint === 0) runNow(files.touchFound());
+  if (recovered.epochsChanged && environment.disk.isDirectory(dir)) {
+    runNow(epochFile.store());
+  }
+  if (durabilityOf(config).syncsBeforeAck) {
+    if (hasScanned && recovered.logEndOffset > recoveryPoint) {
+      for (const { file } of recovered.remembered) file.syncNow();
+      for (const file of recovered.scannedLogs) file.syncNow();
+      files.syncNames();
+    } else if (hasScanned && recovered.active !== null) {
+      // It may have been cut, of which no journal tells: a crash could bring back what followed. Or it was
+      // just made, and has no name on the device.
+      commit.touchFile(recovered.active.file);
+      // Sealed by whoever was killed, and perhaps not cut on the device.
+      for (const file of recovered.scannedLogs) commit.touchFile(file);
+      files.touchNames();
+    }
+    commit.assumeSynced();
+  } else if (hasScanned) {
+    for (const file of recovered.scannedLogs) commit.touchFile(file);
+    files.touchNames();
+  }
+}
