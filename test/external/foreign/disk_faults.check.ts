@@ -183,9 +183,9 @@ const FATAL_CALLS = [
   { call: "fsync", most: 30 },
   { call: "ftruncate", most: 50 },
   { call: "fallocate", most: 50 },
-  { call: "rename", most: 50 },
+  { call: "rename,renameat", most: 50 },
   { call: "openat", most: 300 },
-  { call: "mkdir", most: 50 },
+  { call: "mkdir,mkdirat", most: 50 },
   { call: "write", most: 300 },
 ] as const;
 const NTH = [1, 2, 3, 5, 8, 13, 25];
