@@ -15,6 +15,7 @@ import { mkdirSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { shortNumber } from "../engine/cli/shell/units.ts";
+import { loadLmdb } from "./embedded/lmdb.ts";
 import type { BrokerPool } from "./load/broker_pool.ts";
 import { useSameCongestionControl } from "./load/congestion.ts";
 import { WARMUPS_MAX } from "./load/network_run.ts";
@@ -115,7 +116,9 @@ const given = parseArguments(process.argv.slice(2));
 const folder = given.to ?? RESULTS;
 mkdirSync(folder, { recursive: true });
 if (!given.rendersOnly) {
+  // Downloads come first: the network namespace has only loopback.
   await kafkaLibrary();
+  if (given.rows.some(({ scenario }) => scenario === "embedded")) await loadLmdb();
   useSameCongestionControl(console.error);
 }
 if (!given.rendersOnly && !given.quick) {

@@ -1,6 +1,6 @@
 /**
- * How much work leaves the event loop with three threads of each kind, and what that allows on more cores. Prints the
- * table of docs/benchmarks.md, "More cores".
+ * How much work leaves the event loop with three threads of each kind, and what that allows on more cores. The source
+ * of docs/benchmarks.md, "More cores".
  *
  *   bun bench/threads.ts [--rounds 6] [--vs CHECKOUT]
  *

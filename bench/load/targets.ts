@@ -137,7 +137,12 @@ async function startUntil(
     child.kill("SIGKILL");
     fail("not ready in time");
   }, READY_TIMEOUT_MS);
-  void child.exited.then((code) => fail(`ended with ${code}`));
+  void child.exited.then((code) => {
+    // Its clients see only a closed connection.
+    const isAsked = child.killed && [0, 137, 143].includes(code);
+    if (!isAsked) console.error(`${command.slice(0, 2).join(" ")} ended with ${code}:\n${output.slice(-3_000)}`);
+    fail(`ended with ${code}`);
+  });
   void seen.promise.catch(() => undefined);
   try {
     return { process: child, port: await seen.promise };
