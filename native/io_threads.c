@@ -177,7 +177,6 @@ static void *run_io_thread(void *given) {
   i32 words[2] = {thread->number, 0};
   u32 done;
   name_thread(thread->is_for_syncs ? "sync" : "io");
-  if (!thread->is_for_syncs) give_way(WORK_SLICE_NS);
   __atomic_store_n(&thread->id, (i32)call(SYS_GETTID, 0, 0, 0, 0, 0, 0), __ATOMIC_RELAXED);
   for (done = 0;; done++) {
     struct io_job *job = &thread->jobs[done % JOBS_A_THREAD];

@@ -143,7 +143,11 @@ async function prepareTopic(lane: Lane, scenario: NetworkScenario, topic: string
   const target = lane.target;
   if (target === null || !target.isBroker) return;
   const partitions = Number(scenario.generator["partitions"] ?? 1);
-  const retained = { ...PRODUCE_TOPIC, "retention.bytes": String(Math.ceil(RETAINED_BYTES / partitions)) };
+  const retained = {
+    ...PRODUCE_TOPIC,
+    "retention.bytes": String(Math.ceil(RETAINED_BYTES / partitions)),
+    "file.delete.delay.ms": String(scenario.deleteDelayMs ?? 0),
+  };
   const retention = scenario.fillBatches === null ? retained : {};
   await createTopic(target.port, { name: topic, partitions, configs: { ...retention, ...lane.topicConfigs } });
   if (scenario.fillBatches === null) return;
@@ -163,7 +167,9 @@ async function prepareTopic(lane: Lane, scenario: NetworkScenario, topic: string
 async function takeSlice(lane: Lane, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
   if (lane.program !== null) return measureWith(lane.program);
   const target = lane.target!;
-  return measureWith(generatorCommand({ ...settings, port: target.port, pid: target.pid }));
+  return measureWith(generatorCommand({ ...settings, port: target.port, pid: target.pid })).catch((cause) => {
+    throw new Error(`against ${lane.name}: ${(cause as Error).message}`, { cause });
+  });
 }
 
 class NetworkRun {

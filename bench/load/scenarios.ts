@@ -29,6 +29,8 @@ export interface NetworkScenario {
   readonly goals: readonly FigureGoal[];
   /** A slice's first records make so many directories that the usual warm-up ends before they are there. */
   readonly warmupMsMin?: number;
+  /** file.delete.delay.ms of its topics, for both brokers; absent: 0. */
+  readonly deleteDelayMs?: number;
   /** Slices that write gigabytes are preceded by touching memory. */
   readonly touchesMemory: boolean;
 }
@@ -159,12 +161,16 @@ function durableMany(
 }
 
 export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
-  produce(
-    "produce-1m",
-    "1 MiB batches of 1 KB records, one connection, five in flight",
-    { "batch-bytes": MIB, "connections": 1, "in-flight": 5 },
-    [...ahead("megabytesPerSecond", 1.8, 0.4), PRODUCE_CPU_OF_FLOOR],
-  ),
+  {
+    ...produce(
+      "produce-1m",
+      "1 MiB batches of 1 KB records, one connection, five in flight",
+      { "batch-bytes": MIB, "connections": 1, "in-flight": 5 },
+      [...ahead("megabytesPerSecond", 1.8, 0.4), PRODUCE_CPU_OF_FLOOR],
+    ),
+    // Kafka exits when retention closes a segment that it has yet to fsync, and at this rate it lags behind.
+    deleteDelayMs: 10_000,
+  },
   produce(
     "produce-256k",
     "256 KiB batches of 1 KB records, one connection, five in flight",

@@ -105,6 +105,11 @@ interface Started {
   readonly port: number;
 }
 
+/** The clients of a broker that dies see only a closed connection. */
+function tellUnaskedEnd(name: string, code: number, output: () => string): void {
+  if (![0, 137, 143].includes(code)) console.error(`${name} ended with ${code}:\n${output()}`);
+}
+
 /** Starts a process and waits until its output matches `ready`; the first group is the port. */
 async function startUntil(
   command: string[],
@@ -138,9 +143,7 @@ async function startUntil(
     fail("not ready in time");
   }, READY_TIMEOUT_MS);
   void child.exited.then((code) => {
-    // Its clients see only a closed connection.
-    const isAsked = child.killed && [0, 137, 143].includes(code);
-    if (!isAsked) console.error(`${command.slice(0, 2).join(" ")} ended with ${code}:\n${output.slice(-3_000)}`);
+    tellUnaskedEnd(command.slice(0, 2).join(" "), code, () => output.slice(-3_000));
     fail(`ended with ${code}`);
   });
   void seen.promise.catch(() => undefined);
@@ -267,8 +270,10 @@ export async function startKafka(options: BrokerOptions): Promise<Target> {
   }
   const port = Number(/^advertised\.listeners=.*:(\d+)$/m.exec(readFileSync(file, "utf8"))![1]);
   const command = kafkaCommand(libs, file);
-  const child = Bun.spawn(command, { cwd: dir, stdin: "ignore", stdout: "ignore", stderr: "ignore" });
+  const output = join(dir, "kafka.out");
+  const child = Bun.spawn(command, { cwd: dir, stdin: "ignore", stdout: Bun.file(output), stderr: "ignore" });
   children.add(child);
+  void child.exited.then((code) => tellUnaskedEnd("Kafka", code, () => readFileSync(output, "utf8").slice(0, 3_000)));
   await waitForBroker(child, port);
   return asTarget({ process: child, port }, {
     name: `kafka ${KAFKA_VERSION}`,
