@@ -172,13 +172,17 @@ describe.skipIf(WHY_NO_STRACE !== null)("a disk that fails", () => {
   }
 });
 
+/** I/O threads append with pwritev alone, so with them the event loop calls pwrite64 only a few times. */
+const WRITE_CALLS = process.env["MILLRACE_IO"] === "threads"
+  ? [{ call: "pwrite64,pwritev", most: 300 }]
+  : [{ call: "pwrite64", most: 300 }, { call: "pwritev", most: 50 }];
+
 /**
  * Calls that change the disk, and those on the way to it, which the load and the changes of topics make again
  * and again: the Nth always comes. `most`: up to which N the seed chooses some, by how often the call is made.
  */
 const FATAL_CALLS = [
-  { call: "pwrite64", most: 300 },
-  { call: "pwritev", most: 50 },
+  ...WRITE_CALLS,
   { call: "fdatasync", most: 100 },
   { call: "fsync", most: 30 },
   { call: "ftruncate", most: 50 },
