@@ -1,58 +1,6 @@
-/** The runtime's built-in hashes and decompression. Loading node:crypto would add a tenth to a start. */
-import { type Pointer, ptr, toArrayBuffer } from "bun:ffi";
-
-/** False in a Worker. */
-export const isMainThread: boolean = Bun.isMainThread;
-
-export type DigestName = "sha256" | "sha512";
-
-/** With `key`: the HMAC. */
-export function digest(name: DigestName, message: string | Uint8Array, key?: Uint8Array): Buffer {
-  const hasher = key === undefined ? new Bun.CryptoHasher(name) : new Bun.CryptoHasher(name, key);
-  return hasher.update(message).digest();
-}
-
-export function crc32Ieee(bytes: Uint8Array): number {
-  return Bun.hash.crc32(bytes);
-}
-
-export function xxHash32(bytes: Uint8Array): number {
-  return Bun.hash.xxHash32(bytes, 0);
-}
-
-export function xxHash3(bytes: Uint8Array): bigint {
-  return Bun.hash.xxHash3(bytes, 0n);
-}
-
-/** The output has no size limit: the caller must know one. */
-export function gunzipUnbounded(bytes: Uint8Array): Uint8Array {
-  return Bun.gunzipSync(bytes as Uint8Array<ArrayBuffer>, { library: "libdeflate" });
-}
-
-/** The output has no size limit: the caller must know one. */
-export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
-  return Bun.zstdDecompressSync(bytes as Uint8Array<ArrayBuffer>);
-}
-
-/** For native code that keeps using the memory: the caller keeps it from the collector meanwhile. */
-export function addressOf(memory: ArrayBuffer): number {
-  return Number(ptr(memory));
-}
-
-/**
- * The same for a view. One of up to 1,000 bytes moves when its buffer is first asked for, and never again.
- */
-export function addressOfView(view: Uint8Array): number {
-  return view.length <= 1000 && view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
-}
-
-/** A view of memory that native code has mapped. The collector never frees it. */
-export function memoryAt(address: number, size: number): ArrayBuffer {
-  return toArrayBuffer(address as Pointer, 0, size);
-}
-
-/** Zeroed memory whose address is a multiple of `alignment`, as O_DIRECT needs it. */
-export function alignedBytes(size: number, alignment: number): Uint8Array {
-  const memory = new ArrayBuffer(size + alignment);
-  return new Uint8Array(memory, alignment - addressOf(memory) % alignment, size);
-}
+/** The runtime's hashes, decompression and raw memory. The bundle for Node.js and Deno has nodejs/ for bun/. */
+export {
+  addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest, gunzipUnbounded,
+  isMainThread, memoryAt, unzstdUnbounded, xxHash3, xxHash32,
+} from "./bun/builtins.ts";
+export type { DigestName } from "./bun/builtins.ts";

@@ -5,6 +5,9 @@ import crc32cArm from "./crc32c_arm.h" with { type: "text" };
 import crc32cX86 from "./crc32c_x86.h" with { type: "text" };
 import ioThreads from "./io_threads.c" with { type: "text" };
 import files from "./files.c" with { type: "text" };
+import nodeApi from "./node_api.c" with { type: "text" };
+import nodeApiHeader from "./node_api.h" with { type: "text" };
+import nodeWatch from "./node_watch.c" with { type: "text" };
 import reactor from "./reactor.c" with { type: "text" };
 import reactorHeader from "./reactor.h" with { type: "text" };
 import recordWalk from "./record_walk.c" with { type: "text" };
@@ -34,4 +37,7 @@ export const EMBEDDED_SOURCES: Readonly<Record<SourceName, string>> = {
   "batch_scan.c": batchScan,
   "record_walk.c": recordWalk,
   "unpack.c": unpack,
+  "node_api.h": nodeApiHeader,
+  "node_api.c": nodeApi,
+  "node_watch.c": nodeWatch,
 };

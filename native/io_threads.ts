@@ -1,7 +1,7 @@
 import { assert } from "../engine/core/base/assert.ts";
 import { addressOfView, memoryAt } from "./builtins.ts";
 import type { ShimSymbols } from "./symbols.ts";
-import { ThreadChannel } from "./thread_channel.ts";
+import { ThreadChannel } from "./runtime.ts";
 
 /** As in io_threads.c. */
 const JOBS_A_THREAD = 64;

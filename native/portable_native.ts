@@ -13,7 +13,7 @@ import { scanBatch, scanRun } from "./batch_scan.ts";
 import { type RecordWalk, walkRecords } from "./record_walk.ts";
 import { crc32c, crc32cPieces } from "./crc32c.ts";
 import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
-import { setFileLock } from "./libc_lock.ts";
+import { setFileLock } from "./runtime.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { type BatchScan, type RunScan, SCAN_PRODUCE } from "./scan.ts";
 

@@ -47,7 +47,8 @@ function build(arch, path) {
 
 const start = `shim-${hashSources()}-`;
 mkdirSync(OUT, { recursive: true });
-for (const name of readdirSync(OUT)) if (!name.startsWith(start)) rmSync(join(OUT, name), { force: true });
+const stale = readdirSync(OUT).filter((name) => name.startsWith("shim-") && !name.startsWith(start));
+for (const name of stale) rmSync(join(OUT, name), { force: true });
 for (const [arch, target] of Object.entries(TARGETS)) {
   if (process.argv.includes("--own") && arch !== process.arch) continue;
   const path = join(OUT, `${start}${arch}.so`);

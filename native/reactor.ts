@@ -1,6 +1,6 @@
 /** The JavaScript side of reactor.c, which says who owns what. Numbers and offsets are those of reactor.h. */
 import { addressOfView, memoryAt } from "./builtins.ts";
-import { Doorbell } from "./doorbell.ts";
+import { Doorbell } from "./runtime.ts";
 import { NativeError } from "./errno.ts";
 import { Shard } from "./shard.ts";
 import type { ShimSymbols } from "./symbols.ts";

@@ -9,9 +9,10 @@
 #include "crc32c.c"
 #include "unpack.c"
 #include "io_threads.c"
+#include "node_api.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 17
+#define ABI_VERSION 18
 
 /* The handshake, and the one-time preparation of tables: the first call after loading. */
 EXPORT double mr_open(void) {

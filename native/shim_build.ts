@@ -15,13 +15,15 @@ import {
 } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { cc, dlopen } from "bun:ffi";
 import { assert } from "../engine/core/base/assert.ts";
+import { isError } from "../engine/core/base/is_error.ts";
+import { digest } from "./builtins.ts";
 // No C library is linked: the shim calls the kernel, and Debian without libc6-dev could not link one.
 import COMPILER_FLAGS from "./compiler_flags.json" with { type: "json" };
+import { compileInMemory, findProgram, isSingleExecutable, openLibrary, runProgram } from "./runtime.ts";
 import { SOURCES } from "./source_names.ts";
 import type { SourceName } from "./source_names.ts";
-import { ABI_VERSION, SHIM_SYMBOLS, type ShimSymbols } from "./symbols.ts";
+import { ABI_VERSION, type ShimSymbols } from "./symbols.ts";
 
 /**
  * From C sources to loaded functions: as the package brings them (prebuild.mjs); by the system's compiler,
@@ -41,8 +43,6 @@ export class ShimUnavailable extends Error {
 const COMPILERS = ["cc", "gcc", "clang"] as const;
 /** A compiler takes a few seconds; one that hangs must not hang the start. */
 const COMPILE_MS_MAX = 20_000;
-/** `-nostdlib` likewise: TinyCC fails on a missing libc even where nothing is needed from it. */
-const TINYCC_FLAGS = ["-nostdlib"];
 
 /** Loads the package's library, or that of the system's compiler, building it if it is not cached. */
 export function loadCompiledShim(): ShimSymbols {
@@ -87,8 +87,7 @@ export function loadTinyccShim(): ShimSymbols {
     throw new ShimUnavailable(`TinyCC has no inline assembly for ${process.arch}`);
   }
   try {
-    return handshake(withShimSource(findSources(), (source) =>
-      cc({ source, symbols: SHIM_SYMBOLS, flags: TINYCC_FLAGS }).symbols));
+    return handshake(withShimSource(findSources(), compileInMemory));
   } catch (cause) {
     throw new ShimUnavailable(`TinyCC: ${messageOf(cause)}`, { cause });
   }
@@ -105,7 +104,7 @@ type Sources = string | Readonly<Record<SourceName, string>>;
  * that the same user put both there; or within the bundle.
  */
 function findSources(): Sources {
-  if (Bun.main.startsWith(COMPILED)) return embeddedSources();
+  if (isSingleExecutable()) return embeddedSources();
   if (existsSync(join(import.meta.dir, "shim.c"))) return import.meta.dir;
   const owner = statSync(import.meta.path).uid;
   let directory = import.meta.dir;
@@ -162,25 +161,23 @@ function handshake(symbols: ShimSymbols): ShimSymbols {
 }
 
 function tryOpen(path: string): ShimSymbols | null {
-  let library;
+  let symbols;
   try {
-    library = dlopen(path, SHIM_SYMBOLS);
+    symbols = openLibrary(path);
   } catch {
     return null; // not a library: the caller rebuilds it, or says that none loads
   }
-  return handshake(library.symbols);
+  return handshake(symbols);
 }
 
 function hashSources(sources: Sources): string {
-  const hasher = new Bun.CryptoHasher("sha256");
   try {
-    for (const name of SOURCES.toSorted()) {
-      hasher.update(typeof sources === "string" ? readFileSync(join(sources, name)) : sources[name]);
-    }
+    const texts = SOURCES.toSorted().map((name) =>
+      typeof sources === "string" ? readFileSync(join(sources, name)) : Buffer.from(sources[name]));
+    return `${digest("sha256", Buffer.concat(texts)).toString("hex", 0, 12)}-${process.arch}`;
   } catch (cause) {
     throw new ShimUnavailable(`sources: ${messageOf(cause)}`, { cause });
   }
-  return `${hasher.digest("hex").slice(0, 24)}-${process.arch}`;
 }
 
 interface Compiler {
@@ -191,10 +188,11 @@ interface Compiler {
 /** The first compiler in PATH; known by path, size and time, which change when it is upgraded. */
 function findCompiler(): Compiler | null {
   for (const name of COMPILERS) {
-    const path = Bun.which(name);
+    const path = findProgram(name);
     if (path === null) continue;
     const { size, mtimeMs } = statSync(path);
-    return { path, hash: Bun.hash(`${path} ${size} ${mtimeMs} ${COMPILER_FLAGS.join(" ")}`).toString(16) };
+    const hash = digest("sha256", `${path} ${size} ${mtimeMs} ${COMPILER_FLAGS.join(" ")}`);
+    return { path, hash: hash.toString("hex", 0, 8) };
   }
   return null;
 }
@@ -257,13 +255,9 @@ function makePrivateDirectory(directory: string): boolean {
 function compile(compiler: string, source: string, target: string): void {
   const temporary = `${target}.${crypto.randomUUID()}`;
   try {
-    const result = Bun.spawnSync([compiler, ...COMPILER_FLAGS, "-o", temporary, source], {
-      stdout: "ignore",
-      stderr: "pipe",
-      timeout: COMPILE_MS_MAX,
-    });
-    if (!result.success) {
-      const lines = result.stderr.toString().split("\n");
+    const result = runProgram([compiler, ...COMPILER_FLAGS, "-o", temporary, source], COMPILE_MS_MAX);
+    if (result.exitCode !== 0) {
+      const lines = result.stderr.split("\n");
       const firstError = lines.find((line) => line.includes("error")) ?? "";
       throw new ShimUnavailable(`${compiler} failed (${result.exitCode ?? "killed"}): ${firstError}`);
     }
@@ -277,5 +271,5 @@ function compile(compiler: string, source: string, target: string): void {
 }
 
 function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
 }

@@ -1,7 +1,7 @@
-import { type Pointer, ptr, toArrayBuffer } from "bun:ffi";
 import { assert } from "../engine/core/base/assert.ts";
 import { CODEC_MASK } from "../engine/core/model/record_batch.ts";
 import { clearScan } from "./batch_scan.ts";
+import { addressForCall, copyBytes, memoryAt } from "./builtins.ts";
 import { EACCES, EAGAIN, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, NativeError } from "./errno.ts";
 import { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
@@ -362,11 +362,8 @@ export class ShimNative {
   }
 
   copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
-    const length = end - start;
-    assert(start >= 0 && length >= 0 && end <= bytes.length, "bad range", start, end);
-    const copy = new Uint8Array(length);
-    if (length > 0) this.#c.mr_copy(copy, bytes, start, length);
-    return copy;
+    assert(start >= 0 && start <= end && end <= bytes.length, "bad range", start, end);
+    return copyBytes(this.#c, bytes, start, end);
   }
 
   readonly crc32c = (bytes: Uint8Array, start: number, end: number, seed = 0): number => {
@@ -437,7 +434,7 @@ export class ShimNative {
     for (let i = from; i < end; i++) {
       const piece = pieces[i]!;
       if (piece.length === 0) continue;
-      this.#table[count * 2] = ptr(piece);
+      this.#table[count * 2] = addressForCall(piece);
       this.#table[count * 2 + 1] = piece.length;
       count++;
     }
@@ -462,7 +459,7 @@ export class ShimMappedFile {
     this.#c = symbols;
     this.#address = address;
     this.length = length;
-    this.#bytes = new Uint8Array(toArrayBuffer(address as Pointer, 0, length));
+    this.#bytes = new Uint8Array(memoryAt(address, length));
   }
 
   get isMapped(): boolean {

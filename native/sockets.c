@@ -39,7 +39,7 @@ EXPORT double mr_shutdown(double socket, double how) {
   return (double)call(SYS_SHUTDOWN, (i32)socket, (i32)how, 0, 0, 0, 0);
 }
 
-/* Of a socket that listens already: only the length of its queue changes. */
+/* Of a socket that listens already, only the length of its queue changes. */
 EXPORT double mr_listen(double socket, double backlog) {
   return (double)call(SYS_LISTEN, (i32)socket, (i32)backlog, 0, 0, 0, 0);
 }
@@ -55,6 +55,13 @@ EXPORT double mr_connect(double socket, const u8 *address, double length) {
 }
 
 #define ADDRESS_BYTES 32
+
+/* Binds to a struct sockaddr, which then holds the port that was taken. */
+EXPORT double mr_bind(double socket, u8 *address, double length) {
+  u32 size = (u32)length;
+  i64 result = call(SYS_BIND, (i32)socket, (i64)address, size, 0, 0, 0);
+  return (double)(result < 0 ? result : call(SYS_GETSOCKNAME, (i32)socket, (i64)address, (i64)&size, 0, 0, 0));
+}
 
 /* A non-blocking connection, or -errno. `addresses` gets the peer's struct sockaddr, then our own. */
 EXPORT double mr_accept(double listener, u8 *addresses) {

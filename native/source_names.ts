@@ -16,6 +16,9 @@ export const SOURCES = [
   "batch_scan.c",
   "record_walk.c",
   "unpack.c",
+  "node_api.h",
+  "node_api.c",
+  "node_watch.c",
 ] as const;
 
 export type SourceName = (typeof SOURCES)[number];

@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 17;
+export const ABI_VERSION = 18;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -41,6 +41,7 @@ export const SHIM_SYMBOLS = {
   mr_listen: { args: ["f64", "f64"], returns: "f64" },
   mr_tcp_socket: { args: ["f64"], returns: "f64" },
   mr_connect: { args: ["f64", "ptr", "f64"], returns: "f64" },
+  mr_bind: { args: ["f64", "ptr", "f64"], returns: "f64" },
   mr_accept: { args: ["f64", "ptr"], returns: "f64" },
   mr_reset_on_close: { args: ["f64"], returns: "f64" },
   mr_socket_pair: { args: ["ptr"], returns: "f64" },

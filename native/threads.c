@@ -22,7 +22,10 @@ typedef u64 thread_id; /* pthread_t, on every Linux */
 
 extern i32 pthread_create(thread_id *, const void *, void *(*)(void *), void *) __attribute__((weak));
 extern i32 pthread_join(thread_id, void **) __attribute__((weak));
+extern void *dlopen(const char *, i32) __attribute__((weak));
+extern void *dlsym(void *, const char *) __attribute__((weak));
 
+#define RTLD_NOW 2
 #define SIG_SETMASK 2
 /* Signals 32 and 33 are the C library's own: with them it tells every thread of a new user id. */
 #define ALL_BUT_ITS_OWN (~(3UL << 31))

@@ -6,9 +6,6 @@
 
 #if HAS_THREADS
 
-extern void *dlopen(const char *, i32) __attribute__((weak));
-extern void *dlsym(void *, const char *) __attribute__((weak));
-
 #define TLS_FUNCTIONS(F)                                                                                   \
   F(void *, TLS_server_method, void) F(void *, SSL_CTX_new, void *) F(void, SSL_CTX_free, void *)          \
   F(i64, SSL_CTX_ctrl, void *, i32, i64, void *) F(u64, SSL_CTX_set_options, void *, u64)                  \
@@ -60,9 +57,13 @@ enum {
 #define TLS_WRITE_BYTES (120 << 10)
 #define TLS_IDLE_WRITE_BYTES 4097
 
-/* 1: the library is there. */
+/*
+ * 1: the library is there. Node.js exports its own OpenSSL, and the loader would bind the system's library to
+ * parts of that one: so a process that has one keeps to it.
+ */
 EXPORT double mr_tls_load(void) {
-  void *library = dlopen && dlsym ? dlopen("libssl.so.3", 2 /* RTLD_NOW */) : 0;
+  void *library = dlopen && dlsym ? dlopen(0, RTLD_NOW) : 0;
+  if (library && !dlsym(library, "SSL_CTX_new")) library = dlopen("libssl.so.3", RTLD_NOW);
   if (!library) return 0;
 #define FIND(result, name, ...) if (!(ssl.name = dlsym(library, #name))) return 0;
   TLS_FUNCTIONS(FIND)

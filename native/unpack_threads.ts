@@ -1,8 +1,8 @@
-import { type Pointer, toArrayBuffer } from "bun:ffi";
 import { assert } from "../engine/core/base/assert.ts";
+import { memoryAt } from "./builtins.ts";
 import { WALK_WORDS } from "./record_walk.ts";
 import type { ShimSymbols } from "./symbols.ts";
-import { ThreadChannel } from "./thread_channel.ts";
+import { ThreadChannel } from "./runtime.ts";
 import { BLOCKS_MAX, PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { UnpackJob } from "./unpack.ts";
 
@@ -66,7 +66,7 @@ export class UnpackThreads {
     const number = this.#slots.length;
     const address = this.#c.mr_unpackers_start(this.#address, number, PACKED_BYTES_MAX);
     if (address < 0) return false;
-    const memory = toArrayBuffer(address as Pointer, 0, BLOCKS_AT + BLOCKS_BYTES + PACKED_BYTES_MAX);
+    const memory = memoryAt(address, BLOCKS_AT + BLOCKS_BYTES + PACKED_BYTES_MAX);
     const slot = {
       number,
       walk: new Float64Array(memory, 0, WALK_WORDS),

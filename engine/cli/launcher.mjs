@@ -5,6 +5,7 @@
  *
  *   node engine/cli/launcher.mjs <millrace arguments>
  *   node engine/cli/launcher.mjs --run-tests <arguments of test/run.ts>
+ *   node engine/cli/launcher.mjs --run-bundle
  *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/package/compile.ts>
  *   node engine/cli/launcher.mjs --run-conformance <arguments of test/external/conformance/run.ts>
  *   node engine/cli/launcher.mjs --run-lint <arguments of test/lint/run.ts>
@@ -349,6 +350,8 @@ async function main() {
   }
   if (args[0] === "--run-compile") {
     handOver(bun, [join(ROOT, "engine/cli/package/compile.ts"), ...args.slice(1)], undefined);
+  } else if (args[0] === "--run-bundle") {
+    handOver(bun, ["engine/cli/package/nodejs_bundle.ts"], ROOT);
   } else if (program !== null) {
     handOver(bun, [program, ...args.slice(1)], ROOT);
   } else {

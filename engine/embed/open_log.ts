@@ -11,6 +11,7 @@ import type { TakeField } from "../core/model/records.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { ReadOnlyPartition } from "../cluster/store/read_only_partition.ts";
 import type { Store } from "../cluster/store/store.ts";
+import { prepareRuntime } from "../io/runtime/prepare.ts";
 import { scans } from "../io/scans.ts";
 import { EmbeddedLog } from "./embedded_log.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
@@ -65,6 +66,7 @@ export async function openLog(options: OpenLogOptions): Promise<EmbeddedLog> {
   if (options.partitions !== undefined && !Number.isSafeInteger(options.partitions)) {
     throw new UsageError(`partitions ${String(options.partitions)}: give a whole number, from 1`);
   }
+  prepareRuntime({ writes: options.readOnly === true ? null : options, listens: false });
   if (options.readOnly === true) return openReadOnly(options, index);
   const configs = configTexts(options.config ?? {});
   const machine = systemMachine(options.logger);

@@ -1,6 +1,7 @@
 import type { BrokerAddress } from "../server/kafka/broker.ts";
 import { chosenListener, partAdvertised } from "../core/config/chosen_listener.ts";
 import { UsageError } from "../core/model/errors.ts";
+import { prepareRuntime } from "../io/runtime/prepare.ts";
 import { systemPlatform } from "../io/runtime/system_platform.ts";
 import { SILENT_LOGGER } from "../io/logger.ts";
 import { startNode } from "../node/start_node.ts";
@@ -41,6 +42,7 @@ const DEFAULT_PORT = 9092;
  */
 export async function startBroker(options: StartBrokerOptions): Promise<EmbeddedBroker> {
   requireOptions(options, OPTIONS);
+  prepareRuntime({ writes: options, listens: true });
   const platform = systemPlatform();
   const logger = options.logger ?? SILENT_LOGGER;
   const config = configOf(options, listenerOf(options));

@@ -1,3 +1,4 @@
+import { isError } from "../core/base/is_error.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
 
@@ -88,7 +89,7 @@ export class FaultLatch {
 
 /** "ENOENT" of an error that the system reported; null for every other thing that may be thrown. */
 export function codeOf(error: unknown): string | null {
-  const code = error instanceof Error ? (error as { code?: unknown }).code : null;
+  const code = isError(error) ? (error as { code?: unknown }).code : null;
   return typeof code === "string" && SYSTEM_CODE.test(code) ? code : null;
 }
 

@@ -4,7 +4,7 @@ import type { DiskFile } from "./disk.ts";
 /**
  * Net: what a broker serves its clients through: stream connections that others open.
  *
- * Implementations: SystemNet (bun/net_system.ts), over the native reactor or the runtime's sockets;
+ * Implementations: SystemNet (runtime/net_system.ts), over the native reactor or the runtime's sockets;
  * SimulatedNet (simulated/net_simulated.ts), in memory.
  */
 export interface Net {

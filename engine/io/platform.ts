@@ -21,3 +21,9 @@ export interface Platform {
 }
 
 export type NodeRole = "broker" | "controller";
+
+/** What a call of the embedding API is about to do to this machine. */
+export interface Needs {
+  readonly writes: { readonly dir: string } | "temporary" | null;
+  readonly listens: boolean;
+}

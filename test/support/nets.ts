@@ -1,5 +1,5 @@
 /** Every way in which this machine's network can be served. */
-import { SystemNet } from "../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../engine/io/runtime/net_system.ts";
 import { loadNative } from "../../native/native.ts";
 import { BUILDS } from "./native/builds.ts";
 

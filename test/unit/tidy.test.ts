@@ -11,7 +11,7 @@ const ROOT = join(import.meta.dir, "../..");
 const LAYERS = [
   "core/base", "core/model", "core/config", "core/wire",
   "native",
-  "io", "io/crypto", "io/codecs", "io/system", "io/reactor", "io/bun", "io/runtime", "io/simulated",
+  "io", "io/crypto", "io/codecs", "io/system", "io/reactor", "io/bun", "io/nodejs", "io/runtime", "io/simulated",
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
   "storage/directory", "storage/inspect", "storage/partition",
   "cluster/client", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
@@ -28,6 +28,7 @@ const KEPT_APART: readonly (readonly [layer: RegExp, from: RegExp])[] = [
   [/^(?!native|io|storage|cli)/, /^native/],
   [/^(?!io\/simulated)/, /^io\/simulated/],
   [/^(?!io\/(bun|runtime)|cli)/, /^io\/bun/],
+  [/^(?!io\/nodejs|native)/, /^(io|native)\/nodejs/],
   [/^cluster\/client/, /^storage/],
   [/^cluster\/controller/, /^cluster\/(client|quorum)/],
   [/^server\/net/, /^(cluster|core\/wire\/api\/)/],
@@ -42,6 +43,10 @@ const ENTRIES = [
   "engine/cli/launcher.mjs",
   "engine/cli/package/bundle.ts",
   "engine/cli/package/compile.ts",
+  "engine/cli/package/nodejs_bundle.ts",
+  "engine/cli/package/prepare.mjs",
+  "engine/embed/testing/bundle_entry.ts",
+  "native/bun/lock_program.ts",
   "native/prebuild.mjs",
   "engine/embed/entry.ts",
   "engine/embed/testing/index.ts",
@@ -54,7 +59,7 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
   { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|server\/page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
   { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
-  { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|cli\/package)|native)\//, instead: "engine/io/runtime, or native/builtins.ts" },
+  { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|cli\/package)|native\/bun)\//, instead: "engine/io/runtime, or native/builtins.ts" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },
   { token: /\bexport default\b/, allowed: /^$/, instead: "a named export" },
   { token: /\bexport \*/, allowed: /^$/, instead: "exports by name: no barrels" },
@@ -174,6 +179,7 @@ describe("the house", () => {
     const visit = (path: string): void => {
       if (reached.has(path)) return;
       reached.add(path);
+      if (byPath.has(path.replace("/bun/", "/nodejs/"))) visit(path.replace("/bun/", "/nodejs/"));
       for (const target of byPath.get(path)?.imports ?? []) visit(target);
     };
     ENTRIES.filter((entry) => byPath.has(entry)).forEach(visit);

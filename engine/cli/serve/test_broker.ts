@@ -4,7 +4,7 @@ import type { TestBrokerOptions, TestTopics } from "../../embed/testing/api.ts";
 import { controlApi, jsonObject } from "../../embed/testing/control_api.ts";
 import { testBroker } from "../../embed/testing/test_broker.ts";
 import { HOST } from "../../embed/testing/test_nodes.ts";
-import { serveFetch } from "../../io/bun/web.ts";
+import { serveFetch } from "../../io/bun/http_server.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { Signals } from "../shell/signals.ts";
 import { millisecondsOf, typedTime } from "../shell/time_flag.ts";

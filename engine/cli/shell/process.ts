@@ -1,7 +1,7 @@
 import { didYouMean } from "../../core/base/spelling.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { SystemClock } from "../../io/clock.ts";
-import { hasPendingDials } from "../../io/bun/dial.ts";
+import { hasPendingDials } from "../../io/runtime/dial.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { helpText, parseCommand } from "./command.ts";
 import type { Command, Flags } from "./command.ts";

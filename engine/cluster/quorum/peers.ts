@@ -1,3 +1,4 @@
+import { isError } from "../../core/base/is_error.ts";
 import type { Call, Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -18,7 +19,7 @@ export function isOfPeer(error: unknown): error is Error {
 
 /** Nobody listens there, says the system of that machine, which lives: the process is gone. */
 export function isRefused(error: unknown): boolean {
-  for (let each = error; each instanceof Error; each = each.cause) {
+  for (let each = error; isError(each); each = each.cause) {
     if ("code" in each && each.code === "ECONNREFUSED") return true;
   }
   return false;

@@ -1,3 +1,4 @@
+import { isError } from "../base/is_error.ts";
 import { ErrorCode, errorName } from "./error_code.ts";
 
 /**
@@ -51,7 +52,7 @@ export class DataDirectoryError extends Error {
 
 /** The error and its causes in one line, then the stack of the first. */
 export function describeError(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!isError(error)) return String(error);
   const cause = error.cause === undefined ? "" : ` (caused by ${String(error.cause)})`;
   return `${error.stack ?? error.message}${cause}`;
 }

@@ -1,3 +1,4 @@
+import { prepareRuntime } from "../../io/runtime/prepare.ts";
 import { requireBun } from "../bun_version.ts";
 import { systemMachine } from "../machine.ts";
 import { requireKnown, requireOneOf } from "../options.ts";
@@ -39,6 +40,7 @@ export async function testBroker(options: TestBrokerOptions = {}): Promise<TestB
   const { brokers = 1, port = 0, topics = {} } = options;
   requireWhole("brokers", brokers, 1, BROKERS_MAX);
   requireWhole("port", port, 0, PORT_MAX);
+  prepareRuntime({ writes: "temporary", listens: true });
   const kit = new Kit(options);
   try {
     await kit.start(brokers, port);

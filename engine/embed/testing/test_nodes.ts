@@ -18,6 +18,7 @@ import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Node } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import type { SlowSyncs } from "./slow_syncs.ts";
+import { Undo } from "./undo.ts";
 
 export const HOST = "127.0.0.1";
 const CONTROLLER_ID = 100;
@@ -65,8 +66,7 @@ export class TestNodes {
   /** In the order of their ids. */
   readonly brokers: Broker[] = [];
   readonly #options: NodesOptions;
-  /** Undone from the last to the first. */
-  readonly #stops = new AsyncDisposableStack();
+  readonly #stops = new Undo();
 
   constructor(options: NodesOptions) {
     this.#options = options;
@@ -100,13 +100,15 @@ export class TestNodes {
   }
 
   stop(): Promise<void> {
-    return this.#stops.disposeAsync();
+    return this.#stops.run();
   }
 
   /** `clusterId` for a node of a cluster; null makes a new one. */
   async #start(nodeId: number, held: Listener, own: ConfigValues, clusterId?: string | null): Promise<Node> {
     const { apis, machine, properties, syncs } = this.#options;
-    const dir = this.#stops.use(scratchDirectory()).path;
+    const scratch = scratchDirectory();
+    const dir = scratch.path;
+    this.#stops.defer(() => scratch[Symbol.dispose]());
     const config = configOf({ dir }, { ...DEFAULTS, ...own, ...properties, "node.id": nodeId });
     const disk = scratchDisk((path) => syncs.sync(path));
     if (clusterId !== undefined) formatDirectory({ ...machine, disk, dir, nodeId, clusterId });

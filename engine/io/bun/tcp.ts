@@ -1,12 +1,11 @@
-import { dial } from "./dial.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 
-/** Rejects with the system's error (code ECONNREFUSED ...) when nobody answers. */
-export function connectTcp(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
-  return dial(host, port, events, (address, own) => connectAddress(address, port, own));
+/** Not from Bun's own cache, which keeps an address for 30 s after a machine has moved. */
+export function lookup(host: string): Promise<readonly { readonly address: string }[]> {
+  return Bun.dns.lookup(host, { backend: "system", socketType: "tcp" });
 }
 
-async function connectAddress(address: string, port: number, events: TcpEvents): Promise<TcpStream> {
+export async function connectAddress(address: string, port: number, events: TcpEvents): Promise<TcpStream> {
   const stream = new BunTcpStream(events);
   await Bun.connect({
     hostname: address,

@@ -1,23 +1,11 @@
-/** Bun's web APIs: file URLs, the bundler, the HTTP server. */
+/** Bun's web APIs: the HTTP client, and file URLs. */
+import type { WebRequest } from "../web_request.ts";
+
+export function requestOnce(url: URL, { form, ...request }: WebRequest): Promise<Response> {
+  const post = form === undefined ? {} : { method: "POST", body: form };
+  return fetch(url, { ...request, ...post, redirect: "manual", decompress: false });
+}
 
 export function readFileAt(url: URL): Promise<string> {
   return Bun.file(url).text();
-}
-
-/** One minified script from TypeScript sources in memory, keyed by their absolute paths. */
-export async function bundleScript(entry: string, files: Record<string, string>): Promise<string> {
-  const { outputs } = await Bun.build({ entrypoints: [entry], files, minify: true });
-  return outputs[0].text();
-}
-
-export interface FetchServerOptions {
-  readonly hostname: string;
-  readonly port: number;
-  readonly maxRequestBodySize: number;
-  readonly fetch: (request: Request) => Promise<Response>;
-}
-
-/** Requests may take any time. Throws if the port is taken. */
-export function serveFetch(options: FetchServerOptions): Bun.Server<undefined> {
-  return Bun.serve({ ...options, idleTimeout: 0 });
 }

@@ -85,15 +85,21 @@ export function tlsReason(error: unknown): string {
   return `it holds no key and certificate that can be used (${code === "" ? message : code})`;
 }
 
-/** The parser behind the `pfx` option. The option itself would also trust every CA in the store. */
+/**
+ * The parser behind Bun's `pfx` option, which also knows the ciphers of old stores. The option itself would
+ * trust every CA in the store.
+ */
 interface Pkcs12Parser {
-  parsePkcs12(store: Buffer, password: string): { key: string; cert: string; ca?: string };
+  parsePkcs12?(store: Buffer, password: string): { key: string; cert: string; ca?: string };
 }
 
 function keyOfPkcs12(store: Buffer, password: string): string[] {
   const { createSecureContext } = require("node:tls") as typeof Tls;
   const parser = (createSecureContext().context as object).constructor as unknown as Pkcs12Parser;
   try {
+    if (parser.parsePkcs12 === undefined) {
+      return (require("./trust_store.ts") as typeof TrustStores).keyAndChainOf(store, password);
+    }
     const { ca = "", cert, key } = parser.parsePkcs12(store, password);
     return [key, ...chainOf(cert, pemBlocks(ca))];
   } catch (error) {

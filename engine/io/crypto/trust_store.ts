@@ -1,5 +1,5 @@
 import type * as Crypto from "node:crypto";
-import { pemBlock } from "../../core/model/certificate.ts";
+import { chainOf, pemBlock } from "../../core/model/certificate.ts";
 import { contentOf, elementAt, identifierOf, numberOf, partsOf } from "../../core/model/der.ts";
 import type { Element } from "../../core/model/der.ts";
 import { isJks, trustedOfJks } from "./jks.ts";
@@ -10,12 +10,37 @@ import { isJks, trustedOfJks } from "./jks.ts";
  * change its settings, too. Throws RangeError for anything else, and for a wrong password.
  */
 export function trustedOf(store: Buffer, password: string): string[] {
-  const certificates = isJks(store) ? trustedOfJks(store) : certificatesOfPkcs12(store, password);
-  return certificates.map((der) => pemBlock("CERTIFICATE", Buffer.from(der).toString("base64")));
+  const certificates = isJks(store) ? trustedOfJks(store) : certificatesOf(bagsOfPkcs12(store, password));
+  return certificates.map((der) => pemOf("CERTIFICATE", der));
+}
+
+/** The first key of a PKCS12 store and its chain, in PEM. Throws RangeError, or what node:crypto throws. */
+export function keyAndChainOf(store: Buffer, password: string): string[] {
+  const { X509Certificate, createPrivateKey } = require("node:crypto") as typeof Crypto;
+  const bags = bagsOfPkcs12(store, password);
+  const bag = bags.find(({ type }) => type === KEY_BAG || type === ENCRYPTED_KEY_BAG);
+  if (bag === undefined) return [];
+  const pem = pemOf(bag.type === KEY_BAG ? "PRIVATE KEY" : "ENCRYPTED PRIVATE KEY", contentOf(bag.value));
+  const key = createPrivateKey({ key: pem, passphrase: password });
+  const certificates = certificatesOf(bags).map((der) => pemOf("CERTIFICATE", der));
+  const own = certificates.find((each) => new X509Certificate(each).checkPrivateKey(key));
+  const chain = own === undefined ? [] : chainOf(own, certificates);
+  return [key.export({ type: "pkcs8", format: "pem" }).toString(), ...chain];
+}
+
+function pemOf(label: string, der: Uint8Array): string {
+  return pemBlock(label, Buffer.from(der).toString("base64"));
+}
+
+interface Bag {
+  readonly type: string;
+  readonly value: Element | undefined;
 }
 
 const DATA = "1.2.840.113549.1.7.1";
 const ENCRYPTED_DATA = "1.2.840.113549.1.7.6";
+const KEY_BAG = "1.2.840.113549.1.12.10.1.1";
+const ENCRYPTED_KEY_BAG = "1.2.840.113549.1.12.10.1.2";
 const CERTIFICATE_BAG = "1.2.840.113549.1.12.10.1.3";
 const PBES2 = "1.2.840.113549.1.5.13";
 const PBKDF2 = "1.2.840.113549.1.5.12";
@@ -33,7 +58,7 @@ const CIPHERS: Readonly<Record<string, readonly [name: string, keyBytes: number]
 const ITERATIONS_MAX = 10_000_000;
 
 /** RFC 7292: safes in a safe, plain or encrypted, and in them bags of which some hold certificates. */
-function certificatesOfPkcs12(store: Uint8Array, password: string): Uint8Array[] {
+function bagsOfPkcs12(store: Uint8Array, password: string): Bag[] {
   const [, outer] = partsOf(elementAt(store, 0));
   const [, wrapped] = partsOf(outer);
   const safes = partsOf(elementAt(contentOf(partsOf(wrapped)[0]), 0));
@@ -41,16 +66,19 @@ function certificatesOfPkcs12(store: Uint8Array, password: string): Uint8Array[]
     const [type, content] = partsOf(safe);
     const [inner] = partsOf(content);
     const kind = identifierOf(type);
-    if (kind === DATA) return certificatesOfBags(contentOf(inner));
+    if (kind === DATA) return bagsOf(contentOf(inner));
     if (kind !== ENCRYPTED_DATA) throw new RangeError("a safe of an unknown kind");
-    return certificatesOfBags(decrypted(partsOf(inner)[1], password));
+    return bagsOf(decrypted(partsOf(inner)[1], password));
   });
 }
 
-function certificatesOfBags(bags: Uint8Array): Uint8Array[] {
-  return partsOf(elementAt(bags, 0)).flatMap((bag) => {
-    const [type, value] = partsOf(bag);
-    if (identifierOf(type) !== CERTIFICATE_BAG) return [];
+function bagsOf(safe: Uint8Array): Bag[] {
+  return partsOf(elementAt(safe, 0)).map(partsOf).map(([type, value]) => ({ type: identifierOf(type), value }));
+}
+
+function certificatesOf(bags: readonly Bag[]): Uint8Array[] {
+  return bags.flatMap(({ type, value }) => {
+    if (type !== CERTIFICATE_BAG) return [];
     const [, certificate] = partsOf(partsOf(value)[0]);
     return [contentOf(partsOf(certificate)[0])];
   });

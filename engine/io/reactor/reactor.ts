@@ -1,4 +1,4 @@
-import type { Doorbell } from "../../../native/doorbell.ts";
+import type { Doorbell } from "../../../native/runtime.ts";
 import { NativeError } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import type { ReactorCalls, Slot } from "../../../native/reactor.ts";

@@ -1,4 +1,4 @@
-import { connectTcp } from "../bun/tcp.ts";
+import { connectTcp } from "./dial.ts";
 import type { Dialer } from "../tcp_stream.ts";
 
 /** Plain TCP through the runtime's own sockets. */

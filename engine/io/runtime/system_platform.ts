@@ -5,10 +5,10 @@ import { NativeCodecs } from "../codecs/compression.ts";
 import type { Platform } from "../platform.ts";
 import { SystemRandom } from "../random.ts";
 import { systemDisk } from "../system/disk_system.ts";
-import { SystemNet } from "../bun/net_system.ts";
+import { SystemNet } from "./net_system.ts";
 import type * as Dialers from "./dialer.ts";
 
-/** This machine, under Bun. A single node connects to nobody, and never loads the dialers. */
+/** This machine. A single node connects to nobody, and never loads the dialers. */
 export function systemPlatform(clock = new SystemClock()): Platform {
   return {
     clock,

@@ -1,8 +1,8 @@
 /** The runtime's TLS. A node without TLS never loads it. */
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import type * as TlsContexts from "../bun/tls_context.ts";
-import type * as TlsDialers from "../bun/tls_dialer.ts";
+import type * as TlsContexts from "./tls_context.ts";
+import type * as TlsDialers from "./tls_dialer.ts";
 import type { Dialer } from "../tcp_stream.ts";
 
 export type TlsIdentity = TlsContexts.TlsIdentity;
@@ -10,7 +10,7 @@ type IdentityOptions = TlsContexts.TlsIdentityOptions;
 
 /** Reads the key store and the trust store. Throws UsageError. */
 export function openTlsIdentity(settings: TlsSettings, options?: IdentityOptions): TlsIdentity {
-  return new (require("../bun/tls_context.ts") as typeof TlsContexts).TlsIdentity(settings, options);
+  return new (require("./tls_context.ts") as typeof TlsContexts).TlsIdentity(settings, options);
 }
 
 /** `checksHost`: the server's certificate must name the host that was dialed. */
@@ -34,5 +34,5 @@ export function tryTls(settings: TlsSettings): string | null {
 }
 
 function dialers(): typeof TlsDialers {
-  return require("../bun/tls_dialer.ts") as typeof TlsDialers;
+  return require("./tls_dialer.ts") as typeof TlsDialers;
 }

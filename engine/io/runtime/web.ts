@@ -1,16 +1,12 @@
-/** What a node needs of the runtime's HTTP client and bundler. Each is loaded by its first call. */
-import type * as IdentityProviders from "../bun/identity_provider.ts";
+/** What a node needs of the runtime's HTTP client. Each is loaded by its first call. */
+import type * as IdentityProviders from "./identity_provider.ts";
 import type * as Web from "../bun/web.ts";
 
 export function askProvider(url: URL, request: IdentityProviders.ProviderRequest): Promise<string> {
-  return (require("../bun/identity_provider.ts") as typeof IdentityProviders).askProvider(url, request);
+  return (require("./identity_provider.ts") as typeof IdentityProviders).askProvider(url, request);
 }
 
 /** The text at a `file:` URL. */
 export function readFileAt(url: URL): Promise<string> {
   return (require("../bun/web.ts") as typeof Web).readFileAt(url);
-}
-
-export function bundleScript(entry: string, files: Record<string, string>): Promise<string> {
-  return (require("../bun/web.ts") as typeof Web).bundleScript(entry, files);
 }

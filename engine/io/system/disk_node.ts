@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import { release as kernelRelease } from "node:os";
 import { dirname, join } from "node:path";
 import { isMainThread } from "../../../native/builtins.ts";
 import { EAGAIN, ENOSYS, errnoName } from "../../../native/errno.ts";
@@ -458,13 +459,19 @@ const SYNC_LOOK_MS = 1;
 const TELLING_KERNEL = [5, 8] as const;
 
 function tellsOfLostPages(): boolean {
-  const release = /^(\d+)\.(\d+)/.exec(fs.readFileSync("/proc/sys/kernel/osrelease", "latin1"));
+  const release = /^(\d+)\.(\d+)/.exec(kernelRelease());
   const [major, minor] = [Number(release?.[1] ?? 0), Number(release?.[2] ?? 0)];
   return major > TELLING_KERNEL[0] || (major === TELLING_KERNEL[0] && minor >= TELLING_KERNEL[1]);
 }
 
 /** Another one after each start of the machine. */
-const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
+function bootId(): string | null {
+  try {
+    return fs.readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
+  } catch {
+    return null; // Deno opens /proc only with --allow-all
+  }
+}
 
 /**
  * The major number of a device: 0 for file systems without a block device of their own. What they were
@@ -500,8 +507,8 @@ class NodeDiskLock implements DiskLock {
   get pageCache(): string | null {
     const mount = this.#native.mountId(this.#fd);
     const { ctimeNs, dev, ino, mtimeNs } = fs.fstatSync(this.#fd, { bigint: true });
-    if (mount < 0 || majorOf(dev) === 0n) return null;
-    return `${fs.readFileSync(BOOT_ID_FILE, "latin1").trim()} ${mount} ${ino} ${ctimeNs} ${mtimeNs}`;
+    const boot = mount < 0 || majorOf(dev) === 0n ? null : bootId();
+    return boot === null ? null : `${boot} ${mount} ${ino} ${ctimeNs} ${mtimeNs}`;
   }
 
   /** After a fault the page cache may hold what the device will never get. */

@@ -1,6 +1,8 @@
+import * as fs from "node:fs";
 import { NativeError } from "../../../native/errno.ts";
 import { JobKind, PIECES_A_JOB } from "../../../native/io_threads.ts";
 import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads.ts";
+import { SHARES_DESCRIPTORS } from "../../../native/runtime.ts";
 import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 import { takeScan } from "../../../native/shim_native.ts";
 import type { PathFacts, ScannedBatch } from "../disk.ts";
@@ -10,6 +12,8 @@ import type { WritePlacement } from "../placement.ts";
 
 /** To check a smaller batch takes the loop less time than to hand it over. */
 const SCAN_BYTES_MIN = 64 * 1024;
+/** As in io_threads.c. */
+const FILE_MODE = 0o644;
 
 /**
  * DiskThreads: the system calls of one disk on I/O threads. The stall watch sees each until it has returned.
@@ -49,11 +53,13 @@ export class DiskThreads {
   }
 
   open(path: string, flags: number): Promise<number> {
+    if (!SHARES_DESCRIPTORS) return this.#onRuntimeThread((done) => fs.open(path, flags, FILE_MODE, done));
     return this.#call("open", { kind: JobKind.OPEN, flags, pieces: [terminated(path)] });
   }
 
   /** The descriptor is gone, whatever the system says. */
   close(fd: number): Promise<void> {
+    if (!SHARES_DESCRIPTORS) return this.#onRuntimeThread((done) => fs.close(fd, () => done(null)));
     return new Promise((resolve) => this.#run({ kind: JobKind.CLOSE, fd }, () => resolve()));
   }
 
@@ -89,6 +95,14 @@ export class DiskThreads {
 
   async allocate(fd: number, flags: number, position: number, length: number): Promise<void> {
     await this.#call("fallocate", { kind: JobKind.ALLOCATE, fd, flags, position, length });
+  }
+
+  #onRuntimeThread<Result>(begin: (done: (error: unknown, result: Result) => void) => void): Promise<Result> {
+    const { watch } = this.#crew;
+    const mark = watch?.begin();
+    return new Promise<Result>((resolve, reject) => {
+      begin((error, result) => (error === null ? resolve(result) : reject(error)));
+    }).finally(() => watch?.end(mark));
   }
 
   #call(name: string, job: IoJob): Promise<number> {

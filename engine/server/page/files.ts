@@ -1,5 +1,5 @@
 import { sha256 } from "../../io/crypto/sha256.ts";
-import { bundleScript } from "../../io/runtime/web.ts";
+import { bundleScript } from "../../io/runtime/bundler.ts";
 import type { HttpAnswer, HttpRequest } from "../net/http.ts";
 import { FILES, SCRIPTS } from "./browser_sources.mjs";
 import { Refusal } from "./refusal.ts";

@@ -881,7 +881,7 @@ function notWritable(dir: string, cause?: unknown): DataDirectoryError {
 }
 
 function notLockable(dir: string, code: string, cause: unknown): DataDirectoryError {
-  const advice = "use a file system that has locks, and a Bun in which bun:ffi and the JIT are enabled";
+  const advice = "use a file system that has locks, and keep a Bun with bun:ffi and the JIT installed";
   return new DataDirectoryError("LOCKED", `${dir} cannot be locked (${code}): ${advice}`, cause);
 }
 

@@ -9,7 +9,7 @@ import { parseCommand } from "../../../engine/cli/shell/command.ts";
 import { takePlace } from "../../../engine/cli/data/node_directory.ts";
 import { serveCommand } from "../../../engine/cli/serve/serve.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import { SystemNet } from "../../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { readSeat, writeSeat } from "../../../engine/node/seat_file.ts";

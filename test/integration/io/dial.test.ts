@@ -4,10 +4,10 @@ import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { loadNative } from "../../../native/native.ts";
 import { UNKNOWN_FAILURE, connectFailure } from "../../../engine/io/connect_failure.ts";
-import { dialFirst } from "../../../engine/io/bun/dial.ts";
-import { connectTcp } from "../../../engine/io/bun/tcp.ts";
-import { TlsIdentity } from "../../../engine/io/bun/tls_context.ts";
-import { tlsDialer } from "../../../engine/io/bun/tls_dialer.ts";
+import { dialFirst } from "../../../engine/io/runtime/dial.ts";
+import { connectTcp } from "../../../engine/io/runtime/dial.ts";
+import { TlsIdentity } from "../../../engine/io/runtime/tls_context.ts";
+import { tlsDialer } from "../../../engine/io/runtime/tls_dialer.ts";
 import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
 import type { TcpEvents, TcpStream } from "../../../engine/io/tcp_stream.ts";
 import { freePorts, hasProgram, run } from "../../support/programs/process.ts";
@@ -15,7 +15,7 @@ import { certificatePath, certificateText } from "../../support/certificates.ts"
 
 const DEAF: TcpEvents = { onData() {}, onEnd() {} };
 const CLI = `${import.meta.dir}/../../../engine/cli/main.ts`;
-const TCP = `${import.meta.dir}/../../../engine/io/bun/tcp.ts`;
+const TCP = `${import.meta.dir}/../../../engine/io/runtime/dial.ts`;
 
 function failure(code: string): Promise<never> {
   return Promise.reject(Object.assign(new Error(code), { code }));

@@ -1,6 +1,6 @@
 /** Long answers come whole, whatever way their bytes took; everything else as it came. */
 import { describe, expect, test } from "bun:test";
-import { SystemNet } from "../../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { FrameReceiver } from "../../../engine/io/reactor/frame_receiver.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
 import { seededRandom } from "../../../engine/cli/bench/statistics.ts";

@@ -10,7 +10,7 @@ import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.
 import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Logger } from "../../../engine/io/logger.ts";
-import { SystemNet } from "../../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { Codec } from "../../../engine/core/model/compression.ts";

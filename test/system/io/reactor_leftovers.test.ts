@@ -7,7 +7,7 @@ const from = (path: string) => JSON.stringify(join(import.meta.dir, "../../..", 
 
 const PRELUDE = `
   import { readdirSync } from "node:fs";
-  import { SystemNet } from ${from("engine/io/bun/net_system.ts")};
+  import { SystemNet } from ${from("engine/io/runtime/net_system.ts")};
   import { loadNative } from ${from("native/native.ts")};
   import { threadsNamed } from ${from("test/support/native/threads.ts")};
   const descriptors = () => readdirSync("/proc/self/fd").length;

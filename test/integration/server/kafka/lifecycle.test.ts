@@ -8,7 +8,7 @@ import { ConnectionLost } from "../../../../engine/cluster/client/connection_los
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import type { Cancel } from "../../../../engine/io/clock.ts";
 import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
-import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { UsageError } from "../../../../engine/core/model/errors.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";

@@ -14,7 +14,7 @@ import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import { NetError, SOCKET_CLOSED } from "../../../../engine/io/net.ts";
 import type { Listener, Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import type { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import type { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { FrameSplitter, joinFrame } from "../../../../engine/core/wire/frame_splitter.ts";
 import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
 import { NETS, REACTOR_NETS } from "../../../support/nets.ts";

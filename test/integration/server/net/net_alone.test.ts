@@ -8,7 +8,7 @@ import { loadNative } from "../../../../native/native.ts";
 import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import type { Listener } from "../../../../engine/io/net.ts";
-import { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { Outbox } from "../../../../engine/io/reactor/outbox.ts";
 import { until } from "../../../support/broker/harness.ts";
 

@@ -14,7 +14,7 @@ import type { DiskFile } from "../../../../engine/io/disk.ts";
 import { DescriptorPool, processDescriptorLimit } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import type { Listener, Socket, SocketHandler } from "../../../../engine/io/net.ts";
-import type { SystemNet } from "../../../../engine/io/bun/net_system.ts";
+import type { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { until } from "../../../support/broker/harness.ts";
 import { REACTOR_NETS } from "../../../support/nets.ts";

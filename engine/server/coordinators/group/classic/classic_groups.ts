@@ -339,7 +339,7 @@ export class ClassicGroups {
   #freshId(name: string): string {
     const bytes = new Uint8Array(UUID_BYTES);
     uuidToBytes(this.#context.random.uuid(), bytes);
-    const hex = bytes.toHex();
+    const hex = Buffer.from(bytes).toString("hex");
     const parts = [[0, 8], [8, 12], [12, 16], [16, 20], [20, 32]].map(([from, to]) => hex.slice(from, to));
     return `${name}-${parts.join("-")}`;
   }

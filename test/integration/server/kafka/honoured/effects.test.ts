@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { Broker } from "../../../../../engine/server/kafka/broker.ts";
 import type { ListenOptions, Net } from "../../../../../engine/io/net.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
-import { SystemNet } from "../../../../../engine/io/bun/net_system.ts";
+import { SystemNet } from "../../../../../engine/io/runtime/net_system.ts";
 import { SystemRandom } from "../../../../../engine/io/random.ts";
 import { World } from "../../../../support/broker/error_codes/world.ts";
 import { codecs, native, until } from "../../../../support/broker/harness.ts";

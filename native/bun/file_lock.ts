@@ -1,7 +1,7 @@
 import { dlopen, read } from "bun:ffi";
 import type { Pointer } from "bun:ffi";
 import { constants } from "node:os";
-import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
+import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
 
 /**
  * File locks through the system's C library, for the portable build: node:fs has none. They conflict with the

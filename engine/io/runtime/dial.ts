@@ -1,4 +1,5 @@
 import { loadNative } from "../../../native/native.ts";
+import { connectAddress, lookup } from "../bun/tcp.ts";
 import { connectFailure } from "../connect_failure.ts";
 import { NetError } from "../net.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
@@ -18,10 +19,14 @@ export function hasPendingDials(): boolean {
   return pendingDials.size > 0;
 }
 
+/** Rejects with the system's error (code ECONNREFUSED ...) when nobody answers. */
+export function connectTcp(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
+  return dial(host, port, events, (address, own) => connectAddress(address, port, own));
+}
+
 /**
- * What all dialers of the system share. It resolves `host` for every connection, because Bun's own cache
- * keeps an address for 30 s after a machine has moved. It rejects with code ECONNREFUSED only when every
- * address of the host has really refused.
+ * What all dialers of the system share. It resolves `host` for every connection. It rejects with code
+ * ECONNREFUSED only when every address of the host has really refused.
  */
 export async function dial(
   host: string,
@@ -81,8 +86,8 @@ function settledOrSlow(attempt: Promise<unknown>): Promise<void> {
   });
 }
 
-async function resolve(host: string): Promise<string[]> {
-  const found = await Bun.dns.lookup(host, { backend: "system", socketType: "tcp" });
+export async function resolve(host: string): Promise<string[]> {
+  const found = await lookup(host);
   return [...new Set(found.map(({ address }) => address))];
 }
 

@@ -1,21 +1,22 @@
-import type { SocketHandler as BunHandlers, TCPSocketListener } from "bun";
+import { isMainThread } from "../../../native/builtins.ts";
 import { NativeError } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { HAS_FASTER_TLS, listenForReactor, listenPortably } from "../bun/listen.ts";
 import { LeavingCount } from "../leaving.ts";
 import { NetError } from "../net.ts";
 import type { ListenOptions, Listener, Net, TlsListening } from "../net.ts";
 import { ioModeOf, threadCounts } from "../placement.ts";
 import type { IoMode } from "../placement.ts";
+import type { RawListener } from "../portable_socket.ts";
 import { Reactor } from "../reactor/reactor.ts";
 import { ReactorListener } from "../reactor/reactor_listener.ts";
 import type * as ReactorStreams from "../reactor/reactor_stream.ts";
 import type * as TlsAcceptors from "../reactor/tls_acceptor.ts";
 import { descriptorBudget, processDescriptorLimit } from "../system/disk_descriptors.ts";
 import type { Dialer } from "../tcp_stream.ts";
-import type * as BunSockets from "./bun_socket.ts";
 import type * as Dials from "./dial.ts";
-import type * as Tcp from "./tcp.ts";
 
 /** One in so many of the descriptors for connections is for the files of responses that are on their way. */
 const FILES_SHARE = 8;
@@ -33,9 +34,9 @@ export interface SystemNetOptions {
 }
 
 /**
- * SystemNet: this machine's network. Bun binds each address, and the reactor takes the socket over. Bun's own
- * sockets serve where it cannot: without native code, for TLS without OpenSSL or network threads, and in a
- * Worker, which may be terminated without closing what native code has open.
+ * SystemNet: this machine's network, served by the reactor. The runtime's own sockets serve where it cannot:
+ * without native code, for TLS without OpenSSL, and in a Worker, which may be terminated without closing what
+ * native code has open.
  */
 export class SystemNet implements Net {
   readonly connectionsMax: number;
@@ -60,20 +61,18 @@ export class SystemNet implements Net {
   listen(options: ListenOptions): Listener {
     const reactor = this.#reactor();
     const threadsNow = () => threadCounts(this.#mode, options.networkThreads?.() ?? null, this.#processors);
-    // On the event loop the runtime's TLS is the faster one (bench/security.ts).
-    const mayEncrypt = reactor !== null && options.tls !== undefined && threadsNow().forSockets > 0;
-    const tls = mayEncrypt ? openTls(reactor, options.tls) : null;
+    const wantsOpenSsl = options.tls !== undefined && (!HAS_FASTER_TLS || threadsNow().forSockets > 0);
+    const tls = reactor !== null && wantsOpenSsl ? openTls(reactor, options.tls!) : null;
     if (reactor === null || (options.tls !== undefined && tls === null)) {
-      const { handlersFor } = require("./bun_socket.ts") as typeof BunSockets;
-      const { server, ...bound } = this.#bind(options, handlersFor(options, this.#native, this.#leaving));
-      return { ...bound, stop: () => server.stop(false) };
+      const listen = (host: string): RawListener => listenPortably(this.#native, host, options, this.#leaving);
+      const { server, ...bound } = this.#bind(options, listen);
+      return { ...bound, stop: () => server.stop() };
     }
     let fd = -1;
     try {
-      const { server, ...bound } = this.#bind(options, { data() {} });
-      fd = this.#native.dup(descriptorOf(server));
-      server.stop(true);
-      if (fd < 0) throw new NativeError("dup", fd);
+      const { server, ...bound } = this.#bind(options, (host) =>
+        listenForReactor(this.#native, host, options.port));
+      fd = server.fd;
       const listener = new ReactorListener({ reactor, tls, leaving: this.#leaving, threadsNow }, options, fd);
       return { ...bound, stop: () => listener.stop() };
     } catch (error) {
@@ -86,8 +85,7 @@ export class SystemNet implements Net {
   /** For peers that send frames. The runtime's sockets serve where there is no reactor. */
   dialer(): Dialer {
     const reactor = this.#reactor();
-    const { dial } = require("./dial.ts") as typeof Dials;
-    const { connectTcp } = require("./tcp.ts") as typeof Tcp;
+    const { connectTcp, dial } = require("./dial.ts") as typeof Dials;
     const { ReactorStream } = require("../reactor/reactor_stream.ts") as typeof ReactorStreams;
     return {
       // The reactor knows no zones of IPv6 addresses.
@@ -99,7 +97,7 @@ export class SystemNet implements Net {
 
   async resolve(host: string): Promise<readonly string[]> {
     try {
-      return (await Bun.dns.lookup(host)).map(({ address }) => address);
+      return await (require("./dial.ts") as typeof Dials).resolve(host);
     } catch {
       return [];
     }
@@ -108,7 +106,7 @@ export class SystemNet implements Net {
   #reactor(): Reactor | null {
     const [native, mode] = [this.#native, this.#mode];
     const byMode = REACTORS.get(native) ?? new Map<IoMode, Reactor>();
-    const calls = byMode.has(mode) || !Bun.isMainThread ? null : native.newReactorCalls();
+    const calls = byMode.has(mode) || !isMainThread ? null : native.newReactorCalls();
     if (calls !== null) {
       REACTORS.set(native, byMode.set(mode, new Reactor({ native, calls, mode, filesMax: this.#filesMax })));
     }
@@ -116,20 +114,21 @@ export class SystemNet implements Net {
   }
 
   /** Throws NetError. */
-  #bind(options: ListenOptions, socket: BunHandlers<undefined>) {
-    const { backlog, host, port, withIpv6 = false } = options;
+  #bind<Server extends Omit<RawListener, "stop">>(options: ListenOptions, listen: (host: string) => Server) {
+    const { backlog, host, withIpv6 = false } = options;
     const wantsBoth = host === "" || (host === "0.0.0.0" && withIpv6);
     let failure: unknown;
     // A kernel without IPv6 refuses the first.
     for (const hostname of wantsBoth ? ["::", "0.0.0.0"] : [host]) {
       try {
-        const server = Bun.listen<undefined>({ hostname, port, allowHalfOpen: true, socket });
+        const server = listen(hostname);
         // Nothing is lost between processes of one machine. Where the system's choice is BBR, its timers took
         // a third of the CPU time of ten readers of 1 MiB responses (bench/load, fetch-1m-10).
-        if (isLoopback(host)) this.#native.setReno(descriptorOf(server));
-        if (backlog !== undefined) this.#native.setBacklog(descriptorOf(server), backlog);
+        if (server.fd >= 0 && isLoopback(host)) this.#native.setReno(server.fd);
+        if (server.fd >= 0 && backlog !== undefined) this.#native.setBacklog(server.fd, backlog);
         return { server, host, port: server.port, isDualStack: hostname === "::" };
       } catch (error) {
+        if (error instanceof UsageError) throw error;
         failure = error;
         if (host === "" && codeOf(error) === "EADDRINUSE") break;
       }
@@ -142,11 +141,6 @@ function openTls(reactor: Reactor, listening: TlsListening): TlsAcceptors.TlsAcc
   const library = process.env["MILLRACE_TLS"] === "runtime" ? null : reactor.calls.tls;
   const { TlsAcceptor } = require("../reactor/tls_acceptor.ts") as typeof TlsAcceptors;
   return library && TlsAcceptor.open(library, listening);
-}
-
-/** Bun has it, its types do not. */
-function descriptorOf(server: TCPSocketListener<undefined>): number {
-  return (server as unknown as { readonly fd: number }).fd;
 }
 
 function codeOf(error: unknown): string {

@@ -1,15 +1,14 @@
 import type * as Crypto from "node:crypto";
 import type * as Tls from "node:tls";
+import { digest } from "../../../native/builtins.ts";
 import type { TlsMaterial } from "../../../native/tls.ts";
 import { expiryOf } from "../../core/model/certificate.ts";
 import type { CertificateExpiry } from "../../core/model/certificate.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { TlsSettings, TlsStore } from "../../core/config/tls_settings.ts";
+import { secureContextOf } from "../bun/secure_context.ts";
 import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "../crypto/tls_stores.ts";
 import type { OwnKey } from "../crypto/tls_stores.ts";
-
-/** Keys, certificates and rules of one side, for Bun's `tls` option, whose types do not know it. */
-export type TlsContext = { readonly secureContext: unknown } | Bun.TLSOptions;
 
 export interface TlsIdentityOptions {
   /** False for a listener that asks for no certificates. */
@@ -24,7 +23,7 @@ type Trust = readonly string[] | "system" | "nobody";
 interface Loaded {
   readonly own: OwnKey | null;
   readonly trust: Trust;
-  readonly context: TlsContext;
+  readonly context: object;
   /** Made when a listener first asks for it. */
   readonly material: () => TlsMaterial | null;
   /** Why a store of the settings is not the one in use. */
@@ -69,7 +68,7 @@ export class TlsIdentity {
     });
   }
 
-  get context(): TlsContext {
+  get context(): object {
     return this.#current.context;
   }
 
@@ -149,7 +148,7 @@ export class TlsIdentity {
 function fingerprintOf(settings: TlsSettings, checksPeers: boolean): string {
   const contentOf = (store: TlsStore | null) => {
     try {
-      return store === null ? "" : Bun.hash(readStore(store, "ssl.keystore") ?? "").toString();
+      return store === null ? "" : digest("sha256", readStore(store, "ssl.keystore") ?? "").toString("hex");
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       return error.message;
@@ -177,8 +176,7 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
     }
   };
   const trust = attempt(() => trustFor(settings), (error) => substitutes.trust(error));
-  const make = checksPeers ? makeContext : makeShowingContext;
-  const withKey = (own: OwnKey | null) => ({ own, context: make(settings, own, trust) });
+  const withKey = (own: OwnKey | null) => ({ own, context: makeContext(settings, own, trust, checksPeers) });
   const made = attempt(() => withKey(ownKeyFor(settings)), (error) => withKey(substitutes.own(error)));
   let material: TlsMaterial | null = null;
   return {
@@ -216,37 +214,11 @@ function trustFor({ truststore }: TlsSettings): Trust {
   return trustedCertificatesOf(truststore, readStore(truststore, "ssl.truststore"));
 }
 
-/**
- * For a listener that only shows its certificate. Bun takes PEM as it is, and node:tls, which is most of
- * what TLS adds to a start, is not loaded (bench/security.ts).
- */
-function makeShowingContext(settings: TlsSettings, own: OwnKey | null, trust: Trust): TlsContext {
-  const isUsual = settings.ciphers.length === 0 && settings.versions.join() === "TLSv1.2,TLSv1.3";
-  if (!isUsual || own === null || own.passphrase !== undefined) return makeContext(settings, own, trust);
-  const cert = own.chain.join("\n");
-  // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
-  const tls = { key: own.key, cert, ca: cert };
+function makeContext(settings: TlsSettings, own: OwnKey | null, trust: Trust, checksPeers: boolean): object {
+  const { ciphers, versions } = settings;
+  const anchors = typeof trust === "string" ? null : trust;
   try {
-    // Bun has no other way to try a key.
-    Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);
-    return tls;
-  } catch {
-    return makeContext(settings, own, trust); // which says what is wrong
-  }
-}
-
-function makeContext({ ciphers, versions }: TlsSettings, own: OwnKey | null, trust: Trust): TlsContext {
-  const { createSecureContext } = require("node:tls") as typeof Tls;
-  try {
-    const { context } = createSecureContext({
-      ...(own !== null && { key: own.key, cert: own.chain.join("\n"), passphrase: own.passphrase }),
-      // As in Java, every entry of a trust store is an anchor: also an issuing CA, or a peer's certificate.
-      ...(typeof trust !== "string" && { ca: [...trust], allowPartialTrustChain: true }),
-      minVersion: versions[0]!,
-      maxVersion: versions.at(-1)!,
-      ...(ciphers.length > 0 && { ciphers: ciphers.join(":") }),
-    });
-    return { secureContext: context };
+    return secureContextOf({ ciphers, versions, own, anchors }, checksPeers);
   } catch (error) {
     throw new UsageError(`${own?.source ?? "ssl.truststore"}: ${tlsReason(error)}`, { cause: error });
   }

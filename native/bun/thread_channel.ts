@@ -1,5 +1,5 @@
 import type { Socket, UnixSocketOptions } from "bun";
-import { assert } from "../engine/core/base/assert.ts";
+import { assert } from "../../engine/core/base/assert.ts";
 
 /** Slot and result of a job that is over, as the threads tell it. */
 const RESULT_BYTES = 2 * Int32Array.BYTES_PER_ELEMENT;

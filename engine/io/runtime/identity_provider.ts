@@ -1,5 +1,6 @@
 /** HTTP requests to an identity provider, bounded in time and size. */
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
+import { requestOnce } from "../bun/web.ts";
 import { ownKeyOf, readStore, trustedCertificatesOf } from "../crypto/tls_stores.ts";
 
 export interface ProviderRequest {
@@ -17,21 +18,19 @@ const REDIRECTS_MAX = 5;
 export async function askProvider(url: URL, { form, tls }: ProviderRequest): Promise<string> {
   const done = new AbortController();
   const request = {
-    redirect: "manual" as const,
     signal: AbortSignal.any([done.signal, AbortSignal.timeout(RESPONSE_MS_MAX)]),
-    // A compressed body could exceed the limit within one chunk.
-    decompress: false,
     headers: {
       "accept": "application/json",
+      // A compressed body could exceed the limit within one chunk.
       "accept-encoding": "identity",
       ...(form !== undefined && { authorization: form.authorization }),
     },
-    ...(form !== undefined && { method: "POST", body: new URLSearchParams(form.fields) }),
+    ...(form !== undefined && { form: new URLSearchParams(form.fields) }),
     ...(url.protocol === "https:" && { tls: tlsOptions(tls) }),
   };
   try {
     for (let [at, redirects] = [url, 0]; ; redirects++) {
-      const response = await fetch(at, request);
+      const response = await requestOnce(at, request);
       if (response.ok) return await boundedText(response);
       const location = response.headers.get("location");
       const next = location === null || form !== undefined ? null : URL.parse(location, at.href);
@@ -59,11 +58,11 @@ async function boundedText({ body }: Response): Promise<string> {
 }
 
 /** The stores are read for each request, so renewed files are picked up. */
-function tlsOptions({ keyPassword, keystore, truststore }: TlsSettings): Bun.TLSOptions {
+function tlsOptions({ keyPassword, keystore, truststore }: TlsSettings): object {
   const own = keystore && ownKeyOf(keystore, readStore(keystore, "ssl.keystore"), keyPassword);
   const ca = truststore && trustedCertificatesOf(truststore, readStore(truststore, "ssl.truststore"));
   return {
     ...(own !== null && { key: own.key, cert: own.chain.join("\n"), passphrase: own.passphrase }),
     ...(ca !== null && { ca, allowPartialTrustChain: true }),
-  } as Bun.TLSOptions;
+  };
 }

@@ -1,6 +1,6 @@
 import type { Socket, UnixSocketOptions } from "bun";
-import { NativeError } from "./errno.ts";
-import type { ShimSymbols } from "./symbols.ts";
+import { NativeError } from "../errno.ts";
+import type { ShimSymbols } from "../symbols.ts";
 
 const TOKEN = new Uint8Array(1);
 

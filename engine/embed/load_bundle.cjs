@@ -1,0 +1,34 @@
+// Loads the bundle for Node.js and Deno, or says in one line why not. Old runtimes must be able to parse this.
+
+// Node.js has zstd since these; Deno's node:fs gives the system's own descriptors since this one.
+const NODE_MIN = [22, 15];
+const NODE_23_MIN = [23, 8];
+const DENO_MIN = [2, 8];
+
+function refuse(message) {
+  const error = new Error(message);
+  error.stack = `Error: ${message}`; // where this stands helps nobody
+  throw error;
+}
+
+function isBefore(version, [majorMin, minorMin]) {
+  const [major, minor] = version.split(".").map(Number);
+  return major < majorMin || (major === majorMin && minor < minorMin);
+}
+
+const { deno, node } = process.versions;
+if (deno !== undefined && isBefore(deno, DENO_MIN)) {
+  refuse(`millrace needs Deno ${DENO_MIN.join(".")} or newer, this is ${deno}: run \`deno upgrade\``);
+}
+const nodeMin = node.startsWith("23.") ? NODE_23_MIN : NODE_MIN;
+if (deno === undefined && isBefore(node, nodeMin)) {
+  const advice = "upgrade it, or start this program with `npx bun FILE`";
+  refuse(`millrace needs Node.js ${nodeMin.join(".")} or newer, this is ${node}: ${advice}`);
+}
+
+try {
+  require.resolve("../../prebuilt/engine.cjs");
+} catch (_) {
+  refuse("this copy of millrace is not built: run `npm run build` in it, or install it with scripts enabled");
+}
+module.exports = require("../../prebuilt/engine.cjs");

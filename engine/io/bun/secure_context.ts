@@ -1,0 +1,30 @@
+import type * as Tls from "node:tls";
+import { contextOptions } from "../tls_side.ts";
+import type { TlsSide } from "../tls_side.ts";
+
+/** For Bun's `tls` option. Throws what TLS says against the key. */
+export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
+  const showing = checksPeers ? null : showingContext(side);
+  if (showing !== null) return showing;
+  const { createSecureContext } = require("node:tls") as typeof Tls;
+  return { secureContext: createSecureContext(contextOptions(side)).context as unknown };
+}
+
+/**
+ * For a listener that only shows its certificate. Bun takes PEM as it is, and node:tls, which is most of
+ * what TLS adds to a start, is not loaded (bench/security.ts).
+ */
+function showingContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | null {
+  const isUsual = ciphers.length === 0 && versions.join() === "TLSv1.2,TLSv1.3";
+  if (!isUsual || own === null || own.passphrase !== undefined) return null;
+  const cert = own.chain.join("\n");
+  // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
+  const tls = { key: own.key, cert, ca: cert };
+  try {
+    // Bun has no other way to try a key.
+    Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);
+    return tls;
+  } catch {
+    return null; // node:tls says what is wrong
+  }
+}

@@ -1,0 +1,21 @@
+import { X509Certificate, createPrivateKey } from "node:crypto";
+import { createSecureContext } from "node:tls";
+import { contextOptions } from "../tls_side.ts";
+import type { TlsSide } from "../tls_side.ts";
+
+/** Options for a socket of node:tls. Throws what TLS says against the key. */
+export function secureContextOf(side: TlsSide, _checksPeers: boolean): object {
+  const own = side.own && { ...side.own, key: checkedKey(side.own), passphrase: undefined };
+  // Without a context of its id, a session with a client's certificate cannot be resumed.
+  const options = { ...contextOptions({ ...side, own }), sessionIdContext: "millrace" };
+  return { secureContext: createSecureContext(options) };
+}
+
+/** Decrypted. Deno's node:tls takes no passphrase, and does not compare the key with the certificate. */
+function checkedKey({ chain, key, passphrase = "" }: NonNullable<TlsSide["own"]>): string {
+  const parsed = createPrivateKey({ key, passphrase });
+  if (!new X509Certificate(chain[0]!).checkPrivateKey(parsed)) {
+    throw Object.assign(new Error("another key"), { code: "KEY_VALUES_MISMATCH" });
+  }
+  return parsed.export({ type: "pkcs8", format: "pem" }).toString();
+}

@@ -1,0 +1,31 @@
+/** See bun/web.ts. `fetch` takes no key or trust store here. */
+import { readFile } from "node:fs/promises";
+import * as http from "node:http";
+import * as https from "node:https";
+import { Readable } from "node:stream";
+import type { WebRequest } from "../web_request.ts";
+
+/** `Response` refuses a body with these. */
+const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
+
+export async function requestOnce(url: URL, { form, headers, signal, tls }: WebRequest): Promise<Response> {
+  const options = {
+    ...tls,
+    signal,
+    // No connection is kept, which would hold on to the keys of now.
+    agent: false,
+    method: form === undefined ? "GET" : "POST",
+    headers: { ...headers, ...(form !== undefined && { "content-type": "application/x-www-form-urlencoded" }) },
+  };
+  const message = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    (url.protocol === "https:" ? https : http).request(url, options, resolve).on("error", reject)
+      .end(form?.toString());
+  });
+  const { headers: { location }, statusCode: status = 0 } = message;
+  const body = Readable.toWeb(message) as unknown as ReadableStream;
+  return new Response(WITHOUT_BODY.has(status) ? null : body, { status, headers: location ? { location } : {} });
+}
+
+export function readFileAt(url: URL): Promise<string> {
+  return readFile(url, "utf8");
+}

@@ -1,0 +1,176 @@
+/** Connections over the runtime's own sockets, plain or encrypted, where the reactor cannot serve. */
+import { assert } from "../core/base/assert.ts";
+import { subjectOf } from "../core/model/distinguished_name.ts";
+import type { DiskFile } from "./disk.ts";
+import { HANDSHAKE_MS_MAX, LEAVING_BYTES_MAX, LEAVING_MS_MAX } from "./leaving.ts";
+import type { LeavingCount } from "./leaving.ts";
+import { NOT_TRUSTED, NO_HANDSHAKE, SOCKET_CLOSED } from "./net.ts";
+import type { PeerIdentity, Socket, SocketAddresses, SocketHandler } from "./net.ts";
+import { sendCopied } from "./send_copied.ts";
+
+/** Bytes of a file that are read and written in one step. */
+const COPY_BYTES = 256 * 1024;
+/** Filled and written within one call, by all connections. */
+let copyBuffer: Uint8Array | null = null;
+
+/** A socket of the runtime, in the shape of Bun's. */
+export interface RawSocket {
+  /** Whether the peer's certificate is trusted. */
+  readonly authorized: boolean;
+  /** Bytes taken; negative when the socket is gone. */
+  write(bytes: Uint8Array, start: number, length: number): number;
+  pause(): void;
+  resume(): void;
+  unref(): void;
+  /** Ends the sending side. */
+  shutdown(): void;
+  /** Closes after what was taken. */
+  end(): void;
+  /** Closes at once: `PortableSocket.closed` is called before this returns. */
+  terminate(): void;
+  getPeerCertificate(): { readonly raw?: Uint8Array } | null;
+  getServername(): string | undefined;
+}
+
+/** A listening socket of the runtime. */
+export interface RawListener {
+  readonly port: number;
+  /** -1: the runtime does not tell it. */
+  readonly fd: number;
+  stop(): void;
+}
+
+/** One connection. File ranges are read and written in pieces. It is closed in two steps: see leaving.ts. */
+export class PortableSocket implements Socket {
+  readonly #leaving: LeavingCount;
+  readonly #raw: RawSocket;
+  readonly localAddress: string;
+  readonly localPort: number;
+  readonly remoteAddress: string;
+  readonly remotePort: number;
+  handler: SocketHandler | null = null;
+  identity: PeerIdentity | null | undefined;
+  #isOpen = true;
+  #hasEnded = false;
+  #isLeaving = false;
+  #droppedBytes = 0;
+  /** Until the handshake is over, and then until the peer has closed its side. */
+  #timer: ReturnType<typeof setTimeout> | null = null;
+
+  constructor(
+    raw: RawSocket,
+    addresses: SocketAddresses,
+    leaving: LeavingCount,
+    isEncrypted: boolean,
+  ) {
+    this.#leaving = leaving;
+    this.#raw = raw;
+    this.localAddress = addresses.localAddress;
+    this.localPort = addresses.localPort;
+    this.remoteAddress = addresses.remoteAddress;
+    this.remotePort = addresses.remotePort;
+    if (!isEncrypted) return;
+    this.identity = null;
+    this.#timer = setTimeout(() => this.cut(), HANDSHAKE_MS_MAX);
+    this.#timer.unref();
+  }
+
+  /** Returns why the peer is not let in, or null. */
+  secured(isDone: boolean, needsCertificate: boolean, trustsNobody: boolean): string | null {
+    this.#stopTimer();
+    const certificate = isDone ? this.#raw.getPeerCertificate()?.raw ?? null : null;
+    // Whoever shows a certificate shows a good one, also where none is needed.
+    const isWelcome = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
+    if (!isDone || !isWelcome) {
+      this.cut();
+      return isDone ? NOT_TRUSTED : NO_HANDSHAKE;
+    }
+    const subject = certificate === null ? null : subjectOf(certificate);
+    this.identity = { subject, serverName: this.#raw.getServername() || null };
+    return null;
+  }
+
+  received(bytes: Uint8Array): void {
+    if (!this.#isLeaving) return this.handler?.onData(bytes);
+    this.#droppedBytes += bytes.length;
+    if (this.#droppedBytes > LEAVING_BYTES_MAX) this.cut();
+  }
+
+  write(bytes: Uint8Array, start: number, end: number): number {
+    if (!this.#isOpen) return SOCKET_CLOSED;
+    const taken = this.#raw.write(bytes, start, end - start);
+    if (taken >= 0) return taken;
+    this.cut();
+    return SOCKET_CLOSED;
+  }
+
+  sendFile(
+    head: Uint8Array,
+    headBytes: number,
+    file: DiskFile,
+    position: number,
+    length: number,
+  ): number {
+    assert(length > 0, "sendFile without file bytes", length);
+    const buffer = (copyBuffer ??= new Uint8Array(COPY_BYTES));
+    const range = { head, headBytes, file, position, length };
+    return sendCopied(range, buffer, (...bytes) => this.write(...bytes));
+  }
+
+  pause(): void {
+    if (this.#isOpen) this.#raw.pause();
+  }
+
+  resume(): void {
+    if (this.#isOpen) this.#raw.resume();
+  }
+
+  end(): void {
+    if (!this.#isOpen) return;
+    this.#hasEnded = true;
+    this.#raw.shutdown();
+  }
+
+  peerEnded(): void {
+    this.handler?.onEnd();
+    if (this.#hasEnded || this.#isLeaving) this.#raw.end();
+  }
+
+  close(): void {
+    if (!this.#isOpen) return;
+    // Before the handshake there is no response to lose.
+    if (this.identity === null || !this.#leaving.begin()) return this.cut();
+    this.#isLeaving = true;
+    this.#raw.unref();
+    this.#raw.resume();
+    this.#raw.shutdown();
+    this.#stopTimer();
+    this.#timer = setTimeout(() => this.cut(), LEAVING_MS_MAX);
+    this.#timer.unref();
+    this.#detach();
+  }
+
+  /** At once, whatever the peer sees of it. */
+  cut(): void {
+    this.#raw.terminate();
+  }
+
+  closed(): void {
+    if (this.#isLeaving) this.#leaving.end();
+    this.#isLeaving = false;
+    this.#stopTimer();
+    this.#detach();
+  }
+
+  #stopTimer(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+  }
+
+  #detach(): void {
+    this.#isOpen = false;
+    const { handler } = this;
+    this.handler = null;
+    handler?.onClose();
+  }
+}

@@ -1,0 +1,73 @@
+/** See bun/builtins.ts. Each module is loaded by its first use. */
+import type * as Crypto from "node:crypto";
+import { isMainThread as isMain } from "node:worker_threads";
+import type * as Zlib from "node:zlib";
+import type * as XxHash from "@node-rs/xxhash";
+import type { ShimSymbols } from "../symbols.ts";
+import { addon, hasAddon } from "./addon.ts";
+
+export const isMainThread: boolean = isMain;
+
+let cryptoModule: typeof Crypto | null = null;
+let zlibModule: typeof Zlib | null = null;
+let xxHashPackage: typeof XxHash | null = null;
+
+function zlib(): typeof Zlib {
+  return (zlibModule ??= require("node:zlib") as typeof Zlib);
+}
+
+function xxHash(): typeof XxHash {
+  return (xxHashPackage ??= require("@node-rs/xxhash") as typeof XxHash);
+}
+
+export function digest(name: "sha256" | "sha512", message: string | Uint8Array, key?: Uint8Array): Buffer {
+  const { createHash, createHmac } = (cryptoModule ??= require("node:crypto") as typeof Crypto);
+  return (key === undefined ? createHash(name) : createHmac(name, key)).update(message).digest();
+}
+
+export function crc32Ieee(bytes: Uint8Array): number {
+  return zlib().crc32(bytes);
+}
+
+export function xxHash32(bytes: Uint8Array): number {
+  return xxHash().xxh32(bytes, 0);
+}
+
+export function xxHash3(bytes: Uint8Array): bigint {
+  return xxHash().xxh3.xxh64(bytes, 0n);
+}
+
+export function gunzipUnbounded(bytes: Uint8Array): Uint8Array {
+  return zlib().gunzipSync(bytes);
+}
+
+export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
+  return zlib().zstdDecompressSync(bytes);
+}
+
+export function copyBytes(_c: ShimSymbols, bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const copy = new Uint8Array(end - start);
+  copy.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start));
+  return copy;
+}
+
+export function addressOf(memory: ArrayBuffer): number {
+  return addon().addressOf(new Uint8Array(memory));
+}
+
+export function addressOfView(view: Uint8Array): number {
+  return addon().addressOf(view);
+}
+
+export const addressForCall = addressOfView;
+
+export function memoryAt(address: number, size: number): ArrayBuffer {
+  return addon().memoryAt(address, size);
+}
+
+/** Without the shim no address can be known: a direct read is then refused, and goes through the cache. */
+export function alignedBytes(size: number, alignment: number): Uint8Array {
+  if (!hasAddon()) return new Uint8Array(size);
+  const memory = new ArrayBuffer(size + alignment);
+  return new Uint8Array(memory, alignment - addressOf(memory) % alignment, size);
+}

@@ -1,0 +1,44 @@
+/**
+ * File locks for the portable build. Neither Node.js nor Deno can take one that conflicts with the shim's and
+ * with Apache Kafka's, so the Bun that this package depends on takes it on an inherited descriptor. The lock
+ * belongs to the open file: it outlives that process, and ends with ours.
+ */
+import type * as ChildProcess from "node:child_process";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
+
+const PROGRAM_MS_MAX = 30_000;
+
+/** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
+export function setFileLock(fd: number, isLocked: boolean): boolean {
+  const { spawnSync } = require("node:child_process") as typeof ChildProcess;
+  const folder = join(import.meta.dir, "../bun");
+  const args = ["--no-install", "--no-env-file", join(folder, "lock_program.ts"), isLocked ? "lock" : "unlock"];
+  for (const bun of bunPrograms()) {
+    const { status, stdout } = spawnSync(bun, args, {
+      cwd: folder, stdio: ["ignore", "pipe", "ignore", fd], encoding: "utf8", timeout: PROGRAM_MS_MAX,
+    });
+    if (status !== 0) continue;
+    if (stdout === "true" || stdout === "false") return stdout === "true";
+    throw new NativeError("lock", errnoOf({ code: stdout }));
+  }
+  throw new NativeError("lock through the package bun", -ENOSYS);
+}
+
+/** The platform's packages, which are there even where install scripts are off; then the PATH. */
+function bunPrograms(): string[] {
+  const platform = `@oven/bun-${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
+  const manifest = manifestOf("bun", join(import.meta.dir, "file_lock.ts"));
+  if (manifest === null) return ["bun"];
+  const own = ["", "-musl", "-baseline"].flatMap((kind) => manifestOf(platform + kind, manifest) ?? []);
+  return [join(dirname(manifest), "bin/bun.exe"), ...own.map((path) => join(dirname(path), "bin/bun")), "bun"];
+}
+
+function manifestOf(name: string, from: string): string | null {
+  try {
+    return createRequire(from).resolve(`${name}/package.json`);
+  } catch {
+    return null;
+  }
+}
