@@ -36,6 +36,7 @@ const NUMBERS: Readonly<Record<string, number>> = {
   ENOTSOCK: 88,
   EOPNOTSUPP: 95,
   EAFNOSUPPORT: 97,
+  EADDRINUSE: 98,
   EADDRNOTAVAIL: 99,
   ENETDOWN: 100,
   ENETUNREACH: 101,

@@ -5,67 +5,13 @@
  *   bun bench/embedded/child.ts --store millrace --work single|batch|read --durable 0|1 --dir DIR --ms 800
  */
 import { STORES } from "./stores.ts";
-import type { Store, StoreName } from "./stores.ts";
-
-export interface EmbeddedResult {
-  readonly recordsPerSecond: number;
-  readonly p50Us: number;
-  /** Processor time a record, of all threads: what tells on a machine that others use. */
-  readonly cpuNs: number;
-}
-
-const VALUE_BYTES = 100;
-export const BATCH_RECORDS = 100;
-const READ_RECORDS = 200_000;
-const FILL_RECORDS = 1000;
-/** A compiler needs some thousand calls. */
-const WARMUP_SHARE = 0.4;
+import type { StoreName } from "./stores.ts";
+import { measure } from "./work.ts";
 
 function argument(name: string): string {
   const value = process.argv[process.argv.indexOf(`--${name}`) + 1];
   if (value === undefined || !process.argv.includes(`--${name}`)) throw new Error(`--${name} is missing`);
   return value;
-}
-
-async function repeat(records: number, ms: number, action: () => unknown): Promise<EmbeddedResult> {
-  const measureFrom = performance.now() + ms * WARMUP_SHARE;
-  const until = measureFrom + ms;
-  const calls: number[] = [];
-  let before = performance.now();
-  let start = before;
-  let cpuBefore = process.cpuUsage();
-  while (before < until) {
-    await action();
-    const now = performance.now();
-    if (before < measureFrom) {
-      start = now;
-      if (now >= measureFrom) cpuBefore = process.cpuUsage();
-    } else {
-      calls.push(now - before);
-    }
-    before = now;
-  }
-  const cpu = process.cpuUsage(cpuBefore);
-  calls.sort((one, other) => one - other);
-  return {
-    recordsPerSecond: (calls.length * records * 1000) / (before - start),
-    p50Us: calls[Math.floor(calls.length / 2)]! * 1000,
-    cpuNs: ((cpu.user + cpu.system) * 1000) / (calls.length * records),
-  };
-}
-
-async function measure(store: Store, work: string, ms: number): Promise<EmbeddedResult> {
-  const value = new Uint8Array(VALUE_BYTES).fill(90);
-  const values = (count: number): Uint8Array[] => Array.from({ length: count }, () => value);
-  if (work === "single") return repeat(1, ms, () => store.append(value));
-  const batch = values(BATCH_RECORDS);
-  if (work === "batch") return repeat(BATCH_RECORDS, ms, () => store.appendAll(batch));
-  const fill = values(FILL_RECORDS);
-  for (let filled = 0; filled < READ_RECORDS; filled += FILL_RECORDS) await store.appendAll(fill);
-  return repeat(READ_RECORDS, ms, async () => {
-    const bytes = await store.readAll();
-    if (bytes !== READ_RECORDS * VALUE_BYTES) throw new Error(`${bytes} bytes were read back`);
-  });
 }
 
 if (import.meta.main) {

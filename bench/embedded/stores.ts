@@ -8,16 +8,8 @@ import { appendFile, open } from "node:fs/promises";
 import { join } from "node:path";
 import { openLog } from "../../engine/embed/index.ts";
 import { loadLmdb } from "./lmdb.ts";
-
-export interface Store {
-  /** Resolves when the record is stored: on the device, if the store was opened as durable. */
-  append(value: Uint8Array): unknown;
-  /** All of them, or none. */
-  appendAll(values: readonly Uint8Array[]): unknown;
-  /** Bytes of all values, each of which was looked at. */
-  readAll(): Promise<number>;
-  close(): unknown;
-}
+import { storeOfLog } from "./work.ts";
+import type { Store } from "./work.ts";
 
 export const STORES = {
   "millrace": openMillrace,
@@ -31,18 +23,7 @@ export type StoreName = keyof typeof STORES;
 
 async function openMillrace(dir: string, durable: boolean): Promise<Store> {
   const log = await openLog({ dir: join(dir, "data"), topic: "log", flush: durable ? "commit" : "os" });
-  return {
-    append: (value) => log.append({ value }),
-    appendAll: (values) => log.append(values.map((value) => ({ value }))),
-    readAll: async () => {
-      let bytes = 0;
-      for await (const records of log.readMany()) {
-        for (const { value } of records) bytes += value!.length;
-      }
-      return bytes;
-    },
-    close: () => log.close(),
-  };
+  return storeOfLog(log);
 }
 
 /** With a write-ahead log, which is synced at each commit (FULL) or at checkpoints only (NORMAL). */

@@ -2,10 +2,11 @@
  * The engine for Node.js and Deno, which refuse TypeScript in node_modules: one CommonJS file, which serves
  * `import`, `require` and jest. Each file of a folder `bun` is replaced by its twin in the folder `nodejs`.
  */
+import { renameSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 
-export const ROOT = join(import.meta.dir, "../../..");
+const ROOT = join(import.meta.dir, "../../..");
 
 /**
  * The engine keeps the runtime's own timers, whatever a test has faked by then. Deno's global ones have no
@@ -36,7 +37,9 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
     define: { "process.nextTick": "runtimeNextTick" },
     plugins: [...plugins, twins(dirname(outFile))],
   });
-  await Bun.write(outFile, outputs[0]);
+  const temporary = `${outFile}.${process.pid}`;
+  await Bun.write(temporary, outputs[0]);
+  renameSync(temporary, outFile);
 }
 
 function twins(outFolder: string): BunPlugin {

@@ -11,13 +11,14 @@ import { fileURLToPath } from "node:url";
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), "../../..");
 const STEPS = [["native/prebuild.mjs"], ["engine/cli/launcher.mjs", "--run-bundle"]];
 
-const { INIT_CWD: startedIn = ROOT, npm_command: command, npm_lifecycle_event: script } = process.env;
-const isWithinCheckout = `${realpathSync(startedIn)}${sep}`.startsWith(`${ROOT}${sep}`);
-const isWanted = script !== "prepare" || command === "pack" || command === "publish" || !isWithinCheckout;
+const { INIT_CWD: startedIn = ".", npm_command: command, npm_lifecycle_event: script } = process.env;
+const isWithinCheckout = `${realpathSync(startedIn)}${sep}`.startsWith(`${realpathSync(".")}${sep}`);
+const isWanted = script === "build" || command === "pack" || command === "publish" || !isWithinCheckout;
 
 // The launcher may have to install Bun, which `npm pack --dry-run` or `npm install --global` must not change.
 const env = { ...process.env, npm_config_dry_run: "false", npm_config_global: "false" };
 for (const [program, ...args] of isWanted ? STEPS : []) {
-  const { status } = spawnSync(process.execPath, [join(ROOT, program), ...args], { env, stdio: ["ignore", 2, 2] });
+  const options = { env, stdio: ["ignore", 2, 2] };
+  const { status } = spawnSync(process.execPath, [join(ROOT, program), ...args], options);
   if (status !== 0) process.exit(status ?? 1);
 }

@@ -103,7 +103,11 @@ function keyOfPkcs12(store: Buffer, password: string): string[] {
     const { ca = "", cert, key } = parser.parsePkcs12(store, password);
     return [key, ...chainOf(cert, pemBlocks(ca))];
   } catch (error) {
-    throw new RangeError(tlsReason(error), { cause: error });
+    if (!(error instanceof RangeError) || error.message === WRONG_PASSWORD) {
+      throw new RangeError(tlsReason(error), { cause: error });
+    }
+    const advice = "openssl pkcs12 -legacy -in STORE -out key.pem";
+    throw new RangeError(`${error.message}; if need be: ${advice}`, { cause: error });
   }
 }
 

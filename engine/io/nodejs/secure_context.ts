@@ -1,4 +1,5 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
+import type { KeyObject } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { contextOptions } from "../tls_side.ts";
 import type { TlsSide } from "../tls_side.ts";
@@ -13,9 +14,18 @@ export function secureContextOf(side: TlsSide, _checksPeers: boolean): object {
 
 /** Decrypted. Deno's node:tls takes no passphrase, and does not compare the key with the certificate. */
 function checkedKey({ chain, key, passphrase = "" }: NonNullable<TlsSide["own"]>): string {
-  const parsed = createPrivateKey({ key, passphrase });
+  const parsed = parseKey(key, passphrase);
   if (!new X509Certificate(chain[0]!).checkPrivateKey(parsed)) {
     throw Object.assign(new Error("another key"), { code: "KEY_VALUES_MISMATCH" });
   }
   return parsed.export({ type: "pkcs8", format: "pem" }).toString();
+}
+
+function parseKey(key: string, passphrase: string): KeyObject {
+  try {
+    return createPrivateKey({ key, passphrase });
+  } catch (cause) {
+    // Deno's error does not tell a wrong password from a damaged key.
+    throw key.includes("ENCRYPTED") ? new Error("the password does not open the key", { cause }) : cause;
+  }
 }

@@ -25,9 +25,9 @@ beforeAll(async () => {
   for (const name of readFileSync(join(ROOT, ".dockerignore"), "utf8").match(/(?<=^!).+/gm)!.concat(".gitignore")) {
     cpSync(join(ROOT, name), join(clone, name), { recursive: true });
   }
+  symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
   const archive = (await mustRun(["npm", "pack", "--silent"], { cwd: clone })).stdout.trim();
   await mustRun(["tar", "xf", join(clone, archive)], { cwd: root });
-  symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
   await mustRun(["npm", "run", "compile"], { cwd: clone });
   renameSync(join(clone, "build/millrace"), FILE);
   rmSync(clone, { recursive: true });
@@ -56,7 +56,7 @@ async function millrace(line: string, input = ""): Promise<string> {
 
 test.skipIf(!HAS_BOTH)("the archive has a library for each processor, which asks for no C library", () => {
   const folder = join(root, "package/prebuilt");
-  const libraries = readdirSync(folder).sort().map((name) => readFileSync(join(folder, name)));
+  const libraries = readdirSync(folder).filter((name) => name.endsWith(".so")).sort().map((name) => readFileSync(join(folder, name)));
   const [MACHINE_AT, ARM64, X64] = [18, 183, 62];
   expect(libraries.map((bytes) => bytes.readUInt16LE(MACHINE_AT))).toEqual([ARM64, X64]);
   for (const bytes of libraries) expect(bytes.toString("latin1").match(/libc\.|GLIBC|ld-linux|__aarch64_\w+/)?.[0]).toBeUndefined();

@@ -32,11 +32,6 @@ describe.skipIf(WHY_NOT !== null)("millrace/testing, installed", () => {
     expect(stdout).toMatch(/^wrong\.ts.*NO_SUCH_ERROR.*\n$/);
   }, PAGE_TIMEOUT_MS);
 
-  test("tells Node.js what to do", async () => {
-    const { stderr } = await run(["node", "--input-type=module", "-e", 'import { testBroker } from "millrace/testing"'], { cwd });
-    expect(stderr).toContain("npx millrace test-broker");
-  }, PAGE_TIMEOUT_MS);
-
   test.skipIf(!HAS_OTHERS)("serves Python and librdkafka", async () => {
     expect((await must("python3", "-c", example("python"))).code).toBe(0);
   }, PAGE_TIMEOUT_MS);

@@ -4,8 +4,7 @@ import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { loadNative } from "../../../native/native.ts";
 import { UNKNOWN_FAILURE, connectFailure } from "../../../engine/io/connect_failure.ts";
-import { dialFirst } from "../../../engine/io/runtime/dial.ts";
-import { connectTcp } from "../../../engine/io/runtime/dial.ts";
+import { connectTcp, dialFirst } from "../../../engine/io/runtime/dial.ts";
 import { TlsIdentity } from "../../../engine/io/runtime/tls_context.ts";
 import { tlsDialer } from "../../../engine/io/runtime/tls_dialer.ts";
 import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
@@ -81,7 +80,7 @@ test("a closed port refuses; without the native library only a loopback address 
   expect(await connectFailure(loadNative("off"), "192.0.2.1", port!)).toBe(UNKNOWN_FAILURE); // sends nothing
 });
 
-const hasNamespaces = hasProgram("unshare") && hasProgram("ip") && (await run(["unshare", "-rn", "true"])).code === 0;
+const hasNamespaces = hasProgram("unshare") && hasProgram("ip") && Bun.spawnSync(["unshare", "-rn", "true"]).exitCode === 0;
 
 describe.skipIf(!hasNamespaces || loadNative().build === "off")("in a network namespace of its own", () => {
   const inNamespace = (setUp: string, script: string) =>

@@ -88,9 +88,10 @@ test("a document without end is not read to its end", async () => {
 });
 
 test("a redirect is followed, but not for ever", async () => {
-  const moved = await world(({ url }) => (url.endsWith("/keys") ? Response.redirect("/new") : document("one")));
+  const redirect = (location: string) => new Response(null, { status: 302, headers: { location } });
+  const moved = await world(({ url }) => (url.endsWith("/keys") ? redirect("/new") : document("one")));
   expect(moved.isKnown).toBe(true);
-  expect((await world(() => Response.redirect("/keys"))).problems).toEqual([expect.stringContaining("status 302")]);
+  expect((await world(() => redirect("/keys"))).problems).toEqual([expect.stringContaining("status 302")]);
 });
 
 test.each([["authority", "server", true], ["issuing", "employee", true], ["stranger", "server", false], ["authority", "elsewhere", false]])(

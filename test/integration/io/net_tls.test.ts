@@ -11,6 +11,7 @@ import { DescriptorPool } from "../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
 import type { Listener, Socket, SocketHandler, TlsListening } from "../../../engine/io/net.ts";
+import { HAS_FASTER_TLS } from "../../../engine/io/bun/listen.ts";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { TlsIdentity } from "../../../engine/io/runtime/tls_context.ts";
 import { tlsDialer } from "../../../engine/io/runtime/tls_dialer.ts";
@@ -66,7 +67,7 @@ function visit(port: number, options: ConnectionOptions = {}): Promise<Visit> {
     host: "127.0.0.1", port, ca: certificateText("authority"), ...options,
   }, () => void peer.write("hello"));
   peer.on("data", (bytes) => {
-    const server = String(peer.getPeerCertificate().subject.CN);
+    const server = String(peer.getPeerCertificate().subject?.CN);
     resolve({ answer: bytes.toString(), server, version: peer.getProtocol(), isReused: peer.isSessionReused() });
     peer.destroy();
   });
@@ -77,8 +78,14 @@ function visit(port: number, options: ConnectionOptions = {}): Promise<Visit> {
 
 const shown = (name: string) => ({ key: certificateText(name), cert: certificateText(name) });
 
-describe.each([["the runtime's TLS", "inline"], ["OpenSSL on network threads", "threads"]] as const)("%s", (_title, mode) => {
-  const net = new SystemNet(native, { mode });
+const WAYS = [
+  ["the runtime's TLS", "inline", HAS_FASTER_TLS ? native : loadNative("off")] as const,
+  ["OpenSSL on network threads", "threads", native] as const,
+  ...HAS_FASTER_TLS ? [] : [["OpenSSL on the event loop", "inline", native] as const],
+];
+
+describe.each(WAYS)("%s", (title, mode, build) => {
+  const net = new SystemNet(build, { mode });
   const folder = mkdtempSync(join(root, mode));
 
   function listen(
@@ -95,7 +102,7 @@ describe.each([["the runtime's TLS", "inline"], ["OpenSSL on network threads", "
   test.skipIf(native.newReactorCalls()?.tls == null)("is the one that serves", async () => {
     const served = Promise.withResolvers<Socket>();
     await visit(listen((socket) => (served.resolve(socket), tellSubject(socket))), { servername: "localhost" });
-    expect((await served.promise) instanceof ReactorSocket).toBe(mode === "threads");
+    expect((await served.promise) instanceof ReactorSocket).toBe(title.startsWith("OpenSSL"));
     expect((await served.promise).identity).toEqual({ subject: null, serverName: "localhost" });
   });
 
@@ -188,8 +195,8 @@ describe.each([["the runtime's TLS", "inline"], ["OpenSSL on network threads", "
       await expect(dial(open, keystore)).rejects.toThrow("not trusted");
     });
 
-    test("the chain of a PKCS12 key store is still sent, in its order", async () => {
-      const identity = identityOf({ ...P12, "ssl.keystore.location": certificatePath("employee.p12") });
+    test.each(["employee.p12", "employee_aes.p12"])("the chain of the PKCS12 key store %s is still sent, in its order", async (name) => {
+      const identity = identityOf({ ...P12, "ssl.keystore.location": certificatePath(name) });
       expect((await visit(listen(tellSubject, "none", identity))).server).toBe("employee");
     });
 

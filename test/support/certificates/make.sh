@@ -62,6 +62,7 @@ openssl pkcs12 -export -in server.pem -certfile authority.pem -passout pass:secr
 
 cat authority.pem issuing.pem > "$work/issuers.pem"
 openssl pkcs12 -export -legacy -in employee.pem -certfile "$work/issuers.pem" -passout pass:secret -out employee.p12
+openssl pkcs12 -export -in employee.pem -certfile "$work/issuers.pem" -passout pass:secret -out employee_aes.p12
 
 # What Java's people have: needs a Java.
 for store in trusted.p12:PKCS12 trusted.jks:JKS; do

@@ -73,7 +73,7 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
 
   test("names its faults", async () => {
     writeFileSync(`${dir}/there`, "");
-    const codeOf = async (call: () => unknown) => Promise.try(call).then(() => "none", (fault) => fault.systemCode);
+    const codeOf = async (call: () => unknown) => Promise.resolve().then(call).then(() => "none", (fault) => fault.systemCode);
     expect(await codeOf(() => disk.file(`${dir}/there`).createSoon())).toBe("EEXIST");
     expect(await codeOf(() => disk.makeDirectorySoon(`${dir}/there`))).toBe("EEXIST");
     expect(await codeOf(() => disk.file(`${dir}/absent`).writeSoon([random(1)], 0))).toBe("ENOENT");

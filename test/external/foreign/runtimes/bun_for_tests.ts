@@ -1,0 +1,79 @@
+/** What the tests themselves use of `Bun`, over node: modules. The engine never sees it. */
+import { spawnSync } from "node:child_process";
+import { createServer as createHttpServer } from "node:http";
+import { createServer as createHttpsServer } from "node:https";
+import * as net from "node:net";
+import * as tls from "node:tls";
+import { inspect, isDeepStrictEqual } from "node:util";
+
+/** Bun's handlers on a socket of node:net. */
+function handled(socket: net.Socket, handlers: any, data?: unknown) {
+  const own = {
+    data,
+    get localPort() {
+      return socket.localPort;
+    },
+    write: (bytes: string | Uint8Array) => (socket.write(Buffer.from(bytes)), bytes.length),
+    end: (bytes?: string | Uint8Array) => (bytes === undefined || socket.write(bytes), socket.destroySoon()),
+    shutdown: () => socket.end(),
+    terminate: () => socket.resetAndDestroy(),
+    pause: () => socket.pause(),
+    resume: () => socket.resume(),
+  };
+  socket.on("data", (bytes) => handlers.data(own, bytes)).on("end", () => handlers.end?.(own));
+  socket.on("error", (error) => handlers.error?.(own, error)).on("close", (hadError) => handlers.close?.(own, hadError || undefined));
+  return own;
+}
+
+function connect({ allowHalfOpen, hostname: host, port, socket: handlers, tls: secure }: any) {
+  return new Promise((resolve, reject) => {
+    const socket = secure ? tls.connect({ host, port, ...secure }) : net.connect({ host, port, allowHalfOpen });
+    const own = handled(socket, handlers);
+    // Bun has the socket open when a reset comes right behind the handshake.
+    socket.on("error", (error: any) => (error.code === "ECONNRESET" ? resolve(own) : reject(error))).on("secureConnect", () => handlers.handshake(own, true, null));
+    socket.on("connect", () => (handlers.open?.(own), resolve(own)));
+  });
+}
+
+/** Bound within the call, as by Bun. */
+function listening(server: net.Server, hostname: string, wanted: number) {
+  const handle = (net as any)._createServerHandle(hostname, wanted, net.isIP(hostname));
+  const name = { port: 0 };
+  handle.getsockname(name);
+  const sockets = new Set<net.Socket>();
+  server.on("connection", (socket) => sockets.add(socket)).listen(handle);
+  const stop = () => (server.close(), sockets.forEach((socket) => socket.destroy()));
+  return { port: name.port, fd: handle.fd, stop, [Symbol.dispose]: stop };
+}
+
+function listen({ data, hostname, port, socket: handlers, tls: secure }: any) {
+  const serve = (socket: net.Socket) => {
+    const own = handled(socket, handlers, data);
+    handlers.open?.(own);
+  };
+  return listening(secure ? tls.createServer(secure, serve) : net.createServer(serve), hostname, port);
+}
+
+function serve({ fetch, hostname, port, tls: secure }: any) {
+  const server = (secure ? createHttpsServer : createHttpServer)(secure ?? {}, async (request: any, response: any) => {
+    const answer: Response = await fetch(new Request(`http://${request.headers.host}${request.url}`));
+    response.writeHead(answer.status, Object.fromEntries(answer.headers));
+    for await (const chunk of (answer.body ?? []) as any) if (!response.destroyed) response.write(chunk);
+    response.end();
+  });
+  const bound = listening(server, hostname, port);
+  return { ...bound, url: new URL(`${secure ? "https" : "http"}://${hostname}:${bound.port}/`) };
+}
+
+export const Bun = {
+  connect,
+  listen,
+  serve,
+  deepEquals: isDeepStrictEqual,
+  gc: () => (globalThis as any).gc?.(),
+  peek: { status: (promise: Promise<unknown>) => (inspect(promise).includes("<pending>") ? "pending" : "settled") },
+  sleep: (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)),
+  sleepSync: (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
+  spawnSync: ([program, ...args]: string[]) => ({ exitCode: spawnSync(program!, args).status }),
+  which: () => null,
+};

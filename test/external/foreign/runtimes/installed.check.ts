@@ -1,0 +1,186 @@
+/** The package as users of Node.js and Deno get it: installed with npm, outside the checkout, beside Bun. */
+import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { certificatePath } from "../../../support/certificates.ts";
+import { blocksOf, readPage } from "../../../support/docs/pages.ts";
+import { Load } from "../../../support/programs/load.ts";
+import { problemsIn } from "../../../support/programs/millrace.ts";
+import { Program, mustRun, run } from "../../../support/programs/process.ts";
+import {
+  BUN, DENO, DENO_PERMISSIONS, NODE_22, NODE_24, OTHER_RUNTIMES, PACKAGES, ROOT, RUNTIME_ENV, installProject, installRuntimes, pack,
+} from "../../../support/runtimes/runtimes.ts";
+import type { Runtime } from "../../../support/runtimes/runtimes.ts";
+import { SeededRandom, seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
+import { until } from "../../../support/programs/until.ts";
+
+const TIMEOUT_MS = 900_000;
+const WAIT_MS_MAX = 120_000;
+const ALL = [BUN, ...OTHER_RUNTIMES];
+const CODECS = ["none", "gzip", "snappy", "lz4", "zstd"];
+const PORTABLE = { MILLRACE_NATIVE: "off" };
+setDefaultTimeout(TIMEOUT_MS);
+
+const base = mkdtempSync(join(tmpdir(), "millrace-runtimes-"));
+const cwd = join(base, "project");
+const newDir = () => join(mkdtempSync(join(base, "dir-")), "data");
+
+beforeAll(async () => {
+  await installRuntimes();
+  await installProject(cwd, await pack(base));
+  cpSync(join(import.meta.dir, "programs"), cwd, { recursive: true });
+  for (const name of ["vitest", "jest"]) symlinkSync(join(PACKAGES, name), join(cwd, "node_modules", name));
+}, TIMEOUT_MS);
+afterEach(Program.killAll);
+afterAll(() => rmSync(base, { recursive: true, force: true }), TIMEOUT_MS);
+
+type Environment = Record<string, string>;
+
+/** Without the shim, Deno starts Bun for the lock. */
+const commandOf = ({ command }: Runtime, env: Environment) => (command === DENO.command && env === PORTABLE ? [...command, "--allow-run"] : command);
+
+/** It has to end by itself. */
+function program(runtime: Runtime, args: readonly string[], env: Environment = {}, folder = cwd) {
+  return mustRun([...commandOf(runtime, env), ...args], { cwd: folder, env: { ...RUNTIME_ENV, ...env }, timeoutMs: WAIT_MS_MAX });
+}
+
+async function serve(runtime: Runtime, dir: string, env: Environment = {}) {
+  const broker = Program.start([...commandOf(runtime, env), "serve.mjs", dir], { cwd, env: { ...RUNTIME_ENV, ...env } });
+  return { broker, port: Number((await broker.waitFor(/ready on (\d+)/, WAIT_MS_MAX))[1]) };
+}
+
+const lines = (writers: readonly string[]) => writers.flatMap((writer) => CODECS.map((codec) => `${writer} ${codec} true\n`)).join("");
+
+test("each runtime reads what the others have written, in every codec, with and without the native library", async () => {
+  const [dir, writers] = [newDir(), [] as string[]];
+  for (const env of [{}, PORTABLE]) {
+    for (const runtime of ALL) {
+      writers.push(`${runtime.name} ${writers.length}`);
+      expect(await program(runtime, ["codecs.cjs", dir, writers.at(-1)!], env)).toMatchObject({ stdout: lines(writers), stderr: "" });
+    }
+  }
+  expect(await problemsIn(dir)).toBe("");
+});
+
+describe.each([["with", {}], ["without", PORTABLE]] as const)("%s the native library", (_, env) => {
+  test.each(ALL.map((one) => [one.name, one] as const))("%s locks the others out, and ends after close", async (__, holder) => {
+    const dir = newDir();
+    const { broker } = await serve(holder, dir, env);
+    for (const other of [BUN, NODE_22, DENO]) {
+      for (const its of [{}, PORTABLE]) expect((await program(other, ["serve.mjs", dir], its)).stdout, other.name).toMatch(/^refused: .*in use/);
+    }
+    expect(await broker.stop()).toBe(0);
+  });
+});
+
+describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, runtime) => {
+  test("loses nothing acknowledged to kill -9", async () => {
+    const [dir, random] = [newDir(), new SeededRandom(seedFromEnvironment())];
+    const load = new Load({
+      topics: [{ name: "plain", partitions: 3, configs: {} }, { name: "rolled", partitions: 1, configs: { "segment.ms": "50" } }],
+      idempotentProducers: 2, plainProducers: 1, inFlightMax: 5, recordsPerBatchMax: 10, valueBytesMax: 20_000, random, pauseMs: 1,
+      onStorageError: "end",
+    });
+    for (const [round, env] of [{}, { MILLRACE_IO: "threads" }, PORTABLE, {}, { MILLRACE_IO: "threads" }, PORTABLE].entries()) {
+      const { broker, port } = await serve(runtime, dir, env);
+      if (round === 0) await load.createTopics(port);
+      await load.settle(port);
+      expect(await load.verify(port, false), `round ${round}`).toEqual([]);
+      const wanted = load.acknowledgedRecords + random.between(200, 2_000);
+      const running = load.run(port);
+      await until("acknowledgements", () => load.acknowledgedRecords >= wanted);
+      await broker.kill();
+      await running;
+    }
+    const { port } = await serve(BUN, dir);
+    await load.settle(port);
+    expect(await load.verify(port, true)).toEqual([]);
+  });
+
+  test("runs in Workers, which may be terminated", async () => {
+    expect((await program(runtime, ["workers.mjs"])).stdout).toBe("offset 1\noffset 1\n");
+  });
+
+  test("says once that it has no native library, and works", async () => {
+    const prebuilt = join(cwd, "node_modules/millrace/prebuilt");
+    const libraries = readdirSync(prebuilt).filter((name) => name.endsWith(".so")).map((name) => join(prebuilt, name));
+    for (const path of libraries) renameSync(path, `${path}.away`);
+    try {
+      const bare = { PATH: "/nowhere", XDG_CACHE_HOME: join(base, "no-cache"), TMPDIR: base };
+      const twice = 'const { openLog } = require("millrace"); for (const dir of process.argv.slice(2)) openLog({ dir, topic: "t" }).then((log) => log.close());';
+      writeFileSync(join(cwd, "twice.cjs"), twice);
+      const { stderr } = await program(runtime, [...runtime === DENO ? ["--allow-run"] : [], "twice.cjs", newDir(), newDir()], bare);
+      expect(stderr.match(/millrace has no native library.*no C compiler/g)).toHaveLength(1);
+    } finally {
+      for (const path of libraries) renameSync(`${path}.away`, path);
+    }
+  });
+});
+
+describe("Deno", () => {
+  const deno = (flags: readonly string[], args: readonly string[], env: Environment = {}) =>
+    run([DENO.binary, "run", ...flags, "serve.mjs", ...args], { cwd, env: { ...RUNTIME_ENV, ...env }, timeoutMs: WAIT_MS_MAX });
+
+  test("is told in one line which permissions are missing", async () => {
+    const told = async (flags: readonly string[], env: Environment = {}) => (await deno(flags, [newDir()], env)).stdout.split("run deno again with ")[1];
+    for (const flag of DENO_PERMISSIONS) expect(await told(DENO_PERMISSIONS.filter((other) => other !== flag))).toBe(`${flag}\n`);
+    expect((await told([]))!.trim().split(" ").sort()).toEqual(DENO_PERMISSIONS.toSorted());
+    expect(await told(DENO_PERMISSIONS, PORTABLE)).toBe("--allow-run\n");
+  });
+
+  test("needs to write only to the data directory", async () => {
+    const dir = newDir();
+    mkdirSync(dir);
+    const flags = ["--allow-read", "--allow-env", "--allow-sys", "--allow-ffi", `--allow-write=${dir}`];
+    const { stdout } = await mustRun([DENO.binary, "run", ...flags, "codecs.cjs", dir, "a"], { cwd, env: RUNTIME_ENV });
+    expect(stdout).toBe(lines(["a"]));
+  });
+
+  test("refuses a TLS listener that OpenSSL cannot serve", async () => {
+    const properties = { "listeners": "SSL://127.0.0.1:9093", "ssl.keystore.location": certificatePath("server") };
+    const { stdout } = await deno(DENO_PERMISSIONS, [newDir(), JSON.stringify(properties)], { MILLRACE_TLS: "runtime" });
+    expect(stdout).toStartWith("refused: under Deno a TLS listener needs OpenSSL 3");
+  });
+});
+
+describe("the examples of docs/testing.md", () => {
+  const [vitest, jest, nodeTest, denoTest] = blocksOf(readPage("docs/testing.md"), "js").map(({ text }) => text);
+  const example = async (text: string, file: string, command: readonly string[]): Promise<string> => {
+    writeFileSync(join(cwd, file), text);
+    const { stderr, stdout } = await mustRun([...command, file], { cwd, env: RUNTIME_ENV, timeoutMs: WAIT_MS_MAX });
+    rmSync(join(cwd, file));
+    return stdout + stderr;
+  };
+
+  describe.each([NODE_22, NODE_24].map(({ binary, name }) => [name, binary] as const))("%s", (_, node) => {
+    test.each(["forks", "threads"])("vitest with %s", async (pool) => {
+      const command = [node, "node_modules/vitest/vitest.mjs", "run", `--pool=${pool}`, `--testTimeout=${WAIT_MS_MAX}`];
+      expect(await example(vitest!, "orders.test.mjs", command)).toMatch(/Tests +1 passed/);
+    });
+
+    test("jest", async () => {
+      const command = [node, "node_modules/jest/bin/jest.js", "--runInBand", `--testTimeout=${WAIT_MS_MAX}`, "realm.test.js"];
+      expect(await example(jest!, "orders.test.js", command)).toMatch(/Tests: +3 passed/);
+    });
+
+    test("node:test", async () => {
+      expect(await example(nodeTest!, "orders.test.mjs", [node, "--test"])).toContain(" pass 1\n");
+    });
+  });
+
+  test("Deno.test", async () => {
+    const command = [DENO.binary, "test", ...DENO_PERMISSIONS, "--sanitize-ops", "--sanitize-resources"];
+    expect(await example(denoTest!, "orders.test.js", command)).toContain("1 passed");
+  });
+});
+
+test("installed from a git URL, it has its bundle and its library", async () => {
+  const folder = join(base, "from-git");
+  await installProject(folder, `git+file://${ROOT}`);
+  cpSync(join(import.meta.dir, "programs"), folder, { recursive: true });
+  for (const runtime of [NODE_22, DENO]) {
+    const outcome = await program(runtime, ["codecs.cjs", newDir(), "a"], { MILLRACE_NATIVE: "cc", PATH: "/nowhere", XDG_CACHE_HOME: base, TMPDIR: base }, folder);
+    expect(outcome).toMatchObject({ stdout: lines(["a"]), stderr: "" });
+  }
+});

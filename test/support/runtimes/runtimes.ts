@@ -1,0 +1,56 @@
+/** Node.js, Deno and their test runners, from npm. They are installed on first use, apart from the project's own packages. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { devDependencies } from "../../../package.json";
+import { mustRun } from "../programs/process.ts";
+
+export const ROOT = join(import.meta.dir, "../../..");
+export const PACKAGES = join(import.meta.dir, "node_modules");
+const NPM_MS_MAX = 900_000;
+
+export interface Runtime {
+  readonly name: string;
+  readonly binary: string;
+  /** What comes before a program's file. */
+  readonly command: readonly string[];
+}
+
+/** What docs/embedding.md asks for. */
+export const DENO_PERMISSIONS = ["read", "write", "env", "sys", "ffi", "net"].map((name) => `--allow-${name}`);
+/** Deno would else ask its makers for a newer version. */
+export const RUNTIME_ENV = { DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" };
+
+function node(major: number): Runtime {
+  const binary = join(PACKAGES, `node-${major}-${process.arch}/bin/node`);
+  return { name: `Node.js ${major}`, binary, command: [binary] };
+}
+
+const deno = join(PACKAGES, `@deno/linux-${process.arch}-glibc/deno`);
+
+export const BUN: Runtime = { name: "Bun", binary: process.execPath, command: [process.execPath] };
+export const NODE_22 = node(22);
+export const NODE_24 = node(24);
+export const DENO: Runtime = { name: "Deno", binary: deno, command: [deno, "run", ...DENO_PERMISSIONS] };
+export const OTHER_RUNTIMES = [NODE_22, NODE_24, DENO];
+
+export async function installRuntimes(): Promise<void> {
+  const [lock, installed] = [readFileSync(join(import.meta.dir, "package-lock.json"), "utf8"), join(PACKAGES, ".installed")];
+  if (existsSync(installed) && readFileSync(installed, "utf8") === lock) return;
+  const flags = ["--ignore-scripts", "--no-bin-links", "--no-audit", "--no-fund", "--prefer-offline"];
+  await mustRun(["npm", "ci", ...flags], { cwd: import.meta.dir, timeoutMs: NPM_MS_MAX });
+  writeFileSync(installed, lock);
+}
+
+/** Makes `folder` a project that has installed `source`, an archive or a git URL, and KafkaJS. */
+export async function installProject(folder: string, source: string): Promise<void> {
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "package.json"), '{ "private": true }');
+  const packages = [source, `kafkajs@${devDependencies.kafkajs}`];
+  await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", ...packages], { cwd: folder, timeoutMs: NPM_MS_MAX });
+}
+
+/** Resolves to the path of the archive that `npm pack` makes of this checkout. */
+export async function pack(folder: string): Promise<string> {
+  const { stdout } = await mustRun(["npm", "pack", "--silent", ROOT], { cwd: folder, timeoutMs: NPM_MS_MAX });
+  return join(folder, stdout.trim());
+}
