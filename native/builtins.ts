@@ -1,6 +1,6 @@
 /** The runtime's hashes, decompression and raw memory. The bundle for Node.js and Deno has nodejs/ for bun/. */
 export {
-  addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest, gunzipUnbounded,
-  isMainThread, memoryAt, unzstdUnbounded, xxHash3, xxHash32,
+  POOL_BYTES, addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest,
+  gunzipUnbounded, isMainThread, memoryAt, unzstdUnbounded, xxHash3, xxHash32,
 } from "./bun/builtins.ts";
 export type { DigestName } from "./bun/builtins.ts";

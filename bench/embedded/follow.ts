@@ -5,7 +5,7 @@
  */
 import { median } from "../../engine/cli/bench/statistics.ts";
 import { openLog } from "../../engine/embed/index.ts";
-import { BATCH_RECORDS } from "./child.ts";
+import { BATCH_RECORDS } from "./work.ts";
 
 export interface FollowResult {
   /** Appended a hundred at a time, as fast as that is acknowledged, and followed one by one. */

@@ -1,8 +1,8 @@
 /** embedded: records of 100 B kept by a program itself: appended and read back, beside what else it could use. */
 import { join } from "node:path";
 import { median } from "../../engine/cli/bench/statistics.ts";
-import { BATCH_RECORDS } from "../embedded/child.ts";
-import type { EmbeddedResult } from "../embedded/child.ts";
+import { BATCH_RECORDS } from "../embedded/work.ts";
+import type { EmbeddedResult } from "../embedded/work.ts";
 import type { FollowResult } from "../embedded/follow.ts";
 import { STORES } from "../embedded/stores.ts";
 import type { StoreName } from "../embedded/stores.ts";

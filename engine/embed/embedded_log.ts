@@ -15,6 +15,7 @@ import {
   NO_SEQUENCE,
 } from "../core/model/record_batch.ts";
 import { encodeRecords, plainBatch, sealBatch } from "../core/model/records.ts";
+import { newBytes } from "../io/small_arrays.ts";
 import type { Crc32c, RecordInput, StoredRecord, TakeField } from "../core/model/records.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
@@ -137,7 +138,7 @@ export class EmbeddedLog implements AsyncDisposable {
       const codec = codecOf(options?.compression);
       const { signal } = options ?? NO_OPTIONS;
       return codec === Codec.none
-        ? this.#append([plainBatch(inputs, nowMs, this.#parts.crc32c)], true, signal)
+        ? this.#append([plainBatch(inputs, nowMs, this.#parts.crc32c, 0, newBytes)], true, signal)
         : this.#appendLater(this.#compressed(inputs, nowMs, codec), true, signal);
     } catch (error) {
       return Promise.reject(error);

@@ -1,4 +1,5 @@
 import type { TakeField } from "../core/model/records.ts";
+import { BLOCK_BYTES } from "../io/small_arrays.ts";
 
 /**
  * Fields up to this size are copied out of what was read: the runtime keeps typed arrays of so many bytes in
@@ -16,6 +17,11 @@ export class ReadMemory {
   readonly #copy: TakeField;
   #bytes = new Uint8Array(0);
   #isHeld = false;
+  /** A copy of #blockSource[#blockStart, #blockEnd), which the small fields in there share. */
+  #block: ArrayBufferLike = new ArrayBuffer(0);
+  #blockSource: Uint8Array | null = null;
+  #blockStart = 0;
+  #blockEnd = 0;
 
   constructor(copy: TakeField) {
     this.#copy = copy;
@@ -23,6 +29,7 @@ export class ReadMemory {
 
   /** What `room` gave before is over, but for the fields taken of it. */
   room(byteCount: number): Uint8Array {
+    this.#blockSource = null;
     if (this.#isHeld || this.#bytes.length < byteCount) {
       this.#bytes = new Uint8Array(byteCount);
       this.#isHeld = false;
@@ -32,8 +39,20 @@ export class ReadMemory {
 
   /** A field for good. */
   readonly field: TakeField = (bytes, start, end) => {
-    if (end - start <= COPIED_BYTES_MAX) return this.#copy(bytes, start, end);
+    if (end - start <= COPIED_BYTES_MAX) {
+      return BLOCK_BYTES === 0 ? this.#copy(bytes, start, end) : this.#inBlock(bytes, start, end);
+    }
     this.#isHeld = true;
     return bytes.subarray(start, end);
   };
+
+  #inBlock(bytes: Uint8Array, start: number, end: number): Uint8Array {
+    if (bytes !== this.#blockSource || start < this.#blockStart || end > this.#blockEnd) {
+      this.#blockSource = bytes;
+      this.#blockStart = start;
+      this.#blockEnd = Math.min(bytes.length, start + BLOCK_BYTES);
+      this.#block = this.#copy(bytes, start, this.#blockEnd).buffer;
+    }
+    return new Uint8Array(this.#block, start - this.#blockStart, end - start);
+  }
 }

@@ -5,6 +5,9 @@ import type { ShimSymbols } from "../symbols.ts";
 /** False in a Worker. */
 export const isMainThread: boolean = Bun.isMainThread;
 
+/** JavaScriptCore keeps arrays of up to 1,000 bytes in its heap, so they need no pool. */
+export const POOL_BYTES: number = 0;
+
 export type DigestName = "sha256" | "sha512";
 
 /** With `key`: the HMAC. */

@@ -8,6 +8,9 @@ import { addon, hasAddon } from "./addon.ts";
 
 export const isMainThread: boolean = isMain;
 
+/** V8 takes a microsecond for each array above 64 bytes, and a twentieth of that for a view. */
+export const POOL_BYTES: number = 8 * 1024;
+
 let cryptoModule: typeof Crypto | null = null;
 let zlibModule: typeof Zlib | null = null;
 let xxHashPackage: typeof XxHash | null = null;

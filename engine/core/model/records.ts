@@ -88,14 +88,19 @@ export function plainBatch(
   nowMs: TimestampMs,
   crc32c: Crc32c,
   attributes = 0,
+  allocate: (length: number) => Uint8Array = ownBytes,
 ): Uint8Array {
   const plan = planRecords(records, nowMs);
-  const bytes = new Uint8Array(batch.BATCH_HEADER_BYTES + plan.sizeBytes);
+  const bytes = allocate(batch.BATCH_HEADER_BYTES + plan.sizeBytes);
   writeRecords(bytes, batch.RECORDS_AT, records, plan.headers, nowMs);
   const { baseTimestamp, maxTimestamp } = plan;
   const about = { count: records.length, baseTimestamp, maxTimestamp };
   writeHeader(bytes, about, attributes === 0 ? PLAIN_FIELDS : { ...PLAIN_FIELDS, attributes }, crc32c);
   return bytes;
+}
+
+function ownBytes(length: number): Uint8Array {
+  return new Uint8Array(length);
 }
 
 const PLAIN_FIELDS: Omit<BatchFields, "packed"> = {

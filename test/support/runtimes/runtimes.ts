@@ -41,11 +41,11 @@ export async function installRuntimes(): Promise<void> {
   writeFileSync(installed, lock);
 }
 
-/** Makes `folder` a project that has installed `source`, an archive or a git URL, and KafkaJS. */
+/** Makes `folder` a project that has installed `source`, an archive or a git URL, KafkaJS and the types of Node.js. */
 export async function installProject(folder: string, source: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "private": true }');
-  const packages = [source, `kafkajs@${devDependencies.kafkajs}`];
+  const packages = [source, `kafkajs@${devDependencies.kafkajs}`, "@types/node@24"];
   await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", ...packages], { cwd: folder, timeoutMs: NPM_MS_MAX });
 }
 

@@ -55,7 +55,7 @@ function listen({ data, hostname, port, socket: handlers, tls: secure }: any) {
 }
 
 function serve({ fetch, hostname, port, tls: secure }: any) {
-  const server = (secure ? createHttpsServer : createHttpServer)(secure ?? {}, async (request: any, response: any) => {
+  const server = ((secure ? createHttpsServer : createHttpServer) as any)(secure ?? {}, async (request: any, response: any) => {
     const answer: Response = await fetch(new Request(`http://${request.headers.host}${request.url}`));
     response.writeHead(answer.status, Object.fromEntries(answer.headers));
     for await (const chunk of (answer.body ?? []) as any) if (!response.destroyed) response.write(chunk);

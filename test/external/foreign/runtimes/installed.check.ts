@@ -171,7 +171,7 @@ describe("the examples of docs/testing.md", () => {
 
   test("Deno.test", async () => {
     const command = [DENO.binary, "test", ...DENO_PERMISSIONS, "--sanitize-ops", "--sanitize-resources"];
-    expect(await example(denoTest!, "orders.test.js", command)).toContain("1 passed");
+    expect(await example(denoTest!, "orders.test.ts", command)).toContain("1 passed");
   });
 });
 
