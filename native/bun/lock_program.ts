@@ -1,6 +1,6 @@
 /**
- * Locks or unlocks the file that this process has inherited as descriptor 3, for nodejs/file_lock.ts. It prints
- * "true", "false" or the system's error code.
+ * Locks or unlocks the file that this process has inherited as descriptor 3, for nodejs/file_lock.ts.
+ * It prints "true", "false" or the system's error code.
  */
 import { NativeError } from "../errno.ts";
 import { setFileLock } from "./file_lock.ts";

@@ -30,7 +30,8 @@ export function loadAddon(path: string): ShimSymbols {
   const functions = Object.entries(SHIM_SYMBOLS).map(([name, { args }]) => {
     const pointers = (args as readonly string[]).flatMap((type, at) => (type === "ptr" ? [1 << at] : []));
     assert(args.length <= ARGUMENTS_MAX && pointers.length <= POINTERS_MAX, "too many arguments", name);
-    const bound = addon.bind(terminatedPath, terminated(name), args.length, pointers.reduce((a, b) => a | b, 0));
+    const pointerBits = pointers.reduce((all, bit) => all | bit, 0);
+    const bound = addon.bind(terminatedPath, terminated(name), args.length, pointerBits);
     if (bound === undefined) throw new Error(`${path} has no ${name}`);
     return [name, bound];
   });

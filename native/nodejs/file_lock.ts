@@ -14,7 +14,7 @@ const PROGRAM_MS_MAX = 30_000;
 export function setFileLock(fd: number, isLocked: boolean): boolean {
   const { spawnSync } = require("node:child_process") as typeof ChildProcess;
   const folder = join(import.meta.dir, "../bun");
-  const args = ["--no-install", "--no-env-file", join(folder, "lock_program.ts"), isLocked ? "lock" : "unlock"];
+  const args = ["--no-install", "--no-env-file", "lock_program.ts", isLocked ? "lock" : "unlock"];
   for (const bun of bunPrograms()) {
     const { status, stdout } = spawnSync(bun, args, {
       cwd: folder, stdio: ["ignore", "pipe", "ignore", fd], encoding: "utf8", timeout: PROGRAM_MS_MAX,
@@ -32,7 +32,8 @@ function bunPrograms(): string[] {
   const manifest = manifestOf("bun", join(import.meta.dir, "file_lock.ts"));
   if (manifest === null) return ["bun"];
   const own = ["", "-musl", "-baseline"].flatMap((kind) => manifestOf(platform + kind, manifest) ?? []);
-  return [join(dirname(manifest), "bin/bun.exe"), ...own.map((path) => join(dirname(path), "bin/bun")), "bun"];
+  const binaries = own.map((path) => join(dirname(path), "bin/bun"));
+  return [join(dirname(manifest), "bin/bun.exe"), ...binaries, "bun"];
 }
 
 function manifestOf(name: string, from: string): string | null {

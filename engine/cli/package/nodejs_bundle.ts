@@ -14,7 +14,7 @@ const ROOT = join(import.meta.dir, "../../..");
  */
 const PRELUDE = [
   '"use strict";',
-  'const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = { ...require("node:timers") };',
+  'const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = require("node:timers");',
   "const { nextTick: runtimeNextTick } = process, { performance, queueMicrotask } = globalThis;",
   // The bundler would put this machine's path in the place of `__dirname`.
   "const dirOfBundle = __dirname;",

@@ -97,8 +97,8 @@ function serve(plain: net.Socket, { accept, tls }: ListenOptions, leaving: Leavi
 function encrypted(plain: net.Socket, listening: TlsListening, socketOf: () => PortableSocket): net.Socket {
   const { TLSSocket } = require("node:tls") as typeof Tls;
   const { clientAuth, identity: { context, trustsNobody }, onRefused } = listening;
-  const options = { ...context, isServer: true, requestCert: clientAuth !== "none", rejectUnauthorized: false };
-  return new TLSSocket(plain, options)
+  const requestCert = clientAuth !== "none";
+  return new TLSSocket(plain, { ...context, isServer: true, requestCert, rejectUnauthorized: false })
     .once("secure", () => {
       const problem = socketOf().secured(true, clientAuth === "required", trustsNobody);
       if (problem !== null) onRefused?.(socketOf().remoteAddress, problem);

@@ -64,8 +64,8 @@ export class SystemNet implements Net {
     const wantsOpenSsl = options.tls !== undefined && (!HAS_FASTER_TLS || threadsNow().forSockets > 0);
     const tls = reactor !== null && wantsOpenSsl ? openTls(reactor, options.tls!) : null;
     if (reactor === null || (options.tls !== undefined && tls === null)) {
-      const listen = (host: string): RawListener => listenPortably(this.#native, host, options, this.#leaving);
-      const { server, ...bound } = this.#bind(options, listen);
+      const { server, ...bound } = this.#bind(options, (host) =>
+        listenPortably(this.#native, host, options, this.#leaving));
       return { ...bound, stop: () => server.stop() };
     }
     let fd = -1;

@@ -1,13 +1,20 @@
 /** What the tests take from bun:test, over vitest's globals. */
-const { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } = globalThis as any;
+import type * as BunTest from "bun:test";
 
-const checking = (name: string, holds: (value: any, ...wanted: any[]) => boolean) => ({
-  [name]: (value: unknown, ...wanted: unknown[]) => ({ pass: holds(value, ...wanted), message: () => `${value} ${name} ${wanted}` }),
+type Globals = typeof BunTest & { readonly expect: { addEqualityTesters(testers: readonly unknown[]): void } };
+
+const { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } = globalThis as unknown as Globals;
+
+const checking = <Value>(name: string, holds: (value: Value, ...wanted: Value[]) => boolean) => ({
+  [name]: (value: unknown, ...wanted: Value[]) => ({
+    pass: holds(value as Value, ...wanted),
+    message: () => `${JSON.stringify(value)} ${name} ${JSON.stringify(wanted)}`,
+  }),
 });
 expect.extend({
-  ...checking("toStartWith", (text, start) => text.startsWith(start)),
-  ...checking("toEndWith", (text, end) => text.endsWith(end)),
-  ...checking("toBeWithin", (value, from, to) => value >= from && value < to),
+  ...checking<string>("toStartWith", (text, start) => text.startsWith(start)),
+  ...checking<string>("toEndWith", (text, end) => text.endsWith(end)),
+  ...checking<number>("toBeWithin", (value, from, to) => value >= from && value < to),
   ...checking("toBeString", (value) => typeof value === "string"),
   ...checking("toBeFunction", (value) => typeof value === "function"),
 });

@@ -32,6 +32,15 @@ export async function bundleTests(files: readonly string[]): Promise<void> {
   }
 }
 
+interface Report {
+  readonly numPassedTests: number;
+  readonly testResults: {
+    name: string;
+    message: string;
+    assertionResults: { status: string; fullName: string; failureMessages: [string] }[];
+  }[];
+}
+
 export interface Outcome {
   readonly passed: number;
   /** File, name and reason. */
@@ -47,11 +56,11 @@ export async function runTests(runtime: Runtime, except: readonly string[]): Pro
     "--root", FOLDER, "--globals", "--maxWorkers=1", "--testTimeout=120000", "--hookTimeout=120000",
     "--reporter=json", "--reporter=dot", `--outputFile.json=${report}`, "-t", `^(?!.*(${["$^", ...except].join("|")}))`,
   ], { cwd: FOLDER, env: RUNTIME_ENV, timeoutMs: 1_200_000 });
-  const { numPassedTests, testResults } = JSON.parse(readFileSync(report, "utf8"));
-  const failures = testResults.flatMap(({ assertionResults, message, name }: any) => [
+  const { numPassedTests, testResults } = JSON.parse(readFileSync(report, "utf8")) as Report;
+  const failures = testResults.flatMap(({ assertionResults, message, name }) => [
     ...(message ? [message] : []),
-    ...assertionResults.filter(({ status }: any) => status === "failed")
-      .map(({ failureMessages, fullName }: any) => `${fullName}: ${failureMessages[0].split("\n", 2).join(" ")}`),
+    ...assertionResults.filter(({ status }) => status === "failed")
+      .map(({ failureMessages, fullName }) => `${fullName}: ${failureMessages[0].split("\n", 2).join(" ")}`),
   ].map((text) => `${relative(FOLDER, name)}: ${text}`));
   const unhandled = /Unhandled Errors[\s\S]{0,2000}/.exec(stdout + stderr) ?? [];
   return { passed: numPassedTests, failures: [...failures, ...unhandled] };

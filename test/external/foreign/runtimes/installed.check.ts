@@ -30,6 +30,7 @@ beforeAll(async () => {
   await installRuntimes();
   await installProject(cwd, await pack(base));
   cpSync(join(import.meta.dir, "programs"), cwd, { recursive: true });
+  renameSync(join(cwd, "realm.cjs"), join(cwd, "realm.test.js"));
   for (const name of ["vitest", "jest"]) symlinkSync(join(PACKAGES, name), join(cwd, "node_modules", name));
 }, TIMEOUT_MS);
 afterEach(Program.killAll);

@@ -1,5 +1,6 @@
 // Under jest the engine runs in another realm than the runtime's own modules, and timers may be fake.
 const { mkdtempSync } = require("node:fs");
+const { expect, jest: { useFakeTimers }, test } = require("@jest/globals");
 const { KafkaError, openLog } = require("millrace");
 const { testBroker } = require("millrace/testing");
 
@@ -15,7 +16,7 @@ test("every codec, and errors", async () => {
 });
 
 test("fake timers do not stop a cluster", async () => {
-  jest.useFakeTimers();
+  useFakeTimers();
   const broker = await testBroker({ brokers: 2, topics: { t: ["one"] } });
   await broker.moveLeader("t");
   expect(await broker.records("t")).toMatchObject([{ value: "one" }]);
