@@ -4,6 +4,7 @@
  * belongs to the open file: it outlives that process, and ends with ours.
  */
 import type * as ChildProcess from "node:child_process";
+import { fstatSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
@@ -13,6 +14,7 @@ const PROGRAM_MS_MAX = 30_000;
 /** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
 export function setFileLock(fd: number, isLocked: boolean): boolean {
   const { spawnSync } = require("node:child_process") as typeof ChildProcess;
+  fstatSync(fd); // or a bad descriptor would look like a missing Bun
   const folder = join(import.meta.dir, "../bun");
   const args = ["--no-install", "--no-env-file", "lock_program.ts", isLocked ? "lock" : "unlock"];
   for (const bun of bunPrograms()) {
