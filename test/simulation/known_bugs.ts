@@ -143,7 +143,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/quorum/ballot_box.ts",
     right: "await this.#writing;",
     wrong: "",
-    also: { file: "engine/cluster/quorum/quorum_voter.ts", right: "assert(!this.#ballots.isStoring,", wrong: "assert(true," },
+    also: { file: "engine/cluster/quorum/raft_voter.ts", right: "assert(!this.#ballots.isStoring,", wrong: "assert(true," },
   },
   "old-epoch-commit": {
     what: "the leader of the quorum counts records of earlier epochs before a majority has one of its own",

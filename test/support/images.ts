@@ -7,13 +7,16 @@ import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.
 import { planStart } from "../../engine/cluster/metadata/plan_broker.ts";
 import type { PlanContext } from "../../engine/cluster/metadata/plan.ts";
 import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
-import { imageSnapshotBatches } from "../../engine/cluster/metadata/snapshot.ts";
+import { batchesOfSource, imageSource } from "../../engine/cluster/metadata/snapshot.ts";
+import type { Snapshot, SnapshotId } from "../../engine/cluster/metadata/snapshot.ts";
+import type { TimestampMs } from "../../engine/core/model/offsets.ts";
+import type { Crc32c } from "../../engine/core/model/records.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";
 
 /** The bytes of an image's snapshot. */
-export function imageSnapshot(...[snapshot, id, nowMs, crc32c]: Parameters<typeof imageSnapshotBatches>) {
-  return new Uint8Array(Buffer.concat([...imageSnapshotBatches(snapshot, id, nowMs, crc32c)]));
+export function imageSnapshot(snapshot: Snapshot, _id: SnapshotId, nowMs: TimestampMs, crc32c: Crc32c) {
+  return new Uint8Array(Buffer.concat([...batchesOfSource(imageSource(snapshot), nowMs, crc32c)]));
 }
 
 export const NODE_ID = 1;

@@ -13,6 +13,8 @@ export interface MetadataFiles {
   readonly environment: LogEnvironment;
   /** `__cluster_metadata-0` itself. */
   readonly dir: string;
+  /** Absent: 0. */
+  readonly partition?: number;
   readonly settings: { readonly segmentBytes: number; readonly segmentMs: number };
   readonly flushMode: FlushMode;
   /** What a clean stop wrote is checked by its CRCs as it is replayed. */
@@ -26,7 +28,7 @@ export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset):
     environment,
     dir,
     topic: METADATA_TOPIC_NAME,
-    partition: 0,
+    partition: files.partition ?? 0,
     topicId: METADATA_TOPIC_ID,
     config: {
       ...LOG_CONFIG_DEFAULTS,

@@ -24,6 +24,7 @@ import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "./quorum
 import type { ControlRecord } from "./raft_batch.ts";
 import { ControlType, RaftBatchError, encodeControlBatch, leaderChange } from "./raft_batch.ts";
 import type { MetadataRecord } from "./records.ts";
+import { imageSource } from "./snapshot.ts";
 import type { SnapshotSettings } from "./snapshot_keeper.ts";
 import { SnapshotKeeper } from "./snapshot_keeper.ts";
 
@@ -134,7 +135,8 @@ export class MetadataLog {
       currentVoters: [options.nodeId],
       version: hasChangeableVoters(loaded.controls) ? 1 : 0,
     };
-    this.#keeper = new SnapshotKeeper({ ...options, log, loaded, crc32c: this.#crc32c });
+    const source = () => imageSource({ image: this.#image, controls: this.#controls });
+    this.#keeper = new SnapshotKeeper({ ...options, log, loaded, source, crc32c: this.#crc32c });
     this.#led = new LedMetadata({
       clock: options.environment.clock,
       crc32c: this.#crc32c,
@@ -197,7 +199,7 @@ export class MetadataLog {
     const control = leaderChange(this.#options.nodeId, [this.#options.nodeId]);
     this.#appendBatch(encodeControlBatch([control], clock.wallMs(), this.#crc32c));
     this.#quorumTimer = clock.after(QUORUM_AFTER_MS, () => void this.#storeQuorum());
-    this.#snapshotTimer = this.#keeper.watch(() => this.#image, () => this.#controls);
+    this.#snapshotTimer = this.#keeper.watch();
   }
 
   #storeQuorum(): Promise<void> {
@@ -231,7 +233,7 @@ export class MetadataLog {
     this.#snapshotTimer?.();
     this.#quorumTimer?.();
     await this.#storeQuorum();
-    await this.#keeper.close(this.#image, this.#controls);
+    await this.#keeper.close();
     await this.#log.close();
   }
 
@@ -261,7 +263,7 @@ export class MetadataLog {
   #apply({ bytes, delta, image }: Change): void {
     this.#image = image;
     this.#listener?.(image, delta);
-    this.#keeper.grow(bytes, image, this.#controls);
+    this.#keeper.grow(bytes);
   }
 }
 

@@ -10,7 +10,7 @@ import { EMPTY_IMAGE } from "./image.ts";
 import { MetadataReplay } from "./metadata_replay.ts";
 import type { ControlRecord } from "./raft_batch.ts";
 import { RaftBatchError, readRaftBatches } from "./raft_batch.ts";
-import type { Snapshot, SnapshotFile } from "./snapshot.ts";
+import type { SnapshotFile, SnapshotId } from "./snapshot.ts";
 import { decodeSnapshot, parseSnapshotName } from "./snapshot.ts";
 
 /** What a metadata log says, as it lies on the disk. */
@@ -49,8 +49,8 @@ export function loadMetadata(
   endOffset: Offset | null,
 ): LoadedMetadata {
   const { crc32c } = scans();
-  const found = findSnapshot(disk, metadataDir);
-  const replay = new MetadataReplay(found.snapshot);
+  const found = findSnapshot(disk, metadataDir, (bytes, id) => decodeSnapshot(bytes, id, crc32c));
+  const replay = new MetadataReplay(found.snapshot ?? { image: EMPTY_IMAGE, controls: [] });
   const snapshotEndOffset = replay.endOffset;
   let bytesSinceSnapshot = 0;
   for (const name of found.logs) {
@@ -76,16 +76,19 @@ export function loadMetadata(
 }
 
 /** The files of a metadata log, and the snapshot from which a replay begins. */
-export interface FoundSnapshot extends Pick<LoadedMetadata, "snapshots" | "rests" | "notes"> {
-  /** Empty without one. */
-  readonly snapshot: Snapshot;
+export interface FoundSnapshot<Read> extends Pick<LoadedMetadata, "snapshots" | "rests" | "notes"> {
+  /** Null: there is none. */
+  readonly snapshot: Read | null;
   /** Names of the log's segments, oldest first. */
   readonly logs: readonly string[];
 }
 
 /** Reads the newest snapshot that is whole, without changing anything. Throws DataDirectoryError. */
-export function findSnapshot(disk: Disk, metadataDir: string): FoundSnapshot {
-  const { crc32c } = scans();
+export function findSnapshot<Read>(
+  disk: Disk,
+  metadataDir: string,
+  decode: (bytes: Uint8Array, id: SnapshotId) => Read,
+): FoundSnapshot<Read> {
   const names = disk.exists(metadataDir) ? disk.list(metadataDir) : [];
   const files = names.map(parseSnapshotName).filter((file) => file !== null);
   const snapshots = files.filter((file) => !file.isRest)
@@ -93,7 +96,7 @@ export function findSnapshot(disk: Disk, metadataDir: string): FoundSnapshot {
   const notes: string[] = [];
   const logs = names.filter((name) => name.endsWith(LOG_SUFFIX) && parseSegmentFileName(name) !== null);
   const logStart = logs.length === 0 ? null : parseSegmentFileName(logs[0]!)!.baseOffset;
-  const snapshot = newestSnapshot(disk, metadataDir, { snapshots, crc32c, logStart, notes });
+  const snapshot = newestSnapshot(disk, metadataDir, { snapshots, decode, logStart, notes });
   return { snapshot, snapshots, logs, notes, rests: names.filter((name) => isRest(name)) };
 }
 
@@ -102,30 +105,30 @@ function isRest(name: string): boolean {
   return parseSnapshotName(name)?.isRest === true || /^\d{20}-\d{10}\.checkpoint\.tmp$/.test(name);
 }
 
-interface SnapshotSearch {
+interface SnapshotSearch<Read> {
   readonly snapshots: readonly SnapshotFile[];
-  readonly crc32c: Crc32c;
+  readonly decode: (bytes: Uint8Array, id: SnapshotId) => Read;
   readonly logStart: Offset | null;
   readonly notes: string[];
 }
 
 /** The newest that is whole. An older one will do as long as the log begins no later than it ends. */
-function newestSnapshot(disk: Disk, dir: string, search: SnapshotSearch): Snapshot {
-  const { snapshots, crc32c, logStart, notes } = search;
+function newestSnapshot<Read>(disk: Disk, dir: string, search: SnapshotSearch<Read>): Read | null {
+  const { snapshots, decode, logStart, notes } = search;
   let failure: unknown = null;
   for (const file of snapshots.toReversed()) {
     if (logStart !== null && file.endOffset < logStart) break;
     const bytes = disk.readAll(`${dir}/${file.name}`);
     if (bytes === null) continue;
     try {
-      return decodeSnapshot(bytes, file, crc32c);
+      return decode(bytes, file);
     } catch (error) {
       if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
       failure = error;
       notes.push(error.message);
     }
   }
-  if (logStart === 0 || (logStart === null && failure === null)) return { image: EMPTY_IMAGE, controls: [] };
+  if (logStart === 0 || (logStart === null && failure === null)) return null;
   throw new DataDirectoryError(
     "DAMAGED",
     `${dir}: the metadata log starts at ${logStart ?? "nowhere"} and no snapshot says what was before`,

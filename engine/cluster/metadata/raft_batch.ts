@@ -52,13 +52,13 @@ export function isOfVoters({ type }: ControlRecord): boolean {
 }
 
 /** One batch as it was read. Exactly one of the two lists is filled. */
-export interface RaftBatch {
+export interface RaftBatch<Value = MetadataRecord> {
   readonly sizeBytes: number;
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
   readonly epoch: LeaderEpoch;
   readonly timestamp: TimestampMs;
-  readonly records: readonly MetadataRecord[];
+  readonly records: readonly Value[];
   readonly controls: readonly ControlRecord[];
 }
 
@@ -130,14 +130,25 @@ export class RaftBatchError extends DataDirectoryError {
  * checked, but their records are not read. Throws RaftBatchError where they are damaged,
  * DataDirectoryError where they come from a newer Kafka.
  */
-export function* readRaftBatches(
+export function readRaftBatches(bytes: Uint8Array, crc32c: Crc32c, range: Range = {}): Generator<RaftBatch> {
+  return readBatchesOf(decodeMetadataRecord, bytes, crc32c, range);
+}
+
+interface Range {
+  readonly from?: number;
+  readonly end?: number;
+}
+
+/** The same for a log whose records are not metadata. */
+export function* readBatchesOf<Value>(
+  decode: (value: Uint8Array) => Value,
   bytes: Uint8Array,
   crc32c: Crc32c,
-  { from = 0, end = bytes.length }: { readonly from?: number; readonly end?: number } = {},
-): Generator<RaftBatch> {
+  { from = 0, end = bytes.length }: Range = {},
+): Generator<RaftBatch<Value>> {
   for (let at = 0; at < end; ) {
     const size = checkBatch(bytes, at, end, crc32c);
-    if (lastOffsetOf(bytes, at) >= from) yield readBatch(bytes, at, size);
+    if (lastOffsetOf(bytes, at) >= from) yield readBatch(decode, bytes, at, size);
     at += size;
   }
 }
@@ -154,15 +165,20 @@ function checkBatch(bytes: Uint8Array, at: number, end: number, crc32c: Crc32c):
   return size;
 }
 
-function readBatch(bytes: Uint8Array, at: number, size: number): RaftBatch {
+function readBatch<Value>(
+  decode: (value: Uint8Array) => Value,
+  bytes: Uint8Array,
+  at: number,
+  size: number,
+): RaftBatch<Value> {
   const unpacked = bytes.subarray(at + BATCH_HEADER_BYTES, at + size);
   const isControl = (attributesOf(bytes, at) & CONTROL_BIT) !== 0;
-  const records: MetadataRecord[] = [];
+  const records: Value[] = [];
   const controls: ControlRecord[] = [];
   try {
     for (const { key, value } of readRecords(bytes, at, unpacked)) {
       if (value === null) throw new RaftBatchError(at, "a record without value");
-      if (!isControl) records.push(decodeMetadataRecord(value));
+      if (!isControl) records.push(decode(value));
       else if (key !== null && key.length >= 4) controls.push({ type: readInt16(key, 2), value });
       else throw new RaftBatchError(at, "a control record without type");
     }

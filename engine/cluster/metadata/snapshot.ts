@@ -6,10 +6,10 @@ import type { Crc32c } from "../../core/model/records.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { snapshotHeaderRecord } from "../../core/wire/records/control_records.ts";
 import { ImageDelta } from "./image_delta.ts";
-import type { MetadataImage } from "./image.ts";
+import type { ImagePosition, MetadataImage } from "./image.ts";
 import { EMPTY_IMAGE } from "./image.ts";
 import { imageRecords } from "./image_records.ts";
-import type { ControlRecord } from "./raft_batch.ts";
+import type { ControlRecord, RaftBatch } from "./raft_batch.ts";
 import {
   ControlType,
   encodeControlBatch,
@@ -83,27 +83,40 @@ export interface SnapshotContent {
 
 /** The bytes of a snapshot file. Also of `bootstrap.checkpoint`, which is one in epoch 0. */
 export function encodeSnapshot(content: SnapshotContent, nowMs: TimestampMs, crc32c: Crc32c): Uint8Array {
-  return Buffer.concat([...snapshotBatches(content, nowMs, crc32c)]);
+  return Buffer.concat([...snapshotBatches(content, framesOf(content.records), nowMs, crc32c)]);
 }
 
-/** The batches of an image's snapshot, made one by one as they are asked for. */
-export function imageSnapshotBatches(
-  snapshot: Snapshot,
-  id: SnapshotId,
+/** What a snapshot is made of, whatever the log replicates. */
+export interface SnapshotSource {
+  /** Of the last record that it contains; the offset is -1 when there is none. */
+  readonly position: ImagePosition;
+  readonly controls: readonly ControlRecord[];
+  /** The values of its records, as the state is at this call, however late they are taken. */
+  frames(): Iterable<Uint8Array>;
+}
+
+export function imageSource({ controls, image }: Snapshot): SnapshotSource {
+  return { position: image.position, controls, frames: () => framesOf(imageRecords(image)) };
+}
+
+/** Made one by one as they are asked for. */
+export function batchesOfSource(
+  source: SnapshotSource,
   nowMs: TimestampMs,
   crc32c: Crc32c,
 ): Generator<Uint8Array> {
-  const content = {
-    records: imageRecords(snapshot.image),
-    controls: snapshot.controls,
-    epoch: id.epoch,
-    lastContainedLogTimestamp: snapshot.image.position.timestamp,
-  };
-  return snapshotBatches(content, nowMs, crc32c);
+  const { controls, position: { epoch, timestamp } } = source;
+  const content = { controls, epoch, lastContainedLogTimestamp: timestamp };
+  return snapshotBatches(content, source.frames(), nowMs, crc32c);
+}
+
+function* framesOf(records: Iterable<MetadataRecord>): Generator<Uint8Array> {
+  for (const record of records) yield encodeMetadataRecord(record);
 }
 
 function* snapshotBatches(
-  content: SnapshotContent,
+  content: Omit<SnapshotContent, "records">,
+  values: Iterable<Uint8Array>,
   nowMs: TimestampMs,
   crc32c: Crc32c,
 ): Generator<Uint8Array> {
@@ -120,8 +133,7 @@ function* snapshotBatches(
     bytes = 0;
     return batch;
   };
-  for (const record of content.records) {
-    const frame = encodeMetadataRecord(record);
+  for (const frame of values) {
     frames.push(frame);
     bytes += frame.length;
     if (bytes >= SNAPSHOT_BATCH_BYTES) yield close();
@@ -133,10 +145,20 @@ function* snapshotBatches(
 /** Throws DataDirectoryError: DAMAGED when the file is not whole, NEWER_FORMAT when it is too new. */
 export function decodeSnapshot(bytes: Uint8Array, id: SnapshotId, crc32c: Crc32c): Snapshot {
   const delta = new ImageDelta(EMPTY_IMAGE);
+  const { controls, position } = readSnapshot(readRaftBatches(bytes, crc32c), id, (one) => delta.replay(one));
+  return { image: delta.apply(position), controls };
+}
+
+/** Gives each record to `take`. Throws DataDirectoryError DAMAGED when the file is not whole. */
+export function readSnapshot<Value>(
+  batches: Iterable<RaftBatch<Value>>,
+  id: SnapshotId,
+  take: (record: Value) => void,
+): Omit<SnapshotSource, "frames"> {
   const controls: ControlRecord[] = [];
   let [hasHeader, hasFooter] = [false, false];
   let timestamp = -1;
-  for (const batch of readRaftBatches(bytes, crc32c)) {
+  for (const batch of batches) {
     if (hasFooter) throw incomplete(id, "it has data after its footer");
     for (const control of batch.controls) {
       if (control.type === ControlType.SNAPSHOT_HEADER) {
@@ -146,15 +168,11 @@ export function decodeSnapshot(bytes: Uint8Array, id: SnapshotId, crc32c: Crc32c
       else controls.push({ type: control.type, value: control.value.slice() });
     }
     if (!hasHeader) throw incomplete(id, "it has no header");
-    for (const record of batch.records) delta.replay(record);
+    for (const record of batch.records) take(record);
   }
   if (!hasFooter) throw incomplete(id, "it has no footer");
-  const image = delta.apply({
-    offset: (id.endOffset - 1) as Offset,
-    epoch: id.epoch,
-    timestamp: timestamp as TimestampMs,
-  });
-  return { image, controls };
+  const offset = (id.endOffset - 1) as Offset;
+  return { position: { offset, epoch: id.epoch, timestamp: timestamp as TimestampMs }, controls };
 }
 
 /** The records of a `bootstrap.checkpoint`. */

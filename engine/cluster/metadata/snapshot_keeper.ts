@@ -10,12 +10,10 @@ import { batchBytesOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { snapshotHeaderRecord } from "../../core/wire/records/control_records.ts";
-import type { MetadataImage } from "./image.ts";
 import type { LoadedMetadata } from "./metadata_reader.ts";
-import type { ControlRecord } from "./raft_batch.ts";
-import { ControlType, readRaftBatches } from "./raft_batch.ts";
-import type { SnapshotFile } from "./snapshot.ts";
-import { imageSnapshotBatches, snapshotFileName } from "./snapshot.ts";
+import { ControlType, readBatchesOf } from "./raft_batch.ts";
+import type { SnapshotFile, SnapshotSource } from "./snapshot.ts";
+import { batchesOfSource, snapshotFileName } from "./snapshot.ts";
 
 export interface SnapshotSettings {
   /** metadata.log.max.record.bytes.between.snapshots */
@@ -25,6 +23,8 @@ export interface SnapshotSettings {
   /** metadata.max.retention.bytes and .ms; negative for ever. */
   readonly retentionBytes: number;
   readonly retentionMs: number;
+  /** The log also has to outgrow the last snapshot, so that a large state is not written again and again. */
+  readonly waitsForOwnSize?: boolean;
 }
 
 export interface SnapshotKeeperOptions {
@@ -34,6 +34,8 @@ export interface SnapshotKeeperOptions {
   readonly loaded: Pick<LoadedMetadata, "snapshots" | "rests" | "bytesSinceSnapshot">;
   readonly settings: SnapshotSettings;
   readonly crc32c: Crc32c;
+  /** All that is applied now. */
+  readonly source: () => SnapshotSource;
 }
 
 /** How often the age of changes is looked at: a small part of the hour that they may wait. */
@@ -57,7 +59,7 @@ const HEADER_BYTES = 4096;
  * A snapshot is written in slices off the path of requests: the image that it is made of cannot change
  * meanwhile. Failing to write one costs nothing but a longer replay, and is told.
  *
- * Owner: one MetadataLog. Concurrency: one snapshot at a time.
+ * Owner: one MetadataLog or RaftLog. Concurrency: one snapshot at a time.
  */
 export class SnapshotKeeper {
   readonly #options: SnapshotKeeperOptions;
@@ -66,6 +68,8 @@ export class SnapshotKeeper {
   readonly #work: SlicedWork;
   #snapshots: readonly SnapshotFile[];
   #bytesSince: number;
+  /** Of the last snapshot that this keeper wrote. */
+  #newestBytes = 0;
   #changedAtMs: number | null = null;
   #running: Promise<void> | null = null;
   /** When the log was last written below each snapshot, by file name. */
@@ -89,7 +93,7 @@ export class SnapshotKeeper {
   }
 
   /** Begins to watch the age of changes, and clears away what a crash left. */
-  watch(image: () => MetadataImage, controls: () => readonly ControlRecord[]): Cancel {
+  watch(): Cancel {
     const { clock } = this.#options.environment;
     const { snapshotIntervalMs } = this.#options.settings;
     this.#removeRests();
@@ -97,15 +101,16 @@ export class SnapshotKeeper {
     return clock.every(Math.min(AGE_CHECK_MS, snapshotIntervalMs), () => {
       if (this.#changedAtMs === null) return;
       if (clock.monotonicMs() - this.#changedAtMs < snapshotIntervalMs) return;
-      this.#begin(image(), controls());
+      this.#begin();
     });
   }
 
-  /** So many bytes were committed; `image` is the result. */
-  grow(bytes: number, image: MetadataImage, controls: readonly ControlRecord[]): void {
+  /** So many bytes were committed and applied. */
+  grow(bytes: number): void {
     this.#bytesSince += bytes;
     this.#changedAtMs ??= this.#options.environment.clock.monotonicMs();
-    if (this.#bytesSince >= this.#options.settings.snapshotBytes) this.#begin(image, controls);
+    const { snapshotBytes, waitsForOwnSize = false } = this.#options.settings;
+    if (this.#bytesSince >= Math.max(snapshotBytes, waitsForOwnSize ? this.#newestBytes : 0)) this.#begin();
   }
 
   /** Resolves when no snapshot is being written: nothing touches the log or its folder then. */
@@ -113,21 +118,22 @@ export class SnapshotKeeper {
     await this.#running;
   }
 
-  async close(image: MetadataImage, controls: readonly ControlRecord[]): Promise<void> {
+  async close(): Promise<void> {
     await this.#running;
     const newest = this.#snapshots.at(-1);
     const newestBytes = newest === undefined ? 0 : this.#disk.fileSize(`${this.#dir}/${newest.name}`);
     const worthIt = Math.min(Math.max(newestBytes, STOP_SNAPSHOT_BYTES_MIN), STOP_SNAPSHOT_BYTES_MAX);
     if (this.#bytesSince < worthIt) return;
-    this.#begin(image, controls);
+    this.#begin();
     await this.#running;
   }
 
-  #begin(image: MetadataImage, controls: readonly ControlRecord[]): void {
-    if (this.#running !== null || image.position.offset < 0) return;
+  #begin(): void {
+    const source = this.#options.source();
+    if (this.#running !== null || source.position.offset < 0) return;
     this.#bytesSince = 0;
     this.#changedAtMs = null;
-    this.#running = this.#write(image, controls).catch((error: unknown) => {
+    this.#running = this.#write(source).catch((error: unknown) => {
       if (!(error instanceof DiskFault)) throw error;
       this.#options.logger.warn("metadata snapshot was not written", { reason: error.message });
     }).finally(() => {
@@ -135,16 +141,18 @@ export class SnapshotKeeper {
     });
   }
 
-  async #write(image: MetadataImage, controls: readonly ControlRecord[]): Promise<void> {
-    const { epoch, offset, timestamp } = image.position;
+  async #write(source: SnapshotSource): Promise<void> {
+    const { epoch, offset, timestamp } = source.position;
     const id = { endOffset: (offset + 1) as Offset, epoch };
     const name = snapshotFileName(id);
     if (this.#snapshots.some((snapshot) => snapshot.name === name)) return;
     const { clock } = this.#options.environment;
     const pieces: Uint8Array[] = [];
-    const batches = imageSnapshotBatches({ image, controls }, id, clock.wallMs(), this.#options.crc32c);
+    const batches = batchesOfSource(source, clock.wallMs(), this.#options.crc32c);
     await this.#work.run(batches, (batch) => void pieces.push(batch));
-    await this.#disk.replaceFileLater(`${this.#dir}/${name}`, Buffer.concat(pieces));
+    const bytes = Buffer.concat(pieces.splice(0));
+    await this.#disk.replaceFileLater(`${this.#dir}/${name}`, bytes);
+    this.#newestBytes = bytes.length;
     this.#snapshots = [...this.#snapshots, { ...id, name, isRest: false }];
     this.#timestamps.set(name, timestamp);
     await this.#clean();
@@ -191,7 +199,7 @@ export class SnapshotKeeper {
     try {
       const length = file.read(bytes, 0, bytes.length, 0);
       const end = Math.min(length, batchBytesOf(bytes, 0));
-      for (const { controls } of readRaftBatches(bytes, this.#options.crc32c, { end })) {
+      for (const { controls } of readBatchesOf((value) => value, bytes, this.#options.crc32c, { end })) {
         const header = controls.find((control) => control.type === ControlType.SNAPSHOT_HEADER);
         if (header === undefined) continue;
         return decode(snapshotHeaderRecord, 0, header.value).lastContainedLogTimestamp as TimestampMs;

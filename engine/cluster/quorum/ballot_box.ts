@@ -15,7 +15,7 @@ export interface BallotFormat {
  * BallotBox: the ballot of one voter on its device. Whatever follows from a ballot is told to others when
  * `settled` has resolved: after a loss of power the node would vote anew.
  *
- * Owner: one QuorumVoter. Concurrency: one write at a time; ballots that come meanwhile are written as one,
+ * Owner: one RaftVoter. Concurrency: one write at a time; ballots that come meanwhile are written as one,
  * for the last says all that the others said. Errors: `settled` rejects with a DiskFault, for good.
  */
 export class BallotBox {

@@ -29,7 +29,7 @@ const PRE_VOTE_SINCE = 2;
 /**
  * Campaign: one voter asks the others for their votes, each until it has answered.
  *
- * Owner: one QuorumVoter, for one epoch, until `end`. Errors: none.
+ * Owner: one RaftVoter, for one epoch, until `end`. Errors: none.
  */
 export class Campaign {
   readonly #options: CampaignOptions;

@@ -13,7 +13,7 @@ import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
-import type { FollowedLog } from "./followed_log.ts";
+import type { RaftLog } from "./raft_log.ts";
 import { isOfPeer, isRefused } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import { takeSnapshot } from "./take_snapshot.ts";
@@ -26,7 +26,7 @@ export interface FollowingOptions {
   readonly self: ReplicaKey;
   readonly leaderId: number;
   readonly epoch: LeaderEpoch;
-  readonly log: FollowedLog;
+  readonly log: RaftLog;
   readonly peers: Peers;
   readonly stall: StallWatch;
   /** Resolves when this voter's knowledge of `epoch` is durable. */
@@ -68,7 +68,7 @@ const ANONYMOUS = -1;
  * While the disk is stalled the voter fetches without its id, which acknowledges nothing. Its broker then
  * still learns who leads its partitions, and does not send clients back to itself.
  *
- * Owner: one QuorumVoter, for one leader, until `end`. Errors: whatever may pass is tried again until the
+ * Owner: one RaftVoter, for one leader, until `end`. Errors: whatever may pass is tried again until the
  * owner has waited long enough.
  */
 export class Following {
@@ -139,7 +139,7 @@ export class Following {
           logStartOffset: -1,
           partitionMaxBytes: 0,
           replicaDirectoryId: self.directoryId,
-          highWatermark: log.image.position.offset + 1,
+          highWatermark: log.appliedOffset,
         }],
       }],
       forgottenTopicsData: [],
@@ -175,6 +175,8 @@ export class Following {
       if (batches.length > 0) {
         log.append(batches);
         this.#store(this.#storing);
+        // Clients of this node may wait for what is committed: that need not wait for the new batches.
+        log.commitTo(Math.min(highWatermark, log.syncedOffset) as Offset);
         await this.#storedOrStalled();
       }
       log.commitTo(highWatermark as Offset);

@@ -38,7 +38,7 @@ type Step = "nothing" | "add" | "remove the old one" | "update";
  * Introducing: a follower tells its leader who it is and where it listens, and asks for a vote if it is to
  * have one (KIP-853). A leader that does not know the request need not be told.
  *
- * Owner: one QuorumVoter, for one leader, until `end`. Errors: none; it tries again.
+ * Owner: one RaftVoter, for one leader, until `end`. Errors: none; it tries again.
  */
 export class Introducing {
   readonly #options: IntroducingOptions;

@@ -1,7 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/logger.ts";
-import { LedMetadata } from "../metadata/led_metadata.ts";
 import type { ControlRecord } from "../metadata/raft_batch.ts";
 import { encodeControlBatch, leaderChange, stampRaftBatch } from "../metadata/raft_batch.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -13,8 +11,7 @@ import type { Crc32c } from "../../core/model/records.ts";
 import { placeOfFollower } from "./log_agreement.ts";
 import type { FollowerPlace } from "./log_agreement.ts";
 import type { ReplicaKey } from "./election.ts";
-import type { FollowedLog } from "./followed_log.ts";
-import type { LedLog } from "./metadata_quorum.ts";
+import type { RaftLog } from "./raft_log.ts";
 import { News } from "./news.ts";
 import { ReplicaProgress } from "./replica_progress.ts";
 import { isVoter, voterControls } from "./voter_set.ts";
@@ -22,9 +19,8 @@ import type { VoterSet } from "./voter_set.ts";
 
 export interface LeadingOptions {
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly crc32c: Crc32c;
-  readonly log: FollowedLog;
+  readonly log: RaftLog;
   readonly self: ReplicaKey;
   readonly epoch: LeaderEpoch;
   /** Those of the moment: they are in force when they are written. */
@@ -37,8 +33,20 @@ export interface LeadingOptions {
   readonly confirmed: () => void;
   /** It is committed that this node has no vote any more. */
   readonly excluded: () => void;
-  /** All that earlier leaders have committed is in `metadata.latest`. */
-  readonly begun: (metadata: LedLog) => void;
+  readonly lead: (epoch: LeaderEpoch, write: WriteBatch) => Leader;
+}
+
+/** Puts a batch at the end of the log, and returns its last offset. */
+export type WriteBatch = (batch: Uint8Array) => Offset;
+
+/** What the state machine does while this node leads. */
+export interface Leader {
+  /** All that earlier leaders have committed is applied: it may write from now on. */
+  begin(): void;
+  /** More may have been applied. */
+  committed(): void;
+  /** Also without `begin`. */
+  end(): void;
 }
 
 /** A replica that asks for more of the log. */
@@ -73,12 +81,12 @@ const CHANGE_LOOK_MS = 1000;
  *      is deleted
  *  E3  an operation is answered when it is committed, or when this node leads no more
  *
- * Owner: one QuorumVoter, until `end`. Errors: a fault of the disk is told by the log.
+ * Owner: one RaftVoter, until `end`. Errors: a fault of the disk is told by the log.
  */
 export class Leading {
-  readonly metadata: LedMetadata;
   readonly progress: ReplicaProgress;
   readonly #options: LeadingOptions;
+  readonly #leader: Leader;
   readonly #news: News;
   readonly #epochStart: Offset;
   readonly #cancelAnnouncing: Cancel;
@@ -90,14 +98,13 @@ export class Leading {
   #isOver = false;
 
   constructor(options: LeadingOptions) {
-    const { clock, crc32c, epoch, log, self, silenceMs, voters } = options;
+    const { clock, epoch, log, self, silenceMs, voters } = options;
     this.#options = options;
     this.#news = new News(clock);
     this.#epochStart = log.endOffset;
     const keysOf = ({ voters: all }: VoterSet) => all.map(({ key }) => key);
     this.progress = new ReplicaProgress(clock, self, () => keysOf(voters()), this.#epochStart);
-    const write = (batch: Uint8Array) => this.#write(batch);
-    this.metadata = new LedMetadata({ clock, crc32c, log, epoch, write });
+    this.#leader = options.lead(epoch, (batch) => this.#write(batch));
     const voterIds = keysOf(voters()).map(({ id }) => id);
     // What a directory was formatted with is in no log yet; nor is it when the node was alone so far.
     const isFirst = (log.endOffset === 0 || voterIds.length === 1) && voters().version === 1;
@@ -154,7 +161,7 @@ export class Leading {
   end(): void {
     this.#isOver = true;
     this.#cancelAnnouncing();
-    this.metadata.end();
+    this.#leader.end();
     this.#news.tell();
   }
 
@@ -215,24 +222,13 @@ export class Leading {
     const isMore = point > this.#highWatermark;
     if (isMore) this.#highWatermark = point;
     log.commitTo(Math.min(this.#highWatermark, log.syncedOffset) as Offset); // E2
-    if (!this.#hasBegun && log.image.position.offset >= this.#epochStart) this.#begin();
-    this.metadata.committed(log.image.position.offset);
+    if (!this.#hasBegun && log.appliedOffset > this.#epochStart) {
+      this.#hasBegun = true;
+      this.#leader.begin();
+    }
+    this.#leader.committed();
     if (isMore) this.#news.tell();
     const { excluded, self, voters } = this.#options;
     if (isMore && this.mayChangeVoters && !isVoter(voters(), self)) excluded();
-  }
-
-  #begin(): void {
-    this.#hasBegun = true;
-    const { begun, log } = this.#options;
-    if (log.isInTransaction) this.#abortTransaction();
-    begun(this.metadata);
-  }
-
-  /** The last leader has left its changes half done. */
-  #abortTransaction(): void {
-    const value = { reason: "the active controller was replaced" };
-    const aborted = this.metadata.append([{ kind: "abortTransaction", version: 0, value }]);
-    aborted.catch((error: Error) => this.#options.logger.warn(error.message)); // the next leader does it
   }
 }

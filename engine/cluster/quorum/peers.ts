@@ -10,7 +10,7 @@ import type { ServerAddress } from "./quorum_leader.ts";
  * What a connection is for: a controller answers the requests of one in their order, and a vote must not wait
  * for news of the log.
  */
-export type Lane = "elections" | "log";
+export type Lane = "elections" | "log" | "writes";
 
 /** Whether the fault is the other side's, or that of the way there: it is asked again. */
 export function isOfPeer(error: unknown): error is Error {
@@ -28,7 +28,7 @@ export function isRefused(error: unknown): boolean {
 /**
  * Peers: the connections of one voter to the others, made when they are needed.
  *
- * Owner: one QuorumVoter. Errors: those of `isOfPeer`.
+ * Owner: one RaftVoter. Errors: those of `isOfPeer`.
  */
 export class Peers {
   readonly #connect: (address: ServerAddress) => Promise<Client>;

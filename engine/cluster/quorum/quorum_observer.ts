@@ -17,7 +17,7 @@ import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { ConnectAttempts } from "./connect_attempts.ts";
 import { FollowedLog } from "./followed_log.ts";
-import type { FollowedLogOptions } from "./followed_log.ts";
+import type { RaftLogOptions } from "./raft_log.ts";
 import type { MetadataSource } from "./metadata_source.ts";
 import type { QuorumLeader, ServerAddress } from "./quorum_leader.ts";
 import { takeSnapshot } from "./take_snapshot.ts";
@@ -30,7 +30,7 @@ export interface ObserverSettings {
   readonly backoffMs: number;
 }
 
-export interface ObserverOptions extends FollowedLogOptions {
+export interface ObserverOptions extends RaftLogOptions {
   readonly clock: Clock;
   readonly leader: QuorumLeader;
   readonly clusterId: string;

@@ -1,208 +1,36 @@
-import { assert } from "../../core/base/assert.ts";
-import type { Uuid } from "../../core/base/uuid.ts";
-import type { Client } from "../client/client.ts";
-import type { Cancel, Clock } from "../../io/clock.ts";
-import type { Random } from "../../io/random.ts";
-import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
-import type { LeaderEpoch } from "../../core/model/offsets.ts";
-import type { Crc32c } from "../../core/model/records.ts";
-import { scans } from "../../io/scans.ts";
-import { BallotBox } from "./ballot_box.ts";
-import { Campaign } from "./campaign.ts";
-import { isUpToDate } from "./log_agreement.ts";
-import { NOBODY, answerVote, assertLegalStep, hasVote, restored, step } from "./election.ts";
-import type { Election, ElectionEvent, Electorate, ReplicaKey, VoteRequest } from "./election.ts";
+import { LedMetadata } from "../metadata/led_metadata.ts";
 import { FollowedLog } from "./followed_log.ts";
-import type { FollowedLogOptions, ImageListener } from "./followed_log.ts";
-import { Following } from "./following.ts";
-import { Introducing } from "./introducing.ts";
-import { Leading } from "./leading.ts";
-import type { LeaderListener, LeadershipListener, MetadataQuorum, Predecessor } from "./metadata_quorum.ts";
-import { Peers } from "./peers.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
-import type { QuorumRequests } from "./quorum_requests.ts";
-import { Searching } from "./searching.ts";
-import { announceEpoch, endEpoch } from "./tell_epoch.ts";
-import { VoterChanges } from "./voter_changes.ts";
-import { VoterRequests } from "./voter_requests.ts";
-import type { AskedVoter } from "./voter_requests.ts";
-import { fixedVoters, isVoter, possibleVoters, voterOf, votersOf } from "./voter_set.ts";
-import type { VoterListener, VoterSet } from "./voter_set.ts";
+import type { ImageListener } from "./followed_log.ts";
+import type { Leader, WriteBatch } from "./leading.ts";
+import type { LeadershipListener, MetadataQuorum } from "./metadata_quorum.ts";
+import { RaftVoter } from "./raft_voter.ts";
+import type { VoterOptions } from "./raft_voter.ts";
 
-export interface QuorumSettings {
-  /** controller.quorum.election.timeout.ms and .election.backoff.max.ms */
-  readonly electionMs: number;
-  readonly backoffMsMax: number;
-  /** controller.quorum.fetch.timeout.ms */
-  readonly fetchMs: number;
-  /** controller.quorum.retry.backoff.ms */
-  readonly retryMs: number;
-  /** controller.quorum.fetch.max.bytes and controller.quorum.fetch.snapshot.max.bytes */
-  readonly fetchBytesMax: number;
-  readonly snapshotBytesMax: number;
-}
-
-export interface VoterOptions extends Omit<FollowedLogOptions, "onFault"> {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly clusterId: string;
-  readonly nodeId: number;
-  readonly directoryId: Uuid;
-  /** Where each voter listens, this one included; empty where the log says it (kraft.version 1). */
-  readonly voters: ReadonlyMap<number, ServerAddress>;
-  /** Controllers that a node without a vote may ask for the leader, beside the voters. */
-  readonly servers?: readonly ServerAddress[];
-  /** Where this node listens, for a quorum whose voters can change. */
-  readonly address?: ServerAddress;
-  /** controller.quorum.auto.join.enable */
-  readonly joinsAlone?: boolean;
-  /** A leader whose port refuses connections is not taken for dead. */
-  readonly waitsForSilence?: boolean;
-  /** The listener by which controllers are reached. */
-  readonly listenerName: string;
-  readonly quorum: QuorumSettings;
-  /** Rejects with ConnectionLost. */
-  readonly connect: (address: ServerAddress) => Promise<Client>;
-}
-
-/** What a node does in one role of one epoch. */
-interface Part {
-  end(): void;
-}
-
-/** A leader gives up when no majority has fetched for so many times what its followers would wait for it. */
-const QUORUM_TIMES = 1.5;
-
-/** Where it is certain that nobody leads, the first tries of an election are so many times shorter. */
-const HASTE = 4;
-
-/** How long a leader that stops waits until others know of it. */
-const GOODBYE_MS_MAX = 1000;
-
-/**
- * QuorumVoter: one of the nodes that keep the metadata log together (KRaft: KIP-595, KIP-630, KIP-996).
- *
- *   messages, time -> election.ts: the next state -> its ballot on the device -> what the role does
- *
- * Invariants:
- *  V1  an epoch and a vote are on the device before anybody hears of them, or of what follows from them
- *  V2  the log is changed by one part at a time: a leader begins when the follower it was has finished
- *  V3  a node whose disk has refused something has no part in the quorum any more
- *
- * Owner: a controller, from `start` to `close`. Errors: `failed`.
- */
-export class QuorumVoter implements MetadataQuorum {
-  readonly requests: QuorumRequests;
+/** QuorumVoter: the RaftVoter of the metadata log. Owner: a controller. */
+export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuorum {
   readonly #options: VoterOptions;
-  readonly #crc32c: Crc32c;
-  readonly #log: FollowedLog;
-  readonly #ballots: BallotBox;
-  readonly #peers: Peers;
-  readonly #self: ReplicaKey;
-  readonly #fixed: VoterSet;
-  readonly #changes: VoterChanges;
-  #controls: readonly ControlRecord[] | null = null;
-  #voterSet: VoterSet;
-  #electorate: Electorate;
-  readonly #failure = Promise.withResolvers<never>();
-  readonly #imageListeners: ImageListener[] = [];
+  readonly #imageListeners: ImageListener[];
   readonly #leadershipListeners: LeadershipListener[] = [];
-  readonly #leaderListeners: LeaderListener[] = [];
-  #election: Election;
-  #part: Part | null = null;
-  #leading: Leading | null = null;
-  /** Listeners were told of the epoch that this node leads. */
-  #isActive = false;
-  /** Resolves when the part of now has begun; never rejects. */
-  #begun: Promise<void> = Promise.resolve();
-  /** The others know that this node leads no more. */
-  #goodbye: Promise<void> = Promise.resolve();
-  #logWork: Promise<void> = Promise.resolve();
-  /** For the time of one election: after that a slow network or disk gets all that it is allowed. */
-  #hastyUntilMs = -Infinity;
-  #predecessor: Predecessor | undefined;
-  #timer: Cancel = () => {};
-  #cancelStallWatch: Cancel = () => {};
-  #state: "new" | "running" | "stopped" = "new";
 
   /** Reads the directory. Throws DataDirectoryError, DiskFault. */
   constructor(options: VoterOptions) {
-    const { connect, directoryId, dir, environment: { disk }, nodeId, voters } = options;
+    const listeners: ImageListener[] = [];
+    const tell: ImageListener = (image, delta) => listeners.forEach((listener) => listener(image, delta));
+    super(options, 0, (ofLog) => new FollowedLog(ofLog, tell));
     this.#options = options;
-    this.#crc32c = scans().crc32c;
-    this.#failure.promise.catch(() => {}); // it is logged, whether or not somebody waits
-    this.#ballots = new BallotBox(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
-    this.#log = new FollowedLog(
-      { ...options, onFault: (error) => this.#fail(error) },
-      (image, delta) => this.#imageListeners.forEach((listener) => listener(image, delta)),
-    );
-    this.#peers = new Peers(connect, (id) => this.#addressOf(id));
-    this.#self = { id: nodeId, directoryId };
-    this.#fixed = this.#voterSet = fixedVoters(voters, options.listenerName);
-    this.#electorate = { self: this.#self, voters: [], mayStand: false };
-    this.#changes = new VoterChanges({
-      ...options, self: this.#self, voters: () => this.#voters, leading: () => this.#leading,
-    });
-    this.#election = restored(this.#ballots.read(this.#log.lastEpoch), this.#electorate);
-    this.requests = new VoterRequests({ ...options, voter: this.#asked });
-  }
-
-  get leaderId(): number {
-    return this.#election.leaderId;
-  }
-
-  get epoch(): number {
-    return this.#election.epoch;
+    this.#imageListeners = listeners;
   }
 
   get image(): MetadataImage {
-    return this.#log.image;
-  }
-
-  get sizeBytes(): number {
-    return this.#log.sizeBytes;
-  }
-
-  /** Rejects, with the reason, when this node can be no part of the quorum any more. */
-  get failed(): Promise<never> {
-    return this.#failure.promise;
-  }
-
-  get controllers(): ReadonlyMap<number, ServerAddress> {
-    return new Map(this.#voters.voters.flatMap(({ key: { id } }) => {
-      const address = this.#addressOf(id);
-      return address === null ? [] : [[id, { host: address.host, port: address.port }]];
-    }));
-  }
-
-  get voters(): readonly ReplicaKey[] {
-    return this.#voters.voters.map(({ key }) => key);
-  }
-
-  get leaderAddress(): ServerAddress | null {
-    const { leaderId } = this.#election;
-    if (leaderId === this.#options.nodeId) return this.#listeners[0] ?? null;
-    return leaderId === NOBODY ? null : this.#peers.addressOf(leaderId);
-  }
-
-  /** The level of the feature kraft.version. */
-  get kraftVersion(): number {
-    return this.#voters.version;
-  }
-
-  /**
-   * Raises kraft.version to 1, for good: the voters are changed by requests from then on. Rejects with
-   * KafkaError.
-   */
-  makeVotersChangeable(): Promise<void> {
-    return this.#changes.makeChangeable();
+    return this.log.image;
   }
 
   raiseEpochs(lags: readonly EpochLag[]): void {
-    if (this.#state === "running" && this.#election.role !== "leader") this.#log.raiseEpochs(lags);
+    if (this.isRunning && !this.isLeader) this.log.raiseEpochs(lags);
   }
 
   onImage(listener: ImageListener): void {
@@ -213,342 +41,30 @@ export class QuorumVoter implements MetadataQuorum {
     this.#leadershipListeners.push(listener);
   }
 
-  onLeader(listener: LeaderListener): void {
-    this.#leaderListeners.push(listener);
-  }
-
-  start(): void {
-    this.#state = "running";
-    // A leader answers nothing before its own disk has it (E2), and its followers see no fault in that.
-    this.#cancelStallWatch = this.#options.environment.stall.onStall(() => {
-      if (this.#election.role === "leader" && !this.#isAlone) this.#take({ kind: "resign" });
-    });
-    if (this.#election.epoch === 0) this.#hasten();
-    this.#enter(null);
-    // Nobody else could lead.
-    if (this.#isAlone) {
-      while (this.#election.role !== "leader") this.#take({ kind: "timeout" });
-    }
-  }
-
-  async close(): Promise<boolean> {
-    if (this.#election.role === "leader" && this.#state === "running") {
-      this.#take({ kind: "resign" });
-      await this.#begun;
-      await Promise.race([this.#goodbye, this.#pause(GOODBYE_MS_MAX)]);
-    }
-    this.#stop();
-    await this.#logWork;
-    return this.#log.close();
-  }
-
-  /** Those of the log, as soon as it has them. */
-  get #voters(): VoterSet {
-    const { committedControls, controls } = this.#log;
-    if (controls !== this.#controls) {
-      this.#controls = controls;
-      this.#voterSet = votersOf(controls, this.#fixed);
-      const sets = possibleVoters(committedControls, controls, this.#fixed);
-      this.#electorate = {
-        self: this.#self,
-        voters: this.#voterSet.voters.map(({ key }) => key),
-        mayStand: sets.some((set) => isVoter(set, this.#self)),
-      };
-    }
-    return this.#voterSet;
-  }
-
-  get #isAlone(): boolean {
-    return this.#voters.voters.length === 1 && hasVote(this.#electorate);
-  }
-
-  #addressOf(id: number): ServerAddress | null {
-    const { listenerName } = this.#options;
-    const listeners = voterOf(this.#voters, id)?.listeners ?? [];
-    const listener = listeners.find(({ name }) => name === listenerName) ?? listeners[0];
-    return listener ?? null;
-  }
-
-  get #asked(): AskedVoter {
+  protected override lead(epoch: LeaderEpoch, write: WriteBatch): Leader {
+    const { log } = this;
+    const { clock } = this.#options;
+    const metadata = new LedMetadata({ clock, crc32c: scans().crc32c, log, epoch, write });
+    let isActive = false;
     return {
-      isRunning: () => this.#state === "running",
-      election: () => this.#election,
-      leading: () => this.#leading,
-      self: this.#self,
-      log: this.#log,
-      changes: this.#changes,
-      peers: this.#peers,
-      settled: () => this.#settled(),
-      take: (event) => this.#take(event),
-      vote: (candidate, isPreVote, log) =>
-        this.#vote({ candidate, isPreVote, isUpToDate: isUpToDate(log, this.#log) }),
-      succeed: (successors) => this.#succeed(successors),
-    };
-  }
-
-  /** V1: what is known now may be told when this has resolved to true. */
-  async #settled(): Promise<boolean> {
-    const stored = this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
-    if (this.#ballots.isStoring && !await this.#options.environment.stall.unlessStalled(stored)) return false;
-    await stored;
-    await this.#begun;
-    return true;
-  }
-
-  #take(event: ElectionEvent): void {
-    if (this.#state !== "running") return;
-    const before = this.#election;
-    void this.#voters; // brings the electorate up to date
-    this.#become(step(before, event, this.#electorate));
-    const goesOn = event.kind === "served" || event.kind === "timeout" && this.#election === before;
-    if (goesOn) this.#waitFor(this.#patienceMs());
-  }
-
-  /** The others notice it, too: they stand in the order of their ids, or they take each other's votes. */
-  #deserted(): void {
-    if (this.#options.waitsForSilence === true) return;
-    if (!this.#election.isServed) return; // it may not be there yet
-    this.#take({ kind: "deserted" });
-    this.#hasten();
-    const { nodeId, quorum: { electionMs, retryMs } } = this.#options;
-    const before = this.#electorate.voters.filter(({ id }) => id < nodeId && id !== this.leaderId).length;
-    this.#waitFor(retryMs + before * electionMs / HASTE);
-  }
-
-  #hasten(): void {
-    this.#hastyUntilMs = this.#options.clock.monotonicMs() + this.#options.quorum.electionMs;
-  }
-
-  get #isHasty(): boolean {
-    return this.#options.clock.monotonicMs() < this.#hastyUntilMs;
-  }
-
-  #vote(request: VoteRequest): boolean {
-    const { isGranted, next } = answerVote(this.#election, request);
-    this.#become(next);
-    return isGranted;
-  }
-
-  /** The further down in the list, the longer it waits for the others to win. */
-  #succeed(successors: readonly number[]): void {
-    if (this.#election.role !== "follower") return;
-    const { backoffMsMax } = this.#options.quorum;
-    const place = successors.indexOf(this.#options.nodeId);
-    if (place === 0) return this.#take({ kind: "timeout" });
-    const firstMs = backoffMsMax / 2 ** Math.max(0, successors.length - 1);
-    this.#waitFor(place < 0 ? backoffMsMax : Math.min(backoffMsMax, firstMs * 2 ** (place - 1)));
-  }
-
-  #become(next: Election): void {
-    const before = this.#election;
-    if (next === before) return;
-    assertLegalStep(before, next, this.#electorate);
-    this.#election = next;
-    const isSameEpoch = next.epoch === before.epoch && next.leaderId === before.leaderId;
-    if (!isSameEpoch || next.voted !== before.voted) {
-      const { version, voters } = this.#voters;
-      this.#ballots.keep(next, { version, voterIds: voters.map(({ key }) => key.id) });
-    }
-    if (next.isServed || !isSameEpoch && next.leaderId !== NOBODY) this.#hastyUntilMs = -Infinity;
-    if (!isSameEpoch) this.#tellLeader(next);
-    if (!isSameEpoch || next.role !== before.role) this.#enter(before);
-    // Who got the vote is to have the time to win.
-    else if (next.voted !== before.voted) this.#waitFor(this.#electionMs());
-  }
-
-  #tellLeader({ epoch, leaderId }: Election): void {
-    if (leaderId !== NOBODY) this.#options.logger.info("the quorum has a leader", { leaderId, epoch });
-    for (const listener of this.#leaderListeners) listener(leaderId, epoch);
-  }
-
-  /** Another role, or the same in another epoch. */
-  #enter(before: Election | null): void {
-    const { epoch, role } = this.#election;
-    this.#part?.end();
-    this.#part = null;
-    const successors = this.#leading?.progress.successors() ?? [];
-    this.#endLeading();
-    // A candidate whom nobody can elect must not put off those who could be.
-    const goesOn = before?.role === "unattached" || before?.role === "candidate";
-    if (role !== "unattached" || !goesOn) this.#waitFor(this.#patienceMs());
-    if (role === "resigned" && successors.length > 0) this.#sayGoodbye(epoch, successors);
-    this.#begun = this.#begin(this.#election).catch((error: Error) => this.#fail(error));
-  }
-
-  #endLeading(): void {
-    this.#leading?.end();
-    this.#leading = null;
-    if (!this.#isActive) return;
-    this.#isActive = false;
-    for (const listener of this.#leadershipListeners) listener.end();
-  }
-
-  #patienceMs(): number {
-    const { fetchMs } = this.#options.quorum;
-    if (this.#election.role === "follower" && !this.#isHasty) return fetchMs;
-    if (this.#election.role !== "leader") return this.#electionMs();
-    return this.#isAlone ? Infinity : fetchMs * QUORUM_TIMES;
-  }
-
-  /** Not two at one time, or they take each other's votes. */
-  #electionMs(): number {
-    const { quorum: { electionMs }, random } = this.#options;
-    return (electionMs + random.below(Math.max(1, electionMs))) / (this.#isHasty ? HASTE : 1);
-  }
-
-  #waitFor(ms: number): void {
-    this.#timer();
-    if (ms === Infinity) return;
-    this.#timer = this.#options.clock.after(ms, () => this.#take({ kind: "timeout" }));
-  }
-
-  async #begin(election: Election): Promise<void> {
-    const epochStored = this.#ballots.settled(); // V1
-    // Until then a follower fetches without its id, so nobody hears of it.
-    if (election.role === "follower") await this.#options.environment.stall.unlessStalled(epochStored);
-    else await epochStored;
-    await this.#logWork; // V2
-    const { epoch, role } = this.#election;
-    const isOver = epoch !== election.epoch || role !== election.role || this.#part !== null;
-    if (isOver || this.#leading !== null || this.#state !== "running") return;
-    if (role === "follower") this.#follow(election, epochStored);
-    else if (role === "leader") this.#lead(election);
-    else if (role === "prospective" || role === "candidate") this.#campaign(election);
-    else if (role === "unattached" && !this.#electorate.mayStand) this.#search(election);
-  }
-
-  #campaign({ epoch, role }: Election): void {
-    this.#waitFor(this.#patienceMs()); // others need time; to store the ballot may have taken long
-    const { clock, clusterId, quorum: { retryMs } } = this.#options;
-    const { endOffset, lastEpoch } = this.#log;
-    const campaign = this.#part = new Campaign({
-      clock, clusterId, epoch, endOffset, lastEpoch, retryMs,
-      self: this.#self,
-      isPreVote: role === "prospective",
-      others: this.#electorate.voters.filter(({ id }) => id !== this.#options.nodeId),
-      peers: this.#peers,
-      take: (event) => this.#take(event),
-    });
-    campaign.run().catch((error: Error) => this.#fail(error));
-  }
-
-  #search({ epoch }: Election): void {
-    const servers = [...this.controllers.values(), ...this.#options.servers ?? []];
-    const searching = this.#part = new Searching({
-      ...this.#options, epoch, servers,
-      self: this.#self,
-      peers: this.#peers,
-      take: (event) => this.#take(event),
-    });
-    searching.run().catch((error: Error) => this.#fail(error));
-  }
-
-  #follow({ epoch, leaderId }: Election, epochStored: Promise<void>): void {
-    const { clock, clusterId, logger, quorum } = this.#options;
-    const following = new Following({
-      clock, logger, clusterId, leaderId, epochStored, ...quorum,
-      stall: this.#options.environment.stall,
-      crc32c: this.#crc32c,
-      self: this.#self,
-      epoch: epoch as LeaderEpoch,
-      log: this.#log,
-      peers: this.#peers,
-      exclusively: (work) => this.#exclusively(work),
-      served: () => {
-        this.#predecessor = { id: leaderId, heardMs: clock.monotonicMs() };
-        this.#take({ kind: "served" });
+      begin: () => {
+        if (log.isInTransaction) this.#abortTransaction(metadata);
+        isActive = true;
+        const predecessor = this.takePredecessor();
+        for (const listener of this.#leadershipListeners) listener.begin(epoch, metadata, predecessor);
       },
-      deserted: () => this.#deserted(),
-      heard: (event) => this.#take(event),
-      failed: (error) => this.#fail(error),
-    });
-    const introducing = this.#introduce(epoch, leaderId);
-    this.#part = {
+      committed: () => metadata.committed(log.image.position.offset),
       end: () => {
-        following.end();
-        introducing?.end();
+        metadata.end();
+        if (isActive) for (const listener of this.#leadershipListeners) listener.end();
       },
     };
-    following.run().catch((error: Error) => this.#fail(error));
   }
 
-  /** Where this node is reached by the others; none: nobody has said it. */
-  get #listeners(): readonly VoterListener[] {
-    const { listenerName, nodeId, voters } = this.#options;
-    const address = this.#options.address ?? voters.get(nodeId);
-    return address === undefined ? [] : [{ name: listenerName, host: address.host, port: address.port }];
-  }
-
-  #introduce(epoch: number, leaderId: number): Introducing | null {
-    const { joinsAlone = false, quorum: { fetchMs } } = this.#options;
-    const [listener] = this.#listeners;
-    if (listener === undefined) return null;
-    return new Introducing({
-      ...this.#options, epoch, leaderId, joinsAlone, listener,
-      self: this.#self,
-      peers: this.#peers,
-      voters: () => this.#voters,
-      periodMs: fetchMs,
-    });
-  }
-
-  #exclusively(work: () => Promise<void>): Promise<void> {
-    const done = work();
-    this.#logWork = done.catch(() => {}); // whoever began it hears of it
-    return done;
-  }
-
-  #lead({ epoch, granting }: Election): void {
-    assert(!this.#ballots.isStoring, "a leader begins before its vote is durable", epoch); // V1
-    assert(epoch > this.#log.lastEpoch, "a leader reuses an epoch of its log", epoch, this.#log.lastEpoch);
-    const { clock, clusterId, logger, quorum: { fetchMs } } = this.#options;
-    const told = { clusterId, leaderId: this.#options.nodeId, epoch, leaderEndpoints: this.#listeners };
-    this.#leading = new Leading({
-      clock, logger,
-      crc32c: this.#crc32c,
-      log: this.#log,
-      self: this.#self,
-      epoch: epoch as LeaderEpoch,
-      voters: () => this.#voters,
-      excluded: () => this.#take({ kind: "resign" }),
-      grantingIds: granting,
-      silenceMs: fetchMs / 2,
-      announce: (voter) => void announceEpoch(this.#peers, voter, told, (event) => this.#take(event)),
-      confirmed: () => this.#waitFor(this.#patienceMs()),
-      begun: (metadata) => {
-        this.#isActive = true;
-        for (const listener of this.#leadershipListeners) listener.begin(epoch, metadata, this.#predecessor);
-        this.#predecessor = undefined;
-      },
-    });
-  }
-
-  /** So that the others need not wait until they miss their leader. They know of its epoch already. */
-  #sayGoodbye(epoch: number, successors: readonly ReplicaKey[]): void {
-    const { clusterId } = this.#options;
-    const told = { clusterId, leaderId: this.#options.nodeId, epoch, leaderEndpoints: this.#listeners };
-    this.#goodbye = endEpoch(this.#peers, successors, told);
-  }
-
-  #stop(): void {
-    this.#state = "stopped";
-    this.#cancelStallWatch();
-    this.#timer();
-    this.#part?.end();
-    this.#part = null;
-    this.#endLeading();
-    this.#peers.close();
-  }
-
-  /** V3 */
-  #fail(error: Error): void {
-    if (this.#state === "stopped") return;
-    this.#options.logger.error("this node has left the quorum", { reason: error.message });
-    this.#stop();
-    this.#failure.reject(error);
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.after(ms, resolve));
+  /** The last leader has left its changes half done. */
+  #abortTransaction(metadata: LedMetadata): void {
+    const value = { reason: "the active controller was replaced" };
+    const aborted = metadata.append([{ kind: "abortTransaction", version: 0, value }]);
+    aborted.catch((error: Error) => this.#options.logger.warn(error.message)); // the next leader does it
   }
 }

@@ -26,7 +26,7 @@ const ASK_AGAIN_MS = 100;
 /**
  * Searching: a node without a vote asks one controller after the other who leads them: nobody tells it.
  *
- * Owner: one QuorumVoter, until `end`. Errors: none.
+ * Owner: one RaftVoter, until `end`. Errors: none.
  */
 export class Searching {
   readonly #options: SearchingOptions;

@@ -33,7 +33,7 @@ const CAUGHT_UP_MS_MAX = 3_600_000;
  *  W1  one voter is added or removed at a time, and only when the last change is committed: the majorities
  *      before and after have a node in common
  *
- * Owner: one QuorumVoter. Errors: KafkaError with the code and text for the asker.
+ * Owner: one RaftVoter. Errors: KafkaError with the code and text for the asker.
  */
 export class VoterChanges {
   readonly #options: VoterChangesOptions;

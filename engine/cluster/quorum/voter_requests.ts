@@ -27,7 +27,7 @@ import type {
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { NOBODY, isSameReplica } from "./election.ts";
 import type { Election, ElectionEvent, ReplicaKey } from "./election.ts";
-import type { FollowedLog } from "./followed_log.ts";
+import type { RaftLog } from "./raft_log.ts";
 import type { FollowerAnswer, Leading } from "./leading.ts";
 import type { QuorumAnswer, QuorumRequests } from "./quorum_requests.ts";
 import type { Peers } from "./peers.ts";
@@ -42,7 +42,7 @@ export interface AskedVoter {
   /** Null: another one leads, or nobody. */
   leading(): Leading | null;
   readonly self: ReplicaKey;
-  readonly log: FollowedLog;
+  readonly log: RaftLog;
   readonly changes: VoterChanges;
   readonly peers: Peers;
   /** Resolves when what is known now may be told: it is on the device. False: the disk is stalled. */

@@ -16,7 +16,7 @@ import { configRecord } from "../../../engine/cluster/metadata/topic_configs.ts"
 import type { LedLog } from "../../../engine/cluster/quorum/metadata_quorum.ts";
 import type { QuorumRequests } from "../../../engine/cluster/quorum/quorum_requests.ts";
 import { QuorumVoter } from "../../../engine/cluster/quorum/quorum_voter.ts";
-import type { QuorumSettings } from "../../../engine/cluster/quorum/quorum_voter.ts";
+import type { QuorumSettings } from "../../../engine/cluster/quorum/raft_voter.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../../engine/core/wire/apis.ts";
 import { decodeFrom, encodeInto } from "../../../engine/core/wire/codec.ts";
 import { FrameSplitter, joinFrame } from "../../../engine/core/wire/frame_splitter.ts";

@@ -1,0 +1,382 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
+import type { EpochEnd, EpochHistory } from "../../storage/log/epoch_history.ts";
+import type { Log } from "../../storage/log/log.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
+import { isOutOfRange } from "../../storage/segment/read_plan.ts";
+import { removeSegments, truncateFiles } from "../../storage/log/truncate_files.ts";
+import { openMetadataFiles } from "../metadata/log_files.ts";
+import type { MetadataLogSettings } from "../metadata/metadata_log.ts";
+import { findSnapshot } from "../metadata/metadata_reader.ts";
+import { isOfVoters, readRaftBatches } from "../metadata/raft_batch.ts";
+import type { ControlRecord } from "../metadata/raft_batch.ts";
+import type { SnapshotFile, SnapshotId } from "../metadata/snapshot.ts";
+import { snapshotFileName } from "../metadata/snapshot.ts";
+import { SnapshotKeeper } from "../metadata/snapshot_keeper.ts";
+import type { SnapshotKeeperOptions } from "../metadata/snapshot_keeper.ts";
+import { batchesIn } from "../../core/model/batch_run.ts";
+import type { BatchSpan } from "../../core/model/batch_run.ts";
+import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
+import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import { CONTROL_BIT, attributesOf, lastOffsetOf, leaderEpochOf } from "../../core/model/record_batch.ts";
+import type { Crc32c } from "../../core/model/records.ts";
+import { scans } from "../../io/scans.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { cutOffset } from "./log_agreement.ts";
+import type { ReplicatedState } from "./replicated_state.ts";
+
+export interface RaftLogOptions {
+  readonly environment: LogEnvironment;
+  readonly logger: Logger;
+  /** The data directory. */
+  readonly dir: string;
+  /** It was closed cleanly. */
+  readonly cleanStop: boolean;
+  readonly settings: MetadataLogSettings;
+  /**
+   * For a voter, on whose device others count: called once, when that has refused something. Absent: the log
+   * goes on in memory.
+   */
+  readonly onFault?: (error: Error) => void;
+}
+
+/** A part of a snapshot file. */
+export interface SnapshotPiece {
+  /** Of the whole file. */
+  readonly size: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Batches that lie in the log, but may not be committed. */
+interface Uncommitted {
+  readonly bytes: Uint8Array;
+  readonly span: BatchSpan;
+}
+
+/**
+ * RaftLog: the log of a quorum, as one of several replicas keeps it.
+ *
+ *   offsets   0 ... snapshot | applied to the state  | uncommitted |
+ *                                     high watermark ^       end   ^
+ *
+ * Invariants:
+ *  O1  the state holds committed records only, and never goes back
+ *  O2  batches are kept as they came, so that an Apache Kafka can go on with the directory
+ *  O3  without a vote the files may lag behind, or fail: what is missing at the next start is fetched again
+ *
+ * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `cutAt`, `beginWith` and `close`
+ * are awaited.
+ * Errors: DataDirectoryError for metadata that cannot be understood; a broken disk is told, and the log goes
+ * on in memory.
+ */
+export class RaftLog {
+  readonly #dir: string;
+  readonly #options: RaftLogOptions;
+  readonly #crc32c: Crc32c;
+  readonly #state: ReplicatedState;
+  #log: Log;
+  #keeper: SnapshotKeeper;
+  #cancelWatch: Cancel;
+  #uncommitted: Uncommitted[] = [];
+  #endOffset: Offset;
+  #lastEpoch: LeaderEpoch;
+  /** Null: to be gathered anew. */
+  #controls: readonly ControlRecord[] | null = null;
+  /** What the disk has refused: nothing more is written. */
+  #fault: Error | null = null;
+
+  constructor(options: RaftLogOptions, state: ReplicatedState) {
+    const { disk } = options.environment;
+    this.#options = options;
+    this.#state = state;
+    this.#dir = raftLogDirectory(options.dir, state.partition);
+    this.#crc32c = scans().crc32c;
+    const { snapshot, ...files } = findSnapshot(disk, this.#dir, (bytes, id) => state.prepare(bytes, id));
+    for (const note of files.notes) options.logger.warn("metadata snapshot skipped", { note });
+    snapshot?.(true);
+    const endOffset = this.appliedOffset;
+    this.#log = this.#openLog(0 as Offset, options.cleanStop);
+    this.#dropOtherHistory(state.position.epoch);
+    if (endOffset > this.#log.logEndOffset) {
+      // The snapshot reaches beyond the log, and says all that the log did.
+      this.#log.discard();
+      this.#log = this.#openLog(endOffset, options.cleanStop);
+    }
+    this.#endOffset = endOffset;
+    this.#lastEpoch = Math.max(state.position.epoch, 0) as LeaderEpoch;
+    let bytesSinceSnapshot = 0;
+    for (const name of files.logs) {
+      const bytes = disk.readAll(`${this.#dir}/${name}`);
+      if (bytes !== null) bytesSinceSnapshot += this.#remember(bytes, this.#log.logEndOffset);
+    }
+    this.#keeper = this.#newKeeper({ ...files, bytesSinceSnapshot });
+    this.#cancelWatch = this.#keeper.watch();
+  }
+
+  /** Everything below is known to be committed, and is in the state. */
+  get appliedOffset(): Offset {
+    return (this.#state.position.offset + 1) as Offset;
+  }
+
+  /** What is fetched next. */
+  get endOffset(): Offset {
+    return this.#endOffset;
+  }
+
+  /** Of the last batch; 0 while there is none. */
+  get lastEpoch(): LeaderEpoch {
+    return this.#lastEpoch;
+  }
+
+  get sizeBytes(): number {
+    return this.#log.sizeBytes;
+  }
+
+  get startOffset(): Offset {
+    return this.#log.logStartOffset;
+  }
+
+  /** Everything below is on the device. */
+  get syncedOffset(): Offset {
+    return this.#log.syncedOffset;
+  }
+
+  get epochs(): EpochHistory {
+    return this.#log.epochs;
+  }
+
+  /** Whole ones, oldest first. */
+  get snapshots(): readonly SnapshotFile[] {
+    return this.#keeper.snapshots;
+  }
+
+  /**
+   * Raft's kraft.version and voters: the latest of each that are known to be committed, then all that follow.
+   * One array while they stay.
+   */
+  get controls(): readonly ControlRecord[] {
+    return (this.#controls ??= [...this.#state.controls, ...this.#uncommittedControls()]);
+  }
+
+  get committedControls(): readonly ControlRecord[] {
+    return this.#state.controls;
+  }
+
+  /** Whole batches from `from` on, committed or not; at least one, if there is any. */
+  read(from: Offset, maxBytes: number): Uint8Array {
+    const plan = this.#log.planRead(from, this.#log.writtenOffset, maxBytes, true);
+    assert(!isOutOfRange(plan), "a read outside of the metadata log", from);
+    // Copied: what is not committed may be cut off while it is sent.
+    const bytes = new Uint8Array(plan.byteCount);
+    let at = 0;
+    for (const { file, length, position } of plan.ranges) at += file.read(bytes, at, length, position);
+    return bytes.subarray(0, at);
+  }
+
+  /** At most `maxBytes` of a snapshot file from `position` on, and its size; null: there is none. */
+  readSnapshot(id: SnapshotId, position: number, maxBytes: number): SnapshotPiece | null {
+    const { disk } = this.#options.environment;
+    const path = `${this.#dir}/${snapshotFileName(id)}`;
+    const size = disk.fileSize(path);
+    if (size < 0) return null;
+    const file = disk.file(path);
+    try {
+      const bytes = new Uint8Array(Math.max(0, Math.min(maxBytes, size - position)));
+      return { size, bytes: bytes.subarray(0, file.read(bytes, 0, bytes.length, position)) };
+    } finally {
+      file.close();
+    }
+  }
+
+  /** Resolves when everything appended so far is on the device. Rejects with what the disk refused. */
+  async flush(): Promise<void> {
+    if (this.#fault === null) await this.#log.flush().catch((error: unknown) => this.#failed(error));
+    if (this.#fault !== null) throw this.#fault;
+  }
+
+  /** Takes the whole batches in `bytes`, which belong to the log from then on. */
+  append(bytes: Uint8Array): void {
+    for (const { end, start } of batchesIn(bytes, 0, bytes.length)) this.#store(bytes.subarray(start, end));
+    this.#remember(bytes, Infinity as Offset);
+  }
+
+  /** Everything below is committed, as far as it is here. */
+  commitTo(highWatermark: Offset): void {
+    const batches: Uint8Array[] = [];
+    let bytes = 0;
+    for (const each of this.#uncommitted) {
+      if (lastOffsetIn(each) >= highWatermark) break;
+      batches.push(each.bytes.subarray(each.span.start, each.span.end));
+      bytes += each.span.end - each.span.start;
+    }
+    if (bytes === 0) return;
+    const committed = this.#uncommitted.splice(0, batches.length);
+    if (committed.some((each) => isControlBatch(each.bytes, each.span))) this.#controls = null;
+    const before = this.appliedOffset;
+    this.#state.apply(batches);
+    const after = this.appliedOffset;
+    assert(after <= highWatermark, "uncommitted records are applied", after, highWatermark); // O1
+    assert(after >= before, "the state goes back", after, before); // O1
+    if (this.#fault === null) this.#keeper.grow(bytes);
+  }
+
+  /** For a change of the state that is in no record, so that it survives a restart. */
+  protected snapshotSoon(): void {
+    if (this.#fault === null && this.#log.isOpen) this.#keeper.grow(this.#options.settings.snapshotBytes);
+  }
+
+  /** Replaces a file beside the log. False: there is no log yet, or the disk has failed. */
+  protected storeFile(name: string, bytes: Uint8Array): boolean {
+    if (!this.#log.isOnDisk || this.#fault !== null) return false;
+    const stored = this.#options.environment.disk.replaceFileLater(`${this.#dir}/${name}`, bytes);
+    stored.catch((error: unknown) => this.#failed(error));
+    return true;
+  }
+
+  /**
+   * The leader has other records than this log from somewhere on: of `epoch`, its last one at or below ours,
+   * up to `endOffset`. Rejects with DataDirectoryError when committed ones would go.
+   */
+  async cutAt(theirs: EpochEnd): Promise<void> {
+    const offset = cutOffset(this.#log.epochs, this.#endOffset, theirs);
+    const committed = this.appliedOffset;
+    if (offset < committed) {
+      const text = `the controllers have lost committed metadata, from ${offset} to ${committed}`;
+      const advice = "were they restored from an older backup? Then a broker must start empty";
+      throw new DataDirectoryError("FOREIGN", `${text}: ${advice}`);
+    }
+    this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) < offset);
+    this.#controls = null;
+    this.#endOffset = offset;
+    // At once, for a voter may be asked meanwhile how far its log goes.
+    const lastEpoch = offset > 0 ? this.#log.epochs.epochAt((offset - 1) as Offset) : 0;
+    this.#lastEpoch = Math.max(lastEpoch, this.#state.position.epoch, 0) as LeaderEpoch;
+    const { disk, scanner } = this.#options.environment;
+    await this.#reopen(() => truncateFiles(disk, scanner, this.#dir, offset), this.#log.logStartOffset);
+  }
+
+  /** Goes on from a snapshot of the leader's. Throws DataDirectoryError when it is not whole. */
+  async beginWith(id: SnapshotId, bytes: Uint8Array): Promise<void> {
+    const replaceState = this.#state.prepare(bytes, id);
+    assert(id.endOffset >= this.appliedOffset, "a snapshot of the past", id.endOffset);
+    const { disk } = this.#options.environment;
+    const path = `${this.#dir}/${snapshotFileName(id)}`;
+    await this.#reopen(async () => {
+      if (!disk.exists(this.#dir)) disk.makeDirectory(this.#dir);
+      await disk.replaceFileLater(path, bytes);
+      await removeSegments(disk, this.#dir);
+    }, id.endOffset);
+    this.#uncommitted = [];
+    this.#endOffset = id.endOffset;
+    this.#lastEpoch = id.epoch;
+    this.#controls = null;
+    replaceState(false);
+  }
+
+  /** Resolves to false when not all could be written. */
+  async close(): Promise<boolean> {
+    this.#cancelWatch();
+    try {
+      if (this.#fault === null) await this.#keeper.close();
+      if (this.#log.isOpen) await this.#log.close(); // a cut that failed leaves it closed
+      return this.#fault === null;
+    } catch (error) {
+      this.#failed(error);
+      return false;
+    }
+  }
+
+  /** A death within `beginWith` leaves the leader's snapshot beside the records that it replaces. */
+  #dropOtherHistory(snapshotEpoch: LeaderEpoch): void {
+    const { epochs: { latestEpoch }, logEndOffset, logStartOffset } = this.#log;
+    if (logEndOffset === logStartOffset || latestEpoch < 0 || latestEpoch >= snapshotEpoch) return;
+    this.#log.discard();
+    // A log that ends below its start is emptied.
+    this.#openLog((logEndOffset + 1) as Offset, false).discard();
+    this.#options.environment.disk.syncDirectory(this.#dir);
+    this.#log = this.#openLog(this.appliedOffset, false);
+  }
+
+  #openLog(logStartOffset: Offset, cleanStop: boolean): Log {
+    const { environment, onFault, settings } = this.#options;
+    const flushMode = onFault === undefined ? "os" : "commit"; // O3
+    const files = { environment, dir: this.#dir, partition: this.#state.partition, settings };
+    return openMetadataFiles({ ...files, flushMode, cleanStop }, logStartOffset);
+  }
+
+  #newKeeper(loaded: SnapshotKeeperOptions["loaded"]): SnapshotKeeper {
+    const source = () => this.#state.source();
+    return new SnapshotKeeper({ ...this.#options, log: this.#log, loaded, source, crc32c: this.#crc32c });
+  }
+
+  #uncommittedControls(): readonly ControlRecord[] {
+    return this.#uncommitted.filter(({ bytes, span }) => isControlBatch(bytes, span))
+      .flatMap(({ bytes, span }) => [...readRaftBatches(bytes.subarray(span.start, span.end), this.#crc32c)])
+      .flatMap(({ controls }) => controls.filter(isOfVoters));
+  }
+
+  /** Keeps batches for the time when they are committed. Returns how many bytes they have. */
+  #remember(bytes: Uint8Array, upTo: Offset): number {
+    let count = 0;
+    for (const span of batchesIn(bytes, 0, bytes.length)) {
+      const lastOffset = lastOffsetOf(bytes, span.start);
+      if (lastOffset < this.#endOffset) continue;
+      if (lastOffset >= upTo) break;
+      this.#uncommitted.push({ bytes, span });
+      if (isControlBatch(bytes, span)) this.#controls = null;
+      this.#endOffset = (lastOffset + 1) as Offset;
+      this.#lastEpoch = leaderEpochOf(bytes, span.start);
+      count += span.end - span.start;
+    }
+    return count;
+  }
+
+  #store(batch: Uint8Array): void {
+    if (this.#fault !== null) return;
+    const appended = this.#log.appendAsFollower([batch]);
+    if (appended.ok) appended.settled.catch((error: unknown) => this.#failed(error));
+    else this.#failed(new KafkaError(appended.errorCode, appended.message));
+  }
+
+  async #reopen(change: () => Promise<void>, logStartOffset: Offset): Promise<void> {
+    if (this.#fault !== null) return;
+    this.#cancelWatch();
+    try {
+      await this.#keeper.settled();
+      await this.#log.close();
+      await this.#options.environment.syncer.retire();
+      await change();
+      this.#log = this.#openLog(logStartOffset, false);
+      const files = findSnapshot(this.#options.environment.disk, this.#dir, () => null);
+      this.#keeper = this.#newKeeper({ ...files, bytesSinceSnapshot: this.#log.sizeBytes });
+      this.#cancelWatch = this.#keeper.watch();
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  /** O3 */
+  #failed(error: unknown): void {
+    if (!(error instanceof DiskFault || error instanceof KafkaError || error instanceof DataDirectoryError)) {
+      throw error;
+    }
+    if (this.#fault !== null) return;
+    this.#fault = error;
+    if (this.#options.onFault !== undefined) return this.#options.onFault(error);
+    this.#options.logger.error("metadata is kept in memory only", { reason: error.message });
+  }
+}
+
+export function raftLogDirectory(dataDir: string, partition: number): string {
+  return `${dataDir}/${partitionDirectoryName(METADATA_TOPIC_NAME, partition)}`;
+}
+
+function isControlBatch(bytes: Uint8Array, { start }: BatchSpan): boolean {
+  return (attributesOf(bytes, start) & CONTROL_BIT) !== 0;
+}
+
+function lastOffsetIn({ bytes, span }: Uncommitted): Offset {
+  return lastOffsetOf(bytes, span.start);
+}

@@ -1,0 +1,18 @@
+import type { ImagePosition } from "../metadata/image.ts";
+import type { ControlRecord } from "../metadata/raft_batch.ts";
+import type { SnapshotId, SnapshotSource } from "../metadata/snapshot.ts";
+
+/** The state machine of a RaftLog: what its committed batches lead to. Errors: DataDirectoryError. */
+export interface ReplicatedState {
+  /** Its log is this partition of `__cluster_metadata`. */
+  readonly partition: number;
+  /** Of the last record that was applied; offset -1: none. */
+  readonly position: ImagePosition;
+  /** Raft's kraft.version and voters, the latest of each. */
+  readonly controls: readonly ControlRecord[];
+  /** The next committed batches, at least one. */
+  apply(batches: readonly Uint8Array[]): void;
+  /** Reads a snapshot and changes nothing. What it returns replaces the state, at a start or later. */
+  prepare(bytes: Uint8Array, id: SnapshotId): (isAtStart: boolean) => void;
+  source(): SnapshotSource;
+}
