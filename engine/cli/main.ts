@@ -4,6 +4,7 @@ import type { Commands } from "./shell/process.ts";
 /** Each with what it needs, loaded when it is asked for: a broker starts without the other commands. */
 const COMMANDS: Commands = {
   serve: async () => (await import("./serve/serve.ts")).serveCommand,
+  zookeeper: async () => (await import("./serve/zookeeper.ts")).zookeeperCommand,
   format: async () => (await import("./data/format.ts")).formatCommand,
   secure: async () => (await import("./serve/secure.ts")).secureCommand,
   topics: async () => (await import("./admin/topics.ts")).topicsCommand,

@@ -77,33 +77,61 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
 
 /** A controller without a broker beside it. Throws DataDirectoryError or UsageError. */
 export function startController(platform: Platform, options: NodeOptions): Node {
-  const parts = storeOptionsOf(platform, options);
-  const { config, dir, disk } = parts;
-  const clusterId = clusterIdOf(disk, dir, config);
-  const expected = { clusterId, nodeId: config.nodeId };
-  const holding = { ...parts, hasPeers: true, expected, configNow: () => config };
-  const { directory, environment, first } = holdAll(holding);
+  const directory = holdForController(platform, options);
   try {
-    const { directoryId } = openIdentity({ ...parts, directory: first, clusterId });
-    const { wasCleanlyClosed } = directory;
-    const held = { clusterId, directoryId, environment, wasCleanlyClosed };
-    const controller = openController(platform, options, held);
+    const controller = openController(platform, options, directory.held);
     controller.start();
-    disk.useThreads(() => (config.isSetAnywhere("num.io.threads") ? config.number("num.io.threads") : null));
-    const stop = async (): Promise<boolean> => {
-      const isWhole = await controller.stop();
-      await directory.close(undefined, isWhole);
-      return isWhole && !directory.hasCloseFailed;
-    };
+    directory.useThreads();
     let stopped: Promise<boolean> | null = null;
     return {
-      ...expected,
+      clusterId: directory.held.clusterId,
+      nodeId: options.config.nodeId,
       broker: null,
       controller,
       member: null,
       ready: Promise.resolve(),
       ended: controller.failed.catch((error: Error) => ({ kind: "excluded", error })),
-      stop: () => (stopped ??= stop()),
+      stop: () => (stopped ??= controller.stop().then((isWhole) => directory.close(isWhole))),
+    };
+  } catch (error) {
+    directory.abandon();
+    throw error;
+  }
+}
+
+/** What the data directory says, once this process holds it. */
+export type Held = Pick<
+  ControllerNodeOptions,
+  "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed" | "secondQuorum"
+>;
+
+export interface ControllerDirectory {
+  readonly held: Held;
+  useThreads(): void;
+  /** `isWhole`: its logs have written all. Resolves to whether the stop is a clean one. */
+  close(isWhole: boolean): Promise<boolean>;
+  abandon(): void;
+}
+
+/** The data directory of a node without a broker. Throws DataDirectoryError. */
+export function holdForController(platform: Platform, options: NodeOptions): ControllerDirectory {
+  const parts = storeOptionsOf(platform, options);
+  const { config, dir, disk } = parts;
+  const clusterId = clusterIdOf(disk, dir, config);
+  const expected = { clusterId, nodeId: config.nodeId };
+  const ioThreads = () => (config.isSetAnywhere("num.io.threads") ? config.number("num.io.threads") : null);
+  const holding = { ...parts, hasPeers: true, expected, configNow: () => config };
+  const { directory, environment, first } = holdAll(holding);
+  try {
+    const { directoryId } = openIdentity({ ...parts, directory: first, clusterId });
+    return {
+      held: { clusterId, directoryId, environment, wasCleanlyClosed: directory.wasCleanlyClosed },
+      useThreads: () => disk.useThreads(ioThreads),
+      async close(isWhole) {
+        await directory.close(undefined, isWhole);
+        return isWhole && !directory.hasCloseFailed;
+      },
+      abandon: () => directory.abandon(false),
     };
   } catch (error) {
     directory.abandon(false);
@@ -111,10 +139,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
   }
 }
 
-/** What the data directory says, once this process holds it. */
-type Held = Pick<ControllerNodeOptions, "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed">;
-
-function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
+export function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
   const { clock, hostName, random } = platform;
   const { config, dirs: [dir], events, logger, requestMeter } = options;
   const [net, dialer] = [platform.netOf("controller"), platform.dialerOf("controller")];

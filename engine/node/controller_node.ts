@@ -27,6 +27,7 @@ import { ControllerRole } from "../cluster/member/controller_role.ts";
 import { DeathWatch } from "../cluster/member/death_watch.ts";
 import { InternalCopies } from "../cluster/member/internal_copies.ts";
 import { quorumApis } from "../server/kafka/quorum_apis.ts";
+import type { SecondQuorum } from "../server/kafka/quorum_apis.ts";
 import { SameCluster } from "../cluster/member/same_cluster.ts";
 import { SelfRegistration } from "../cluster/member/self_registration.ts";
 import { VoteGiver } from "../cluster/member/vote_giver.ts";
@@ -51,6 +52,7 @@ export interface ControllerNodeOptions {
   readonly requestMeter?: RequestMeter;
   /** What others know this machine by, for a listener without a host. */
   readonly hostName?: string;
+  readonly secondQuorum?: SecondQuorum;
 }
 
 /**
@@ -132,7 +134,7 @@ export class ControllerNode {
       role,
       store: new ControllerMetadata({ clusterId, nodeId }, role, quorum),
       apis: [
-        ...quorumApis(quorum),
+        ...quorumApis(quorum, options.secondQuorum),
         ...controllerApis({
           role,
           watch,

@@ -8,7 +8,7 @@ export const isMainThread: boolean = Bun.isMainThread;
 /** JavaScriptCore keeps arrays of up to 1,000 bytes in its heap, so they need no pool. */
 export const POOL_BYTES: number = 0;
 
-export type DigestName = "sha256" | "sha512";
+export type DigestName = "md5" | "sha1" | "sha256" | "sha512";
 
 /** With `key`: the HMAC. */
 export function digest(name: DigestName, message: string | Uint8Array, key?: Uint8Array): Buffer {

@@ -3,6 +3,7 @@ import type * as Crypto from "node:crypto";
 import { isMainThread as isMain } from "node:worker_threads";
 import type * as Zlib from "node:zlib";
 import type * as XxHash from "@node-rs/xxhash";
+import type { DigestName } from "../bun/builtins.ts";
 import type { ShimSymbols } from "../symbols.ts";
 import { addon, hasAddon } from "./addon.ts";
 
@@ -23,7 +24,7 @@ function xxHash(): typeof XxHash {
   return (xxHashPackage ??= require("@node-rs/xxhash") as typeof XxHash);
 }
 
-export function digest(name: "sha256" | "sha512", message: string | Uint8Array, key?: Uint8Array): Buffer {
+export function digest(name: DigestName, message: string | Uint8Array, key?: Uint8Array): Buffer {
   const { createHash, createHmac } = (cryptoModule ??= require("node:crypto") as typeof Crypto);
   return (key === undefined ? createHash(name) : createHmac(name, key)).update(message).digest();
 }

@@ -18,6 +18,7 @@ const LAYERS = [
   "cluster/store", "cluster/member",
   "server/net", "server/security", "server/coordinators/runtime", "server/coordinators/group",
   "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics", "server/page",
+  "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",
   "node",
   "embed", "embed/testing",
   "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli", "cli/package",

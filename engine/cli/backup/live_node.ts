@@ -1,7 +1,9 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
 import * as checkpoint from "../../storage/log/checkpoint_file.ts";
-import { METADATA_LOG_DIRECTORY, parsePartitionDirectory } from "../../storage/log/directory_names.ts";
+import {
+  METADATA_LOG_DIRECTORY, ZNODE_LOG_DIRECTORY, parsePartitionDirectory,
+} from "../../storage/log/directory_names.ts";
 import { inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../../storage/log/partition_metadata.ts";
@@ -34,6 +36,10 @@ export class LiveNode {
     const unformatted = paths.find((path) => !disk.exists(`${path}/${META_PROPERTIES_FILE}`));
     if (unformatted !== undefined) {
       throw new UsageError(`${unformatted} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
+    }
+    const withZnodes = paths.find((path) => disk.exists(`${path}/${ZNODE_LOG_DIRECTORY}`));
+    if (withZnodes !== undefined) {
+      throw new UsageError(`${withZnodes} holds znodes, which a backup lacks: stop the server, and copy it`);
     }
     const first = paths.find((path) => hasMetadataFiles(disk, `${path}/${METADATA_LOG_DIRECTORY}`));
     if (first === undefined) {

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import type * as AdoptedTopics from "../../server/kafka/adopted_topics.ts";
 import { Broker } from "../../server/kafka/broker.ts";
 import type { Health } from "../../server/net/health.ts";
-import { LineLogger, parseLogLevel } from "../../io/logger.ts";
+import { LineLogger } from "../../io/logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Listener } from "../../io/net.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
@@ -17,6 +17,7 @@ import type { Cancel } from "../../io/clock.ts";
 import type { Platform } from "../../io/platform.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
+import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { isUnused, tellOfController, tellOfQuorum, tellOfStore, withoutFloods } from "./node_log.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listener_flags.ts";
@@ -89,12 +90,7 @@ export const serveCommand: Command = {
       help: "set a property; repeatable, overrides --config",
     },
     adopt: { kind: "switch", help: "recreate topics from partition directories missing from the metadata" },
-    "log-level": {
-      kind: "text",
-      value: "LEVEL",
-      help: "debug, info, warn or error (default info)",
-    },
-    "json-log": { kind: "switch", help: "write log lines as JSON" },
+    ...LOG_FLAGS,
     "health-port": { kind: "text", value: "PORT", help: "serve GET /health and /metrics; or HOST:PORT" },
     "metrics-port": { kind: "text", value: "PORT", help: "separate port for Prometheus; or HOST:PORT" },
     ...PAGE_FLAGS,
@@ -248,13 +244,6 @@ function loadClusterFlags(): typeof ClusterFlags {
 /** One start in thousands needs it. */
 function loadAdopted(): typeof AdoptedTopics {
   return require("../../server/kafka/adopted_topics.ts") as typeof AdoptedTopics;
-}
-
-function logLevel(flags: Flags) {
-  const text = flags.text("log-level") ?? "info";
-  const level = parseLogLevel(text);
-  if (level === null) throw new UsageError(`--log-level ${text}: give debug, info, warn or error`);
-  return level;
 }
 
 /** `ofCluster`: what --join and --controller-port say. */

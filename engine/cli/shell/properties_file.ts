@@ -4,20 +4,25 @@ import { parsePropertiesFile } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
 import { systemReason } from "./system_reason.ts";
 
-/** The properties file that a flag names. Throws UsageError, also when there is no property in it. */
+/**
+ * The properties file that a flag names, or with null an argument. Throws UsageError, also when there is no
+ * property in it.
+ */
 export function readPropertiesFile(
-  flag: string,
+  flag: string | null,
   path: string,
   prepared: (bytes: Buffer) => Buffer = (bytes) => bytes,
 ): PropertiesFile {
+  const named = flag === null ? path : `--${flag} ${path}`;
   let file: PropertiesFile;
   try {
     file = parsePropertiesFile(prepared(readFileSync(path)));
   } catch (error) {
     // The parser quotes the whole value, which may be a password.
     const reason = systemReason(error).replace(/(?<=escape) in ".*/s, ": write a backslash as \\\\");
-    throw new UsageError(`--${flag} ${path}: ${reason}`, { cause: error });
+    throw new UsageError(`${named}: ${reason}`, { cause: error });
   }
   if (file.properties.size > 0) return file;
-  throw new UsageError(`--${flag} ${path}: it sets nothing: fill it, or leave out --${flag}`);
+  const otherwise = flag === null ? "leave it out" : `leave out --${flag}`;
+  throw new UsageError(`${named}: it sets nothing: fill it, or ${otherwise}`);
 }

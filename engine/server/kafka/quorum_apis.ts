@@ -1,7 +1,7 @@
 import { sharedApi } from "./call.ts";
 import type { AnswerOf, NodeServices, ServedApi } from "./call.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
-import type { QuorumAnswer } from "../../cluster/quorum/quorum_requests.ts";
+import type { QuorumAnswer, QuorumRequests } from "../../cluster/quorum/quorum_requests.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
 import {
@@ -17,27 +17,37 @@ import { findApi } from "../../core/wire/apis.ts";
 import type { Fields, Message, ValueOfFields } from "../../core/wire/schema.ts";
 import { kraftVersionApis } from "./kraft_version.ts";
 
+/** Another quorum on the same listener. Requests name it by its own cluster id. */
+export interface SecondQuorum {
+  readonly clusterId: string;
+  readonly requests: QuorumRequests;
+  /** What only that one answers. */
+  readonly apis: readonly ServedApi<NodeServices>[];
+}
+
 /** What the quorum itself answers: other voters, and those who follow the metadata log, ask it. */
-export function quorumApis(quorum: MetadataQuorum): ServedApi<NodeServices>[] {
-  const { requests } = quorum;
+export function quorumApis(quorum: MetadataQuorum, second?: SecondQuorum): ServedApi<NodeServices>[] {
+  const of = ({ clusterId }: { readonly clusterId: string | null }): QuorumRequests =>
+    clusterId === second?.clusterId ? second.requests : quorum.requests;
   return [
+    ...second?.apis ?? [],
     ...kraftVersionApis(quorum),
     passed(addRaftVoterRequest, addRaftVoterResponse, (asked, version) =>
-      requests.addRaftVoter(asked, version)),
+      of(asked).addRaftVoter(asked, version)),
     passed(removeRaftVoterRequest, removeRaftVoterResponse, (asked, version) =>
-      requests.removeRaftVoter(asked, version)),
+      of(asked).removeRaftVoter(asked, version)),
     passed(updateRaftVoterRequest, updateRaftVoterResponse, (asked, version) =>
-      requests.updateRaftVoter(asked, version)),
-    passed(fetchRequest, fetchResponse, (asked, version) => requests.fetch(asked, version)),
+      of(asked).updateRaftVoter(asked, version)),
+    passed(fetchRequest, fetchResponse, (asked, version) => of(asked).fetch(asked, version)),
     passed(fetchSnapshotRequest, fetchSnapshotResponse, (asked, version) =>
-      requests.fetchSnapshot(asked, version)),
-    passed(voteRequest, voteResponse, (asked, version) => requests.vote(asked, version)),
+      of(asked).fetchSnapshot(asked, version)),
+    passed(voteRequest, voteResponse, (asked, version) => of(asked).vote(asked, version)),
     passed(beginQuorumEpochRequest, beginQuorumEpochResponse, (asked, version) =>
-      requests.beginQuorumEpoch(asked, version)),
+      of(asked).beginQuorumEpoch(asked, version)),
     passed(endQuorumEpochRequest, endQuorumEpochResponse, (asked, version) =>
-      requests.endQuorumEpoch(asked, version)),
+      of(asked).endQuorumEpoch(asked, version)),
     passed(describeQuorumRequest, describeQuorumResponse, (asked, version) =>
-      requests.describeQuorum(asked, version)),
+      quorum.requests.describeQuorum(asked, version)),
   ];
 }
 

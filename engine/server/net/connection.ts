@@ -241,7 +241,23 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     if (this.#isClosed) return;
     this.#release(call.header.frameBytes);
     if (!call.isDoneWithBytes) this.#socket.keepReceived?.();
-    if (this.#isRunning || this.#runPlanned || this.#calls[this.#first] !== call) return;
+    if (this.#calls[this.#first] === call) this.#planRun();
+  }
+
+  /**
+   * For what the server says unasked. It has its reply, and leaves before the requests at the end that have
+   * none yet.
+   */
+  protected interject(call: Call): void {
+    if (this.#isClosed || this.#endedAt !== null) return;
+    let at = this.#calls.length;
+    while (at > this.#first && this.#calls[at - 1]!.reply === null) at--;
+    this.#calls.splice(at, 0, call);
+    this.#planRun();
+  }
+
+  #planRun(): void {
+    if (this.#isRunning || this.#runPlanned) return;
     this.#runPlanned = true;
     queueMicrotask(this.#runNow);
   }

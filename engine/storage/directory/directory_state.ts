@@ -8,6 +8,7 @@ import {
   LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
+  ZNODE_LOG_DIRECTORY,
   RESTORING_DIRECTORY,
   parsePartitionDirectory,
 } from "../log/directory_names.ts";
@@ -171,6 +172,7 @@ const OTHER_DIRECTORIES: ReadonlySet<string> = new Set([
   JOURNAL_DIRECTORY,
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
+  ZNODE_LOG_DIRECTORY,
 ]);
 
 function foundPartitions(dir: string, entries: readonly DirectoryEntry[]): FoundPartition[] {

@@ -32,6 +32,7 @@ import {
   LOCK_FILE,
   LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
+  ZNODE_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
   parsePartitionDirectory,
 } from "../log/directory_names.ts";
@@ -202,7 +203,7 @@ class DirectoryChecker {
       const message = "in use, or not stopped cleanly: after `millrace recover` Kafka opens the directory";
       return this.#report.warning(path, message);
     }
-    if (name === METADATA_LOG_DIRECTORY) return this.#checkMetadataLog(path);
+    if (name === METADATA_LOG_DIRECTORY || name === ZNODE_LOG_DIRECTORY) return this.#checkMetadataLog(path);
     const parsed = parsePartitionDirectory(name);
     if (parsed === null) {
       return this.#report.error(path, "is not of the form topic-partition: a broker would not start");

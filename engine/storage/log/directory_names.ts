@@ -24,6 +24,8 @@ export type PartitionDirectoryKind = "live" | "delete" | "stray" | "future";
 
 /** The metadata log: opened on its own, in no checkpoint file. */
 export const METADATA_LOG_DIRECTORY = "__cluster_metadata-0";
+/** The log of the znodes. Apache Kafka leaves a folder of this name alone. */
+export const ZNODE_LOG_DIRECTORY = "__cluster_metadata-1";
 /** Tiered storage's cache, ignored. */
 export const REMOTE_INDEX_DIRECTORY = "remote-log-index-cache";
 

@@ -1,0 +1,10 @@
+/** For ZooKeeper's authentication, which prescribes them. */
+import { digest } from "../../../native/builtins.ts";
+
+export function md5(message: string | Uint8Array): Buffer {
+  return digest("md5", message);
+}
+
+export function sha1(message: string | Uint8Array): Buffer {
+  return digest("sha1", message);
+}

@@ -1,0 +1,80 @@
+/** The records of a snapshot of the znodes: all sessions, then all znodes with parents first. */
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import { sharedAcl } from "../tree/acl.ts";
+import type { Tree } from "../tree/tree.ts";
+import { copyOf } from "../tree/writes.ts";
+import { newZnode } from "../tree/znode.ts";
+import type { Znode } from "../tree/znode.ts";
+import { JuteReader, JuteWriter } from "../wire/jute.ts";
+
+export interface Session {
+  /** The zxid that opened it. */
+  readonly id: number;
+  readonly password: Uint8Array;
+  timeoutMs: number;
+  /** The zxid that gave it to its present connection. */
+  attachment: number;
+  /** Of that connection's next write. */
+  nextNumber: number;
+}
+
+export interface Contents {
+  readonly tree: Tree;
+  readonly sessions: Map<number, Session>;
+}
+
+const [SESSION, ZNODE] = [0, 1];
+
+/** Of the contents as they are at this call. */
+export function snapshotRecords({ sessions, tree }: Contents): Iterable<Uint8Array> {
+  return recordsOf(
+    Array.from(sessions.values(), (session) => ({ ...session })),
+    tree.frozen(),
+  );
+}
+
+function* recordsOf(sessions: readonly Session[], nodes: Iterable<Znode>): Generator<Uint8Array> {
+  const out = new JuteWriter();
+  for (const { attachment, id, nextNumber, password, timeoutMs } of sessions) {
+    yield out.int(SESSION).long(id).buffer(password).int(timeoutMs).long(attachment).long(nextNumber).take();
+  }
+  for (const node of nodes) {
+    out.int(ZNODE).string(node.path).buffer(node.data).acl(node.acl).long(node.owner).long(node.ttlMs);
+    out.long(node.czxid).long(node.ctime).long(node.mzxid).long(node.mtime).long(node.pzxid);
+    yield out.int(node.version).int(node.aversion).int(node.creates).take();
+  }
+}
+
+export function addRecord({ sessions, tree }: Contents, record: Uint8Array): void {
+  const reader = new JuteReader(record);
+  const kind = reader.int();
+  if (kind === SESSION) {
+    const id = reader.long();
+    sessions.set(id, {
+      id,
+      password: copyOf(reader.buffer())!,
+      timeoutMs: reader.int(),
+      attachment: reader.long(),
+      nextNumber: reader.long(),
+    });
+    return;
+  }
+  if (kind !== ZNODE)
+    throw new DataDirectoryError("NEWER_FORMAT", "a later release wrote these znodes: upgrade");
+  const node = newZnode({
+    path: reader.string(),
+    data: copyOf(reader.buffer()),
+    acl: sharedAcl(reader.acl()),
+    owner: reader.long(),
+    ttlMs: reader.long(),
+    zxid: reader.long(),
+    timeMs: reader.long(),
+  });
+  node.mzxid = reader.long();
+  node.mtime = reader.long();
+  node.pzxid = reader.long();
+  node.version = reader.int();
+  node.aversion = reader.int();
+  node.creates = reader.int();
+  tree.link(node);
+}

@@ -1,0 +1,107 @@
+import { encodeFrames } from "../../cluster/metadata/raft_batch.ts";
+import type { WriteBatch } from "../../cluster/quorum/leading.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import { scans } from "../../io/scans.ts";
+import { hasExpired } from "../tree/znode.ts";
+import { encodeEntry } from "./entries.ts";
+import type { ZnodeState } from "./znode_state.ts";
+
+export interface LeaderTimes {
+  /** How often servers report their active sessions, and the leader looks for expired ones. */
+  readonly sweepMs: number;
+  /** znode.container.checkIntervalMs */
+  readonly reapMs: number;
+}
+
+export interface ZnodeLeaderOptions extends LeaderTimes {
+  readonly clock: Clock;
+  readonly state: ZnodeState;
+  readonly write: WriteBatch;
+}
+
+const BATCH_BYTES = 512 * 1024;
+const REAPS_A_ROUND_MAX = 10_000;
+/** A sweep that is later than this finds reports still unread, because this process stood still. */
+const LATE_MS = 200;
+
+/** Runs of entries that each fit a batch. */
+export function* inBatches(entries: readonly Uint8Array[]): Generator<Uint8Array[]> {
+  for (let from = 0, to = 0; from < entries.length; from = to) {
+    for (let bytes = 0; to < entries.length && bytes < BATCH_BYTES; to++) bytes += entries[to]!.length;
+    yield entries.slice(from, to);
+  }
+}
+
+/**
+ * ZnodeLeader: orders entries, one batch a tick, and is the only one to expire sessions and znodes. It judges
+ * no request, so it keeps no uncommitted tree.
+ *
+ * Invariant: no session expires sooner than its timeout after it was last reported, or this epoch began.
+ */
+export class ZnodeLeader {
+  readonly #options: ZnodeLeaderOptions;
+  #entries: Uint8Array[] = [];
+  /** By session. Infinity: its expiry is on its way. */
+  #heard = new Map<number, { atMs: number; readonly attachment: number }>();
+  #sweptAtMs = 0;
+  #timers: Cancel[] = [];
+  #isOver = false;
+
+  constructor(options: ZnodeLeaderOptions) {
+    this.#options = options;
+  }
+
+  begin(): void {
+    const { clock, reapMs, sweepMs } = this.#options;
+    this.#timers = [clock.every(sweepMs, () => this.#sweep()), clock.every(reapMs, () => this.#reap())];
+  }
+
+  end(): void {
+    this.#isOver = true;
+    for (const cancel of this.#timers) cancel();
+  }
+
+  append(entry: Uint8Array): void {
+    if (this.#entries.push(entry) === 1) this.#options.clock.atEndOfTick(() => this.#write());
+  }
+
+  touch(sessions: Iterable<number>): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const id of sessions) {
+      const heard = this.#heard.get(id);
+      if (heard !== undefined) heard.atMs = Math.max(heard.atMs, nowMs);
+    }
+  }
+
+  #write(): void {
+    const { clock, write } = this.#options;
+    const entries = this.#entries;
+    this.#entries = [];
+    if (this.#isOver) return;
+    for (const run of inBatches(entries)) write(encodeFrames(run, clock.wallMs(), scans().crc32c));
+  }
+
+  #sweep(): void {
+    const { clock, state, sweepMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const lateMs = nowMs - this.#sweptAtMs - sweepMs;
+    this.#sweptAtMs = nowMs;
+    const before = this.#heard;
+    this.#heard = new Map();
+    for (const { attachment, id, timeoutMs } of state.sessions.values()) {
+      const known = before.get(id);
+      const heard = known?.attachment === attachment ? known : { atMs: nowMs, attachment };
+      this.#heard.set(id, heard);
+      if (lateMs > LATE_MS && heard.atMs < nowMs) heard.atMs = Math.min(nowMs, heard.atMs + lateMs);
+      if (nowMs - heard.atMs <= timeoutMs) continue;
+      heard.atMs = Infinity;
+      this.append(encodeEntry({ kind: "expire", session: id }));
+    }
+  }
+
+  #reap(): void {
+    const { clock, state } = this.#options;
+    const due = state.tree.expiring.values().filter((node) => hasExpired(node, clock.wallMs()));
+    for (const { path } of due.take(REAPS_A_ROUND_MAX)) this.append(encodeEntry({ kind: "reap", path }));
+  }
+}

@@ -1,0 +1,187 @@
+import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
+import type { ImagePosition } from "../../cluster/metadata/image.ts";
+import { isOfVoters, readBatchesOf } from "../../cluster/metadata/raft_batch.ts";
+import type { ControlRecord } from "../../cluster/metadata/raft_batch.ts";
+import { readSnapshot } from "../../cluster/metadata/snapshot.ts";
+import type { SnapshotId, SnapshotSource } from "../../cluster/metadata/snapshot.ts";
+import type { ReplicatedState } from "../../cluster/quorum/replicated_state.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
+import { scans } from "../../io/scans.ts";
+import { Tree } from "../tree/tree.ts";
+import type { TreeEvent } from "../tree/tree.ts";
+import { executeWrite } from "../tree/writes.ts";
+import { hasExpired } from "../tree/znode.ts";
+import { JuteReader, JuteWriter } from "../wire/jute.ts";
+import { ZkError } from "../wire/protocol.ts";
+import { readWrite } from "../wire/requests.ts";
+import { decodeEntry } from "./entries.ts";
+import type { Attach, Entry, Request } from "./entries.ts";
+import { addRecord, snapshotRecords } from "./snapshot_records.ts";
+import type { Contents, Session } from "./snapshot_records.ts";
+
+/** Of `__cluster_metadata`. */
+export const ZNODE_PARTITION = 1;
+
+/** "unknown": it has expired, or the password is wrong. "stale": see Attach.knownZxid. */
+export type Attached = Session | "unknown" | "stale";
+
+/** Hears of each entry as it is applied, and may read the state then: first its events, then its outcome. */
+export interface StateListener {
+  changed(event: TreeEvent): void;
+  attached(ticket: number, outcome: Attached): void;
+  /** `body` holds the response. It is the listener's during the call. */
+  executed(request: Request, error: ZkError, body: JuteWriter): void;
+  /** It was closed, or has expired. */
+  ended(session: number): void;
+  /** By a snapshot: nobody has heard of the changes in between. */
+  replaced(): void;
+}
+
+/**
+ * ZnodeState: the tree and the sessions, as the committed entries have made them.
+ *
+ * Invariants:
+ *  Z1  the outcome of an entry depends on the entries before it, and on nothing else
+ *  Z2  of one connection, each write is executed at most once, and only after all its earlier ones
+ *  Z3  no entry throws, but one of a later release: it would stop every server at every start
+ */
+export class ZnodeState implements ReplicatedState, Contents {
+  readonly partition = ZNODE_PARTITION;
+  position: ImagePosition = EMPTY_IMAGE.position;
+  controls: readonly ControlRecord[] = [];
+  tree = Tree.initial();
+  sessions = new Map<number, Session>();
+  /** Of the entry that is being applied, or was last. */
+  zxid = 0;
+  listener: StateListener | null = null;
+  readonly #body = new JuteWriter();
+
+  apply(batches: readonly Uint8Array[]): void {
+    for (const bytes of batches) {
+      for (const batch of readBatchesOf((value) => value, bytes, scans().crc32c)) {
+        const { baseOffset, epoch, lastOffset, records, timestamp } = batch;
+        if (baseOffset !== this.zxid) {
+          throw new DataDirectoryError(
+            "DAMAGED",
+            `the znodes' log has a gap from ${this.zxid} to ${baseOffset}`,
+          );
+        }
+        for (const record of records) {
+          this.zxid++;
+          const entry = orNull(() => decodeEntry(record));
+          if (entry !== null) this.#take(entry, timestamp);
+        }
+        for (const { type, value } of batch.controls.filter(isOfVoters)) {
+          this.controls = [
+            ...this.controls.filter((each) => each.type !== type),
+            { type, value: value.slice() },
+          ];
+        }
+        this.zxid = lastOffset + 1;
+        this.position = { offset: lastOffset, epoch, timestamp };
+      }
+    }
+  }
+
+  prepare(bytes: Uint8Array, id: SnapshotId): () => void {
+    const contents: Contents = { tree: new Tree(), sessions: new Map() };
+    const batches = readBatchesOf((value) => value, bytes, scans().crc32c);
+    const { controls, position } = readSnapshot(batches, id, (record) => addRecord(contents, record));
+    return () => {
+      Object.assign(this, contents, { controls, position, zxid: id.endOffset });
+      this.listener?.replaced();
+    };
+  }
+
+  source(): SnapshotSource {
+    return { position: this.position, controls: this.controls, frames: () => snapshotRecords(this) };
+  }
+
+  #take(entry: Entry, timeMs: number): void {
+    switch (entry.kind) {
+      case "request":
+        return this.#execute(entry, timeMs);
+      case "attach": {
+        const outcome = this.#attach(entry);
+        return this.listener?.attached(entry.ticket, outcome);
+      }
+      case "expire":
+        this.#end(entry.session);
+        return this.listener?.ended(entry.session);
+      case "reap": {
+        const node = this.tree.get(entry.path);
+        if (node !== undefined && hasExpired(node, timeMs)) this.tree.delete(node, this.zxid);
+        return this.#tellEvents();
+      }
+    }
+  }
+
+  #attach({ knownZxid, password, session: id, timeoutMs }: Attach): Attached {
+    const { sessions, zxid } = this;
+    if (id === 0) {
+      const opened = {
+        id: zxid,
+        password: new Uint8Array(password),
+        timeoutMs,
+        attachment: zxid,
+        nextNumber: 0,
+      };
+      sessions.set(zxid, opened);
+      return opened;
+    }
+    const session = sessions.get(id);
+    if (session === undefined || !isSameSecret(session.password, password)) return "unknown";
+    if (session.attachment > knownZxid) return "stale";
+    return Object.assign(session, { timeoutMs, attachment: zxid, nextNumber: 0 });
+  }
+
+  #execute(request: Request, timeMs: number): void {
+    const { allowsTtl, identities } = request;
+    const session = this.sessions.get(request.session);
+    if (session?.attachment !== request.attachment || session.nextNumber !== request.number) return; // Z2
+    session.nextNumber++;
+    const reader = new JuteReader(request.bytes);
+    const write = orNull(() => readWrite(reader.int(), reader));
+    const out = this.#body;
+    out.length = 0;
+    let error: ZkError = write === null ? ZkError.MARSHALLING : ZkError.OK;
+    if (write?.kind === "closeSession") this.#end(session.id);
+    else if (write !== null) {
+      const { tree, zxid } = this;
+      error = executeWrite(write, { tree, session: session.id, identities, zxid, timeMs, allowsTtl, out });
+      this.#tellEvents();
+    }
+    this.listener?.executed(request, error, out);
+    if (write?.kind === "closeSession") this.listener?.ended(session.id);
+  }
+
+  /** Sorted, because the order of the set depends on when a server has loaded a snapshot. */
+  #end(id: number): void {
+    const { tree } = this;
+    this.sessions.delete(id);
+    for (const path of [...tree.ephemeralsOf(id)].sort()) tree.delete(tree.get(path)!, this.zxid);
+    this.#tellEvents();
+  }
+
+  #tellEvents(): void {
+    const { events } = this.tree;
+    for (const event of events) this.listener?.changed(event);
+    events.length = 0;
+  }
+}
+
+/** Z3 */
+function orNull<Result>(read: () => Result): Result | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof WireError) return null;
+    throw error;
+  }
+}
+
+/** In the same time, wherever they differ. */
+export function isSameSecret(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && one.reduce((bits, byte, at) => bits | (byte ^ other[at]!), 0) === 0;
+}

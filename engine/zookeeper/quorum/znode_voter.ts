@@ -1,0 +1,119 @@
+import { encodeFrames, readBatchesOf } from "../../cluster/metadata/raft_batch.ts";
+import type { Leader, WriteBatch } from "../../cluster/quorum/leading.ts";
+import { isOfPeer } from "../../cluster/quorum/peers.ts";
+import { RaftLog } from "../../cluster/quorum/raft_log.ts";
+import { RaftVoter } from "../../cluster/quorum/raft_voter.ts";
+import type { VoterOptions } from "../../cluster/quorum/raft_voter.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
+import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
+import { scans } from "../../io/scans.ts";
+import { JuteReader, JuteWriter } from "../wire/jute.ts";
+import { decodeEntry } from "./entries.ts";
+import { ZnodeLeader } from "./znode_leader.ts";
+import type { LeaderTimes } from "./znode_leader.ts";
+import { ZNODE_PARTITION } from "./znode_state.ts";
+import type { ZnodeState } from "./znode_state.ts";
+
+export interface ZnodeVoterOptions extends VoterOptions, LeaderTimes {
+  readonly state: ZnodeState;
+}
+
+const PRODUCE = { request: produceRequest, response: produceResponse };
+/** The last that names its topic. */
+const PRODUCE_VERSION = 12;
+
+/**
+ * ZnodeVoter: the RaftVoter of the znodes, and the way to its leader. Others reach that by a Produce request
+ * whose transactional id is the quorum's cluster id. Its first record lists active sessions, and the rest are
+ * entries.
+ */
+export class ZnodeVoter extends RaftVoter {
+  /** Called when entries that were submitted may be lost, or can be taken now. */
+  onNewLeader: () => void = () => {};
+  readonly #options: ZnodeVoterOptions;
+  #leader: ZnodeLeader | null = null;
+
+  constructor(options: ZnodeVoterOptions) {
+    super(options, ZNODE_PARTITION, (ofLog) => new RaftLog(ofLog, options.state));
+    this.#options = options;
+    this.onLeader(() => this.onNewLeader());
+  }
+
+  get isLeading(): boolean {
+    return this.#leader !== null;
+  }
+
+  /** True: a leader has taken them, which commits nothing yet. Never rejects for a fault of the network. */
+  async submit(entries: readonly Uint8Array[], activeSessions: readonly number[] = []): Promise<boolean> {
+    const { clock, clusterId, nodeId } = this.#options;
+    if (this.#leader !== null) return take(this.#leader, entries, activeSessions);
+    if (this.leaderId < 0 || this.leaderId === nodeId) return false;
+    const active = activeSessions.reduce(
+      (out, id) => out.long(id),
+      new JuteWriter().int(activeSessions.length),
+    );
+    const records = encodeFrames([active.take(), ...entries], clock.wallMs(), scans().crc32c);
+    const topicData = [{ name: METADATA_TOPIC_NAME, partitionData: [{ index: ZNODE_PARTITION, records }] }];
+    try {
+      const client = await this.peers.connected(this.leaderId, "writes");
+      const request = { transactionalId: clusterId, acks: 1, timeoutMs: 0, topicData };
+      const { responses } = await client.call(PRODUCE, request, PRODUCE_VERSION);
+      return responses[0]?.partitionResponses[0]?.errorCode === ErrorCode.NONE;
+    } catch (error) {
+      if (!isOfPeer(error)) throw error;
+      return false;
+    }
+  }
+
+  /** What another server has submitted. */
+  produce(request: ValueOf<typeof produceRequest>): Omit<InputOf<typeof produceResponse>, "throttleTimeMs"> {
+    const records = request.topicData[0]?.partitionData[0]?.records;
+    const isOurs = request.transactionalId === this.#options.clusterId && records instanceof Uint8Array;
+    const errorCode = isOurs ? this.#takeBatch(records) : ErrorCode.INVALID_REQUEST;
+    const partitionResponses = [{ index: ZNODE_PARTITION, errorCode, baseOffset: -1, recordErrors: [] }];
+    return { responses: [{ name: METADATA_TOPIC_NAME, partitionResponses }] };
+  }
+
+  protected override lead(_: LeaderEpoch, write: WriteBatch): Leader {
+    const leader = (this.#leader = new ZnodeLeader({ ...this.#options, write }));
+    this.onNewLeader();
+    return {
+      begin: () => leader.begin(),
+      committed() {},
+      end: () => {
+        leader.end();
+        this.#leader = null;
+      },
+    };
+  }
+
+  #takeBatch(records: Uint8Array): ErrorCode {
+    if (this.#leader === null) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
+    try {
+      const batches = [...readBatchesOf((value) => value, records, scans().crc32c)];
+      const [active = new Uint8Array(0), ...entries] = batches.flatMap((batch) => batch.records);
+      // An entry that this release cannot apply would stop it for good.
+      entries.forEach(decodeEntry);
+      take(
+        this.#leader,
+        entries,
+        new JuteReader(active).list((reader) => reader.long()),
+      );
+      return ErrorCode.NONE;
+    } catch (error) {
+      if (!(error instanceof WireError || error instanceof DataDirectoryError)) throw error;
+      return ErrorCode.CORRUPT_MESSAGE;
+    }
+  }
+}
+
+function take(leader: ZnodeLeader, entries: readonly Uint8Array[], activeSessions: readonly number[]): true {
+  leader.touch(activeSessions);
+  for (const entry of entries) leader.append(entry);
+  return true;
+}

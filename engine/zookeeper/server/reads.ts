@@ -1,0 +1,146 @@
+/** What a server answers from its own tree, and the watches that it sets on the way. */
+import { OPEN_ACL, permits, shownAcl } from "../tree/acl.ts";
+import { ROOT, childOf } from "../tree/paths.ts";
+import type { Tree, TreeEvent } from "../tree/tree.ts";
+import { endResults, writeFailure } from "../tree/writes.ts";
+import { childCount, writeStat } from "../tree/znode.ts";
+import type { Znode } from "../tree/znode.ts";
+import type { JuteWriter } from "../wire/jute.ts";
+import { EventType, Op, Permission, ZkError } from "../wire/protocol.ts";
+import type { Identity } from "../wire/protocol.ts";
+import type { NodeRead, Read, SetWatches } from "../wire/requests.ts";
+import { WatchKind } from "./watches.ts";
+import type { Watches } from "./watches.ts";
+
+export interface Watcher {
+  /** It checks by itself whether it may read the znode. `frame` spares encoding the event for each. */
+  notify(event: TreeEvent, frame: Uint8Array | null): void;
+}
+
+export interface ReadContext {
+  readonly tree: Tree;
+  readonly watches: Watches<Watcher>;
+  readonly watcher: Watcher;
+  readonly session: number;
+  readonly identities: readonly Identity[];
+  /** Gets the body of the response, unless there is an error. */
+  readonly out: JuteWriter;
+}
+
+const { CHILDREN, DATA, PERSISTENT, RECURSIVE } = WatchKind;
+/** By the mode of addWatch, and by the type of checkWatches and removeWatches. */
+const ADDED: readonly number[] = [PERSISTENT, RECURSIVE];
+const NAMED: readonly (number | undefined)[] = [
+  undefined,
+  CHILDREN,
+  DATA,
+  WatchKind.ANY,
+  PERSISTENT,
+  RECURSIVE,
+];
+
+/** A small multiRead can ask for one large znode again and again. */
+const MULTI_READ_BYTES_MAX = 32 * 1024 * 1024;
+
+export function executeRead(read: Read, context: ReadContext): ZkError {
+  const { identities, out, session, tree, watcher, watches } = context;
+  switch (read.kind) {
+    case "read":
+      return readNode(read, context);
+    case "multiRead":
+      return readSeveral(read.reads, context);
+    case "setWatches":
+      setWatches(read, context);
+      return ZkError.OK;
+    case "getEphemerals": {
+      const prefix = read.prefix.trim();
+      const paths = [...tree.ephemeralsOf(session)].filter((path) => path.startsWith(prefix));
+      out.strings(paths.length, paths);
+      return ZkError.OK;
+    }
+    case "addWatch":
+      if (ADDED[read.type] === undefined) return ZkError.MARSHALLING;
+      watches.add(watcher, read.path, ADDED[read.type]!);
+      out.int(ZkError.OK);
+      return ZkError.OK;
+    case "checkWatches":
+    case "removeWatches": {
+      const kinds = NAMED[read.type];
+      if (kinds === undefined) return ZkError.MARSHALLING;
+      if (!watches.has(watcher, read.path, kinds)) return ZkError.NO_WATCHER;
+      if (read.kind === "removeWatches") watches.remove(watcher, read.path, kinds);
+      return ZkError.OK;
+    }
+    case "whoAmI":
+      out.identities(
+        identities.map(({ id, scheme }) => ({ scheme, id: scheme === "digest" ? id.split(":", 1)[0]! : id })),
+      );
+      return ZkError.OK;
+  }
+}
+
+function readNode({ op, path, watches: isWatched }: NodeRead, context: ReadContext): ZkError {
+  const { identities, out, tree, watcher, watches } = context;
+  if (op === Op.EXISTS && path.includes("\0")) return ZkError.BAD_ARGUMENTS;
+  const node = tree.get(path);
+  const needed = op === Op.GET_ACL ? Permission.READ | Permission.ADMIN : Permission.READ;
+  if (node !== undefined && !permits(node.acl, needed, identities)) return ZkError.NO_AUTH;
+  if (isWatched && (node !== undefined || op === Op.EXISTS)) {
+    watches.add(watcher, path, op === Op.EXISTS || op === Op.GET_DATA ? DATA : CHILDREN);
+  }
+  if (node === undefined) return ZkError.NO_NODE;
+  if (op === Op.GET_DATA) out.buffer(node.data);
+  else if (op === Op.GET_ACL) out.acl(shownAcl(node.acl, identities));
+  else if (op === Op.GET_ALL_CHILDREN_NUMBER) out.int(countBelow(tree, node));
+  else if (op !== Op.EXISTS) out.strings(childCount(node), node.children ?? []);
+  if (op !== Op.GET_CHILDREN && op !== Op.GET_ALL_CHILDREN_NUMBER) writeStat(out, node);
+  return ZkError.OK;
+}
+
+function countBelow(tree: Tree, top: Znode): number {
+  if (top.path === ROOT) return tree.size - 1;
+  const nodes = [top];
+  for (const { children, path } of nodes) {
+    for (const name of children ?? []) nodes.push(tree.get(childOf(path, name))!);
+  }
+  return nodes.length - 1;
+}
+
+/** Each has a result of its own, and none sets a watch. */
+function readSeveral(reads: readonly NodeRead[], context: ReadContext): ZkError {
+  const { out } = context;
+  for (const read of reads) {
+    const start = out.length;
+    out.int(read.op).bool(false).int(ZkError.OK);
+    const error = readNode({ ...read, watches: false }, context);
+    if (out.length > MULTI_READ_BYTES_MAX) return ZkError.MARSHALLING;
+    if (error === ZkError.OK) continue;
+    out.length = start;
+    writeFailure(out, error);
+  }
+  endResults(out);
+  return ZkError.OK;
+}
+
+/** A client that has moved here hears at once of what its one-time watches have missed. */
+function setWatches(asked: SetWatches, { tree, watcher, watches }: ReadContext): void {
+  const renew = (
+    paths: readonly string[],
+    kind: number,
+    missed: (node?: Znode) => EventType | null,
+  ): void => {
+    for (const path of paths) {
+      const node = tree.get(path);
+      const type = missed(node);
+      if (type === null) watches.add(watcher, path, kind);
+      else watcher.notify({ type, path, acl: node?.acl ?? OPEN_ACL }, null);
+    }
+  };
+  const since = (field: "mzxid" | "pzxid", type: EventType) => (node?: Znode) =>
+    node === undefined ? EventType.DELETED : node[field] > asked.zxid ? type : null;
+  renew(asked.data, DATA, since("mzxid", EventType.DATA_CHANGED));
+  renew(asked.existence, DATA, (node) => (node === undefined ? null : EventType.CREATED));
+  renew(asked.children, CHILDREN, since("pzxid", EventType.CHILDREN_CHANGED));
+  renew(asked.persistent, PERSISTENT, () => null);
+  renew(asked.recursive, RECURSIVE, () => null);
+}

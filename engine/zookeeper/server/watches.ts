@@ -1,0 +1,93 @@
+import { ROOT, parentOf } from "../tree/paths.ts";
+import { EventType } from "../wire/protocol.ts";
+
+/** The first two fire once. */
+export const WatchKind = { DATA: 1, CHILDREN: 2, PERSISTENT: 4, RECURSIVE: 8, ANY: 15 } as const;
+
+const { CHILDREN, DATA, PERSISTENT, RECURSIVE } = WatchKind;
+
+/** The watches on a path that an event of that path fires. */
+const FIRED: Readonly<Record<EventType, number>> = {
+  [EventType.CREATED]: DATA | PERSISTENT | RECURSIVE,
+  [EventType.DELETED]: WatchKind.ANY,
+  [EventType.DATA_CHANGED]: DATA | PERSISTENT | RECURSIVE,
+  [EventType.CHILDREN_CHANGED]: CHILDREN | PERSISTENT,
+};
+
+/** What a watched path takes beside its text. */
+const WATCH_BYTES = 100;
+
+/** Watches: which watchers of this server wait for which path, and in which ways. */
+export class Watches<Watcher> {
+  readonly #byPath = new Map<string, Map<Watcher, number>>();
+  readonly #byWatcher = new Map<Watcher, { readonly paths: Set<string>; bytes: number }>();
+  #recursiveCount = 0;
+
+  get count(): number {
+    return this.#byWatcher.values().reduce((sum, { paths }) => sum + paths.size, 0);
+  }
+
+  /** About as much memory as its watches take. */
+  bytesOf(watcher: Watcher): number {
+    return this.#byWatcher.get(watcher)?.bytes ?? 0;
+  }
+
+  has(watcher: Watcher, path: string, kinds: number): boolean {
+    return (this.#kindsOf(watcher, path) & kinds) !== 0;
+  }
+
+  add(watcher: Watcher, path: string, kinds: number): void {
+    this.#set(watcher, path, this.#kindsOf(watcher, path) | kinds);
+  }
+
+  remove(watcher: Watcher, path: string, kinds: number): void {
+    this.#set(watcher, path, this.#kindsOf(watcher, path) & ~kinds);
+  }
+
+  forget(watcher: Watcher): void {
+    for (const path of this.#byWatcher.get(watcher)?.paths ?? []) this.#set(watcher, path, 0);
+    this.#byWatcher.delete(watcher);
+  }
+
+  /** Who hears of the event, each once; null: nobody. Watches that fire once are used up. */
+  fire(type: EventType, path: string): Set<Watcher> | null {
+    const direct = this.#byPath.get(path);
+    const looksUp = this.#recursiveCount > 0 && type !== EventType.CHILDREN_CHANGED;
+    if (direct === undefined && !looksUp) return null;
+    const told = new Set<Watcher>();
+    for (const [watcher, kinds] of direct ?? []) {
+      if ((kinds & FIRED[type]) === 0) continue;
+      told.add(watcher);
+      this.#set(watcher, path, kinds & ~(FIRED[type] & (DATA | CHILDREN)));
+    }
+    for (let above = path; looksUp && above !== ROOT;) {
+      above = parentOf(above);
+      for (const [watcher, kinds] of this.#byPath.get(above) ?? [])
+        if ((kinds & RECURSIVE) !== 0) told.add(watcher);
+    }
+    return told;
+  }
+
+  #kindsOf(watcher: Watcher, path: string): number {
+    return this.#byPath.get(path)?.get(watcher) ?? 0;
+  }
+
+  #set(watcher: Watcher, path: string, kinds: number): void {
+    const before = this.#kindsOf(watcher, path);
+    if (kinds === before) return;
+    this.#recursiveCount += ((kinds & RECURSIVE) - (before & RECURSIVE)) / RECURSIVE;
+    const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
+    const own = this.#byWatcher.get(watcher) ?? { paths: new Set<string>(), bytes: 0 };
+    if (kinds === 0) {
+      watchers.delete(watcher);
+      if (watchers.size === 0) this.#byPath.delete(path);
+      own.paths.delete(path);
+      own.bytes -= path.length + WATCH_BYTES;
+      return;
+    }
+    this.#byPath.set(path, watchers.set(watcher, kinds));
+    this.#byWatcher.set(watcher, own);
+    own.paths.add(path);
+    if (before === 0) own.bytes += path.length + WATCH_BYTES;
+  }
+}

@@ -1,0 +1,325 @@
+import { uuidToBytes } from "../../core/base/uuid.ts";
+import { joinFrame } from "../../core/wire/frame_splitter.ts";
+import type { Frame } from "../../core/wire/frame_splitter.ts";
+import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
+import type { Socket } from "../../io/net.ts";
+import type { Random } from "../../io/random.ts";
+import { Connection } from "../../server/net/connection.ts";
+import type { ConnectionHost } from "../../server/net/connection.ts";
+import { NO_ANSWER } from "../../server/net/exchange.ts";
+import { encodeEntry } from "../quorum/entries.ts";
+import type { Proposals } from "../quorum/proposals.ts";
+import type { Attached, ZnodeState } from "../quorum/znode_state.ts";
+import { permits } from "../tree/acl.ts";
+import type { TreeEvent } from "../tree/tree.ts";
+import { JuteReader, JuteWriter } from "../wire/jute.ts";
+import { Op, PASSWORD_BYTES, Permission, ZkError } from "../wire/protocol.ts";
+import { readConnect, readRead, readWrite } from "../wire/requests.ts";
+import type { ConnectRequest } from "../wire/requests.ts";
+import { ZooCall, eventFrame, responseFrame } from "./call.ts";
+import { Login } from "./login.ts";
+import type { LoginRules } from "./login.ts";
+import { executeRead } from "./reads.ts";
+import type { Watcher } from "./reads.ts";
+import type { Traffic } from "./traffic.ts";
+import type { Watches } from "./watches.ts";
+
+export interface SessionRules extends LoginRules {
+  readonly timeoutMsMin: number;
+  readonly timeoutMsMax: number;
+  readonly allowsTtl: boolean;
+}
+
+/** What the connections of one server share. */
+export interface ZooHost {
+  readonly rules: SessionRules;
+  readonly random: Random;
+  readonly state: ZnodeState;
+  readonly proposals: Proposals;
+  readonly watches: Watches<Watcher>;
+  readonly traffic: Traffic;
+  /** Connections whose session is on its way through the log, and those that have one. */
+  readonly byTicket: Map<number, ZooConnection>;
+  readonly bySession: Map<number, ZooConnection>;
+  /** The response to a four-letter word; null: it is none. */
+  command(word: string): string | null;
+}
+
+/** Beyond this, no request is taken up until the responses are written. */
+const READY_BYTES_PAUSE = 1024 * 1024;
+/** Beyond these the connection is closed. Events, and reads behind a write, cannot wait for a slow client. */
+const READY_BYTES_MAX = 64 * 1024 * 1024;
+const WATCH_BYTES_MAX = 128 * 1024 * 1024;
+/** Until the session is there. After that time the client does better to try another server. */
+const HANDSHAKE_MS_MAX = 5_000;
+const CONNECT_BYTES_MAX = 1024;
+const TICKET_HALF = 2 ** 26;
+
+const body = new JuteWriter();
+
+/**
+ * ZooConnection: one client of ZooKeeper's protocol.
+ *
+ *   connect -> an entry attaches the session -> writes become entries; reads are answered from the tree
+ *
+ * Invariants:
+ *  K1  responses leave in the order of the requests, but for pings, which never wait for a disk
+ *  K2  a read behind a write runs right after that is applied: it sees it, and no later write of its client
+ *  K3  an event leaves before any response that shows its change, and after the one that set its watch
+ */
+export class ZooConnection extends Connection<ZooCall> implements Watcher {
+  /** 0: none yet. */
+  session = 0;
+  /** It has sent something since the leader was last told. */
+  isActive = false;
+  readonly #host: ConnectionHost;
+  readonly #zoo: ZooHost;
+  readonly #socket: Socket;
+  readonly #ready = { bytes: 0 };
+  /** Unanswered, oldest first. The first one is a write, or the connect request. */
+  readonly #waiting: ZooCall[] = [];
+  /** Until there are four bytes, which may be a command. */
+  #firstBytes: Uint8Array | null = new Uint8Array(0);
+  #connect: ConnectRequest | null = null;
+  #login: Login | null = null;
+  #ticket = 0;
+  #attachment = 0;
+  #attachedAtMs = 0;
+  #timeoutMs = 0;
+  #writeCount = 0;
+  #isClosingSession = false;
+
+  constructor(host: ConnectionHost, socket: Socket, zoo: ZooHost) {
+    super(host, socket);
+    this.#host = host;
+    this.#socket = socket;
+    this.#zoo = zoo;
+  }
+
+  get remotePort(): number {
+    return this.#socket.remotePort;
+  }
+
+  override onData(bytes: Uint8Array): void {
+    if (this.#firstBytes === null) return super.onData(bytes);
+    const first = (this.#firstBytes = Buffer.concat([this.#firstBytes, bytes]));
+    if (first.length < FRAME_PREFIX_BYTES) return;
+    this.#firstBytes = null;
+    const text = this.#zoo.command(first.toString("latin1", 0, FRAME_PREFIX_BYTES));
+    if (text === null) return super.onData(first);
+    this.#say(Buffer.from(text));
+    this.end();
+  }
+
+  notify(event: TreeEvent, frame: Uint8Array | null): void {
+    const mayRead = permits(event.acl, Permission.READ, this.#login!.identities);
+    if (mayRead) this.#say(frame ?? eventFrame(event, -1));
+  }
+
+  /**
+   * A client takes its session for safe while it gets responses. So it gets none once the leader may have
+   * stopped hearing of it: `reportedAtMs` is when this server last reached one.
+   */
+  closeIfUnsafe(nowMs: number, reportedAtMs: number): void {
+    if (this.session === 0) {
+      if (nowMs - this.openedAt > HANDSHAKE_MS_MAX) this.abort("it has no session in time");
+    } else if (nowMs - Math.max(reportedAtMs, this.#attachedAtMs) > (this.#timeoutMs * 2) / 3) {
+      this.abort("this server has no leader");
+    }
+  }
+
+  /** The entry of its connect request is applied. */
+  attached(outcome: Attached): void {
+    const { bySession, byTicket, proposals, state } = this.#zoo;
+    const call = this.#waiting[0]!;
+    const { hasReadOnlyFlag, lastZxidSeen } = this.#connect!;
+    byTicket.delete(this.#ticket);
+    proposals.forget(call.entry!);
+    if (outcome === "stale") return this.#proposeAttach(call);
+    // Only a client of another ensemble, or of one that has lost its data, can be ahead of a new entry.
+    if (lastZxidSeen > state.zxid && outcome !== "unknown") return this.abort("it has seen a later zxid");
+    const { id, password, timeoutMs } = outcome === "unknown" ? NO_SESSION : outcome;
+    body.int(0).int(timeoutMs).long(id).buffer(password);
+    if (hasReadOnlyFlag) body.bool(false);
+    this.#finishFirst(body.buffer(body.take()).take());
+    if (outcome === "unknown") return this.end();
+    [this.session, this.#attachment, this.#timeoutMs] = [id, outcome.attachment, timeoutMs];
+    this.#attachedAtMs = this.#host.clock.monotonicMs();
+    bySession.set(id, this);
+  }
+
+  /** Its oldest write is applied. */
+  executed(error: ZkError, response: JuteWriter): void {
+    const { proposals, state } = this.#zoo;
+    const { entry, xid } = this.#waiting[0]!;
+    proposals.forget(entry!);
+    this.#finishFirst(responseFrame(xid, state.zxid, error, response));
+    while (this.#waiting[0]?.respond != null) this.#finishFirst(this.#waiting[0].respond()); // K2
+  }
+
+  /** After a request to close the session, the connection ends behind its response. */
+  sessionEnded(): void {
+    if (!this.#isClosingSession || this.#waiting.length > 0) this.abort("its session has expired");
+  }
+
+  protected override isPipelined(): boolean {
+    return this.session !== 0 && this.#ready.bytes < READY_BYTES_PAUSE;
+  }
+
+  protected override dispatch(frame: Frame): ZooCall | null {
+    const { bytes, end, start } = joinFrame(frame);
+    const reader = new JuteReader(bytes, start, end);
+    const call = new ZooCall(frame.length + FRAME_PREFIX_BYTES, this.#host.clock.monotonicMs(), this.#ready);
+    this.#zoo.traffic.received++;
+    this.isActive = true;
+    if (this.#connect === null) return this.#begin(call, reader);
+    call.xid = reader.int();
+    const op = reader.int();
+    if (op === Op.PING) {
+      this.#say(responseFrame(call.xid, this.#zoo.state.zxid, ZkError.OK)); // K1
+      call.reply = NO_ANSWER;
+      this.answered(call);
+    } else if (op === Op.AUTH || op === Op.SASL) this.#authenticate(call, op, reader);
+    else if (this.#login!.lacksSasl) this.#refuse(call, ZkError.SASL_REQUIRED);
+    else if (readWrite(op, reader) !== null) this.#write(call, op, bytes.subarray(start + 4, reader.at));
+    else this.#read(call, op, reader);
+    return call;
+  }
+
+  protected override onTurnEnded(): void {}
+
+  protected override onColdRead(): void {}
+
+  protected override onClosed(): void {
+    const { bySession, byTicket, proposals, watches } = this.#zoo;
+    watches.forget(this);
+    byTicket.delete(this.#ticket);
+    if (bySession.get(this.session) === this) bySession.delete(this.session);
+    for (const { entry } of this.#waiting.splice(0)) if (entry !== null) proposals.forget(entry);
+  }
+
+  #begin(call: ZooCall, reader: JuteReader): ZooCall | null {
+    const { random, rules } = this.#zoo;
+    if (call.header.frameBytes > CONNECT_BYTES_MAX) return (this.abort("it speaks another protocol"), null);
+    const asked = readConnect(reader);
+    const password = asked.sessionId === 0 ? new Uint8Array(PASSWORD_BYTES) : new Uint8Array(asked.password);
+    if (asked.sessionId === 0) uuidToBytes(random.uuid(), password);
+    // No session has an id that a double cannot hold.
+    const sessionId = Number.isSafeInteger(asked.sessionId) ? asked.sessionId : -1;
+    const timeoutMs = Math.max(rules.timeoutMsMin, Math.min(rules.timeoutMsMax, asked.timeoutMs));
+    this.#connect = { ...asked, sessionId, password, timeoutMs };
+    this.#login = new Login(rules, random, this.remoteAddress, this.#socket.identity?.subject ?? null);
+    this.#waiting.push(call);
+    this.#proposeAttach(call);
+    return call;
+  }
+
+  #proposeAttach(call: ZooCall): void {
+    const { byTicket, proposals, random, state } = this.#zoo;
+    const { password, sessionId: session, timeoutMs } = this.#connect!;
+    const ticket = (this.#ticket = 1 + random.below(TICKET_HALF) * TICKET_HALF + random.below(TICKET_HALF));
+    byTicket.set(ticket, this);
+    call.entry = encodeEntry({ kind: "attach", ticket, session, password, timeoutMs, knownZxid: state.zxid });
+    proposals.add(call.entry);
+  }
+
+  #write(call: ZooCall, op: number, bytes: Uint8Array): void {
+    const {
+      proposals,
+      rules: { allowsTtl },
+    } = this.#zoo;
+    call.entry = encodeEntry({
+      kind: "request",
+      session: this.session,
+      attachment: this.#attachment,
+      number: this.#writeCount++,
+      allowsTtl,
+      identities: this.#login!.identities,
+      bytes,
+    });
+    this.#waiting.push(call);
+    proposals.add(call.entry);
+    if (op !== Op.CLOSE_SESSION) return;
+    this.#isClosingSession = true;
+    this.end();
+  }
+
+  #read(call: ZooCall, op: number, reader: JuteReader): void {
+    const { state, watches } = this.#zoo;
+    if (op === Op.RECONFIG) {
+      return this.#inTurn(call, () => responseFrame(call.xid, state.zxid, ZkError.RECONFIG_DISABLED));
+    }
+    const read = readRead(op, reader);
+    if (read === null) return this.#refuse(call, ZkError.UNIMPLEMENTED);
+    const { identities } = this.#login!;
+    this.#inTurn(call, () => {
+      const context = {
+        tree: state.tree,
+        watches,
+        watcher: this,
+        session: this.session,
+        identities,
+        out: body,
+      };
+      return responseFrame(call.xid, state.zxid, executeRead(read, context), body);
+    });
+    if (watches.bytesOf(this) > WATCH_BYTES_MAX) this.#overLimit("its watches take too much memory");
+  }
+
+  /** It holds for all later requests at once, and is answered in its turn. */
+  #authenticate(call: ZooCall, op: number, reader: JuteReader): void {
+    const login = this.#login!;
+    const scheme = op === Op.AUTH ? (reader.int(), reader.string()) : "sasl";
+    const proof = reader.buffer() ?? new Uint8Array(0);
+    const token = op === Op.SASL ? login.stepSasl(proof) : null;
+    if (op === Op.SASL ? token === null : !login.authenticate(scheme, proof)) {
+      this.#host.logger.warn("a ZooKeeper client failed to authenticate", { peer: this.remoteAddress });
+      return this.#refuse(call, ZkError.AUTH_FAILED);
+    }
+    this.#inTurn(call, () =>
+      responseFrame(call.xid, 0, ZkError.OK, token === null ? body : body.buffer(token)),
+    );
+  }
+
+  #refuse(call: ZooCall, error: ZkError): void {
+    this.#inTurn(call, () => responseFrame(call.xid, 0, error));
+    this.end();
+  }
+
+  #inTurn(call: ZooCall, respond: () => Uint8Array): void {
+    if (this.#waiting.length === 0) return this.#finish(call, respond());
+    call.respond = respond;
+    this.#waiting.push(call);
+  }
+
+  #finishFirst(response: Uint8Array): void {
+    const call = this.#waiting.shift();
+    if (call !== undefined) this.#finish(call, response);
+  }
+
+  #finish(call: ZooCall, response: Uint8Array): void {
+    this.#zoo.traffic.answered(this.#host.clock.monotonicMs() - call.takenUpAt);
+    this.answered(call.setReply(response));
+    this.#checkBacklog();
+  }
+
+  /** K3 */
+  #say(bytes: Uint8Array): void {
+    this.#zoo.traffic.sent++;
+    this.interject(new ZooCall(0, this.#host.sweptAt, this.#ready).setReply(bytes));
+    this.#checkBacklog();
+  }
+
+  #checkBacklog(): void {
+    const isAlone = this.inFlight <= 1;
+    if (this.#ready.bytes > READY_BYTES_MAX && !isAlone) this.#overLimit("it does not read its responses");
+  }
+
+  #overLimit(reason: string): void {
+    this.#host.logger.warn(`closing a ZooKeeper connection: ${reason}`, { peer: this.remoteAddress });
+    this.close();
+  }
+}
+
+/** Clients look at either number to learn that their session has expired. */
+const NO_SESSION = { id: 0, timeoutMs: 0, password: new Uint8Array(PASSWORD_BYTES) };

@@ -1,0 +1,221 @@
+import { parseBrokerConfig } from "../../core/config/broker_config.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
+import type { HostAndPort } from "../../core/config/member_config.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
+import type { Net } from "../../io/net.ts";
+import type { Random } from "../../io/random.ts";
+import { Server } from "../../server/net/server.ts";
+import type * as ListenerTlses from "../../server/security/listener_tls.ts";
+import type { Request } from "../quorum/entries.ts";
+import { Proposals } from "../quorum/proposals.ts";
+import type { Attached, StateListener, ZnodeState } from "../quorum/znode_state.ts";
+import type { ZnodeVoter } from "../quorum/znode_voter.ts";
+import type { TreeEvent } from "../tree/tree.ts";
+import type { JuteWriter } from "../wire/jute.ts";
+import type { ZkError } from "../wire/protocol.ts";
+import { eventFrame } from "./call.ts";
+import { runCommand } from "./commands.ts";
+import type { ServerStatus } from "./commands.ts";
+import type { Watcher } from "./reads.ts";
+import { Traffic } from "./traffic.ts";
+import { Watches } from "./watches.ts";
+import { ZooConnection } from "./zoo_connection.ts";
+import type { SessionRules, ZooHost } from "./zoo_connection.ts";
+
+export interface ClientPort extends HostAndPort {
+  readonly tls: TlsRules | null;
+}
+
+export interface ZooSettings extends SessionRules {
+  readonly ports: readonly ClientPort[];
+  /** jute.maxbuffer */
+  readonly requestBytesMax: number;
+  /** maxClientCnxns and maxCnxns; 0: no limit. */
+  readonly connectionsOfAddressMax: number;
+  readonly connectionsMax: number;
+  /** 4lw.commands.whitelist */
+  readonly commands: readonly string[];
+  /** For `conf`. */
+  readonly shown: ServerStatus["settings"];
+  readonly sweepMs: number;
+}
+
+export interface ZooServerOptions {
+  readonly settings: ZooSettings;
+  readonly net: Net;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly state: ZnodeState;
+  readonly voter: ZnodeVoter;
+}
+
+const LISTENER = "ZOOKEEPER";
+const NO_LIMIT = 2 ** 31 - 1;
+const STOP_ANSWERS_MS_MAX = 1_000;
+const BACKLOG = 4096;
+
+/**
+ * ZooServer: serves ZooKeeper's clients from this node's copy of the tree, and tells the leader of them.
+ *
+ * Owner: the node, until `stop`. Errors: `listen` throws UsageError.
+ */
+export class ZooServer implements ZooHost, StateListener {
+  readonly rules: SessionRules;
+  readonly random: Random;
+  readonly state: ZnodeState;
+  readonly proposals: Proposals;
+  readonly watches = new Watches<Watcher>();
+  readonly traffic = new Traffic();
+  readonly byTicket = new Map<number, ZooConnection>();
+  readonly bySession = new Map<number, ZooConnection>();
+  readonly #options: ZooServerOptions;
+  readonly #server: Server<ZooConnection>;
+  readonly #cancelSweep: Cancel;
+  readonly #startedAtMs: number;
+  /** When the last report began that a leader has taken. */
+  #reportedAtMs = -Infinity;
+  /** Active sessions that no leader has heard of yet. */
+  #unreported = new Set<number>();
+
+  constructor(options: ZooServerOptions) {
+    const { clock, settings, state, voter } = options;
+    this.#options = options;
+    this.rules = settings;
+    this.random = options.random;
+    this.state = state;
+    this.proposals = new Proposals(clock, voter);
+    const { config: limits } = parseBrokerConfig(
+      new Map([
+        ["socket.request.max.bytes", String(settings.requestBytesMax)],
+        ["max.connections.per.ip", String(settings.connectionsOfAddressMax || NO_LIMIT)],
+        ["max.connections", String(settings.connectionsMax || NO_LIMIT)],
+        ["connections.max.idle.ms", "-1"],
+      ]),
+    );
+    this.#server = new Server({
+      ...options,
+      listeners: [LISTENER],
+      config: () => limits!,
+      connect: (host, socket) => new ZooConnection(host, socket, this),
+      onSweep() {},
+    });
+    this.#startedAtMs = clock.monotonicMs();
+    this.#cancelSweep = clock.every(settings.sweepMs, () => this.#sweep());
+    state.listener = this;
+  }
+
+  /** Returns the addresses that were taken, in the order of the settings. */
+  listen(): HostAndPort[] {
+    return this.#options.settings.ports.map(({ host, port, tls }) => {
+      const place = { host, port, withIpv6: true, buffers: SYSTEM_BUFFERS, backlog: BACKLOG };
+      try {
+        return {
+          host,
+          port: this.#server.listen(LISTENER, tls === null ? place : { ...place, tls: this.#openTls(tls) })
+            .port,
+        };
+      } catch (error) {
+        if (!(error instanceof NetError)) throw error;
+        const problem = error.code === "EADDRINUSE" ? "is in use" : `cannot be listened on (${error.code})`;
+        throw new UsageError(`${formatHostAndPort(host, port)} ${problem}: choose another client port`, {
+          cause: error,
+        });
+      }
+    });
+  }
+
+  /** Sessions outlive it: their clients move to other servers, or come back. */
+  async stop(): Promise<void> {
+    await this.#server.stop(STOP_ANSWERS_MS_MAX);
+    this.#cancelSweep();
+    this.proposals.stop();
+  }
+
+  command(word: string): string | null {
+    return runCommand(word, this.#options.settings.commands, () => this.#status());
+  }
+
+  changed(event: TreeEvent): void {
+    const told = this.watches.fire(event.type, event.path);
+    if (told === null || told.size === 0) return;
+    const frame = eventFrame(event, this.state.zxid);
+    for (const watcher of told) watcher.notify(event, frame);
+  }
+
+  attached(ticket: number, outcome: Attached): void {
+    if (typeof outcome === "object") this.bySession.get(outcome.id)?.abort("its session has moved");
+    this.byTicket.get(ticket)?.attached(outcome);
+  }
+
+  /** A connection that is here has the session's latest attachment, or `attached` would have closed it. */
+  executed({ session }: Request, error: ZkError, body: JuteWriter): void {
+    this.bySession.get(session)?.executed(error, body);
+  }
+
+  ended(session: number): void {
+    this.bySession.get(session)?.sessionEnded();
+  }
+
+  replaced(): void {
+    for (const connection of [...this.#server.connections])
+      connection.abort("a snapshot has replaced the tree");
+  }
+
+  #openTls(started: TlsRules): ListenerTlses.ListenerTls {
+    const { ListenerTls } = require("../../server/security/listener_tls.ts") as typeof ListenerTlses;
+    return new ListenerTls({ ...this.#options, listener: LISTENER, started, rulesNow: () => started });
+  }
+
+  #sweep(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const connection of [...this.#server.connections]) {
+      if (connection.isActive && connection.session !== 0) this.#unreported.add(connection.session);
+      connection.isActive = false;
+    }
+    void this.#report(nowMs);
+  }
+
+  async #report(nowMs: number): Promise<void> {
+    const active = [...this.#unreported];
+    this.#unreported.clear();
+    // A leader takes its own report within the call, so a pause of its process closes no connection.
+    if (this.#options.voter.isLeading) this.#reportedAtMs = nowMs;
+    for (const connection of [...this.#server.connections])
+      connection.closeIfUnsafe(nowMs, this.#reportedAtMs);
+    if (await this.#options.voter.submit([], active))
+      this.#reportedAtMs = Math.max(this.#reportedAtMs, nowMs);
+    else for (const id of active) this.#unreported.add(id);
+  }
+
+  #status(): ServerStatus {
+    const { clock, settings, voter } = this.#options;
+    const voterCount = voter.voters.length;
+    const role = voter.isLeading ? "leader" : "follower";
+    const isServing =
+      voter.isLeading || (voter.leaderId >= 0 && clock.monotonicMs() - this.#reportedAtMs < SERVING_MS);
+    return {
+      mode: isServing ? (voterCount === 1 ? "standalone" : role) : null,
+      tree: this.state.tree,
+      zxid: this.state.zxid,
+      traffic: this.traffic,
+      sessionCount: this.state.sessions.size,
+      watchCount: this.watches.count,
+      outstanding: this.proposals.count,
+      uptimeMs: clock.monotonicMs() - this.#startedAtMs,
+      voterCount,
+      clients: Array.from(this.#server.connections, ({ inFlight, remoteAddress, remotePort }) => ({
+        address: formatHostAndPort(remoteAddress, remotePort),
+        inFlight,
+      })),
+      settings: settings.shown,
+    };
+  }
+}
+
+/** A follower that has not reached its leader for so long says that it does not serve. */
+const SERVING_MS = 2_000;

@@ -1,0 +1,108 @@
+/** Who may do what to a znode. ACLs are not inherited. */
+import { addressBytes } from "../../core/base/ip_address.ts";
+import { Permission } from "../wire/protocol.ts";
+import type { Acl, AclEntry, Identity } from "../wire/protocol.ts";
+
+export const OPEN_ACL: Acl = [{ permissions: Permission.ALL, scheme: "world", id: "anyone" }];
+export const READABLE_ACL: Acl = [{ permissions: Permission.READ, scheme: "world", id: "anyone" }];
+
+/** Passes every check. */
+export const SUPER: Identity = { scheme: "super", id: "" };
+
+/** The schemes that `auth` stands for. An address proves nothing. */
+const AUTHENTICATED: ReadonlySet<string> = new Set(["digest", "sasl", "x509"]);
+/** Of an ACL as it is stored: `auth` multiplies entries. */
+const ENTRIES_MAX = 10_000;
+const SHARED_MAX = 1_000;
+const SHARED_KEY_LENGTH_MAX = 1_000;
+
+const shared = new Map<string, Acl>();
+
+/** `wanted` may have several bits, of which one is enough. */
+export function permits(acl: Acl, wanted: number, identities: readonly Identity[]): boolean {
+  for (const entry of acl) {
+    if ((entry.permissions & wanted) === 0) continue;
+    if (entry.scheme === "world" || identities.some((identity) => names(entry, identity))) return true;
+  }
+  return identities.some(({ scheme }) => scheme === SUPER.scheme);
+}
+
+function names(entry: Identity, identity: Identity): boolean {
+  if (entry.scheme !== identity.scheme) return false;
+  if (entry.scheme !== "ip") return entry.id === identity.id;
+  const [network, address] = [networkOf(entry.id), addressBytes(identity.id)];
+  if (network?.bytes.length !== address.length) return false;
+  return address.every((byte, at) => {
+    const bits = Math.max(0, Math.min(8, network.bits - 8 * at));
+    return (byte ^ network.bytes[at]!) >> (8 - bits) === 0;
+  });
+}
+
+/** `address` or `address/bits`. Null: it is neither. */
+function networkOf(text: string): { bytes: Uint8Array; bits: number } | null {
+  const [, v4, v6, bits] =
+    /^(?:((?:\d{1,3}\.){3}\d{1,3})|([\da-f:]{2,39}))(?:\/(\d{1,3}))?$/i.exec(text) ?? [];
+  const isValid =
+    v4 === undefined ? URL.canParse(`http://[${v6}]`) : v4.split(".").every((part) => Number(part) < 256);
+  if (!isValid) return null;
+  const bytes = addressBytes(v4 ?? v6!);
+  const prefix = bits === undefined ? 8 * bytes.length : Number(bits);
+  return prefix > 8 * bytes.length ? null : { bytes, bits: prefix };
+}
+
+/** What is stored for the ACL that a client gave. Null: it is invalid. */
+export function storedAcl(given: Acl, identities: readonly Identity[]): Acl | null {
+  if (isOpen(given)) return OPEN_ACL;
+  const stored: AclEntry[] = [];
+  for (const entry of new Map(given.map((each) => [JSON.stringify(each), each])).values()) {
+    const own = entry.scheme === "auth" ? identities.filter(({ scheme }) => AUTHENTICATED.has(scheme)) : [];
+    if (own.length > 0) stored.push(...own.map(({ id, scheme }) => ({ ...entry, scheme, id })));
+    else if (isValid(entry)) stored.push(entry);
+    else return null;
+    if (stored.length > ENTRIES_MAX) return null;
+  }
+  return stored.length === 0 ? null : sharedAcl(stored);
+}
+
+function isValid({ id, scheme }: Identity): boolean {
+  switch (scheme) {
+    case "world":
+      return id === "anyone";
+    case "digest":
+      return /^[^:]*:[^:]+:*$/.test(id);
+    case "ip":
+      return networkOf(id) !== null;
+    case "x509":
+      return id.includes("=");
+    default:
+      return scheme === "sasl";
+  }
+}
+
+function isOpen(acl: Acl): boolean {
+  const [first] = acl;
+  return (
+    acl.length === 1 &&
+    first!.permissions === Permission.ALL &&
+    first!.scheme === "world" &&
+    first!.id === "anyone"
+  );
+}
+
+/** Most znodes have one of a few ACLs, which are then kept once. */
+export function sharedAcl(acl: Acl): Acl {
+  if (isOpen(acl)) return OPEN_ACL;
+  const key = JSON.stringify(acl);
+  if (key.length > SHARED_KEY_LENGTH_MAX) return acl;
+  if (shared.size >= SHARED_MAX) shared.clear();
+  if (!shared.has(key)) shared.set(key, acl);
+  return shared.get(key)!;
+}
+
+/** Only an administrator of the znode sees the hashes of passwords. */
+export function shownAcl(acl: Acl, identities: readonly Identity[]): Acl {
+  if (permits(acl, Permission.ADMIN, identities)) return acl;
+  return acl.map((entry) =>
+    entry.scheme === "digest" ? { ...entry, id: `${entry.id.split(":", 1)[0]}:x` } : entry,
+  );
+}

@@ -1,0 +1,174 @@
+import { assert } from "../../core/base/assert.ts";
+import { EventType } from "../wire/protocol.ts";
+import type { Acl } from "../wire/protocol.ts";
+import { OPEN_ACL, READABLE_ACL } from "./acl.ts";
+import { ROOT, SYSTEM_PATHS, nameOf, parentOf } from "./paths.ts";
+import { newZnode } from "./znode.ts";
+import type { Znode } from "./znode.ts";
+
+/** What watchers hear of. They need to be allowed to read by `acl`. */
+export interface TreeEvent {
+  readonly type: EventType;
+  readonly path: string;
+  readonly acl: Acl;
+}
+
+const NO_PATHS: ReadonlySet<string> = new Set();
+
+/**
+ * Tree: all znodes, by path. It checks no request: see writes.ts.
+ *
+ * Invariants:
+ *  T1  in the order of `#nodes`, a parent comes before its children
+ *  T2  a znode is passed to `#willChange` before any of its fields but `children` changes
+ *
+ * Owner: the state of the znodes' quorum.
+ */
+export class Tree {
+  /** Of all changes since the owner last emptied it. */
+  readonly events: TreeEvent[] = [];
+  /** Containers, and znodes with a TTL. */
+  readonly expiring = new Set<Znode>();
+  readonly #nodes = new Map<string, Znode>();
+  readonly #ephemerals = new Map<number, Set<string>>();
+  #dataBytes = 0;
+  /** Not null within `atomically`. */
+  #undo: (() => void)[] | null = null;
+  /** While a snapshot is written: znodes as they were when it began. */
+  #frozen: Map<Znode, Znode> | null = null;
+
+  /** As that of a new ZooKeeper. */
+  static initial(): Tree {
+    const tree = new Tree();
+    for (const path of SYSTEM_PATHS) {
+      const isConfig = path === "/zookeeper/config";
+      const acl = isConfig ? READABLE_ACL : OPEN_ACL;
+      const node = newZnode({ path, data: new Uint8Array(0), acl, owner: 0, ttlMs: 0, zxid: 0, timeMs: 0 });
+      if (isConfig) node.aversion = -1;
+      tree.link(node);
+    }
+    return tree;
+  }
+
+  get size(): number {
+    return this.#nodes.size;
+  }
+
+  /** Of paths and data. */
+  get dataBytes(): number {
+    return this.#dataBytes;
+  }
+
+  get ephemeralCount(): number {
+    return this.#ephemerals.values().reduce((sum, paths) => sum + paths.size, 0);
+  }
+
+  get(path: string): Znode | undefined {
+    return this.#nodes.get(path);
+  }
+
+  ephemeralsOf(session: number): ReadonlySet<string> {
+    return this.#ephemerals.get(session) ?? NO_PATHS;
+  }
+
+  create(node: Znode, parent: Znode): void {
+    this.#willChange(parent);
+    parent.creates = (parent.creates + 1) | 0;
+    parent.pzxid = node.czxid;
+    this.link(node);
+    this.#undo?.push(() => this.#unlink(node));
+    this.#tellOfChild(EventType.CREATED, node, parent);
+  }
+
+  delete(node: Znode, zxid: number): void {
+    const parent = this.#nodes.get(parentOf(node.path))!;
+    this.#willChange(parent);
+    parent.pzxid = zxid;
+    this.#unlink(node);
+    this.#undo?.push(() => this.link(node));
+    this.#tellOfChild(EventType.DELETED, node, parent);
+  }
+
+  setData(node: Znode, data: Uint8Array | null, zxid: number, timeMs: number): void {
+    this.#willChange(node);
+    this.#dataBytes += (data?.length ?? 0) - (node.data?.length ?? 0);
+    node.data = data;
+    node.version = (node.version + 1) | 0;
+    node.mzxid = zxid;
+    node.mtime = timeMs;
+    this.events.push({ type: EventType.DATA_CHANGED, path: node.path, acl: node.acl });
+  }
+
+  setAcl(node: Znode, acl: Acl): void {
+    this.#willChange(node);
+    node.acl = acl;
+    node.aversion = (node.aversion + 1) | 0;
+  }
+
+  /** All changes of `work` are undone, with their events, if it returns false. */
+  atomically(work: () => boolean): boolean {
+    const [dataBytes, eventCount] = [this.#dataBytes, this.events.length];
+    const undo: (() => void)[] = (this.#undo = []);
+    const isDone = work();
+    this.#undo = null;
+    if (isDone) return true;
+    for (const step of undo.reverse()) step();
+    this.#dataBytes = dataBytes;
+    this.events.length = eventCount;
+    return false;
+  }
+
+  /** Adds a znode as it is, without an event or a change of its parent's fields. */
+  link(node: Znode): void {
+    const { owner, path } = node;
+    if (path !== ROOT) {
+      const parent = this.#nodes.get(parentOf(path));
+      assert(parent !== undefined, "a znode without a parent", path); // T1
+      (parent.children ??= new Set()).add(nameOf(path));
+    }
+    this.#nodes.set(path, node);
+    this.#dataBytes += path.length + (node.data?.length ?? 0);
+    if (node.ttlMs !== 0) this.expiring.add(node);
+    if (owner !== 0)
+      this.#ephemerals.set(owner, (this.#ephemerals.get(owner) ?? new Set<string>()).add(path));
+  }
+
+  /** All znodes as they are now, parents first, however the tree changes while they are taken. */
+  frozen(): Iterable<Znode> {
+    const before = (this.#frozen = new Map<Znode, Znode>());
+    return this.#thaw([...this.#nodes.values()], before);
+  }
+
+  *#thaw(nodes: readonly Znode[], before: Map<Znode, Znode>): Generator<Znode> {
+    try {
+      for (const node of nodes) yield before.get(node) ?? node;
+    } finally {
+      if (this.#frozen === before) this.#frozen = null;
+    }
+  }
+
+  #unlink(node: Znode): void {
+    const { owner, path } = node;
+    const parent = this.#nodes.get(parentOf(path))!;
+    parent.children!.delete(nameOf(path));
+    if (parent.children!.size === 0) parent.children = null;
+    this.#nodes.delete(path);
+    this.#dataBytes -= path.length + (node.data?.length ?? 0);
+    this.expiring.delete(node);
+    const owned = this.#ephemerals.get(owner);
+    if (owned?.delete(path) === true && owned.size === 0) this.#ephemerals.delete(owner);
+  }
+
+  /** T2 */
+  #willChange(node: Znode): void {
+    if (this.#frozen?.has(node) === false) this.#frozen.set(node, { ...node });
+    if (this.#undo === null) return;
+    const { children: _, ...fields } = node;
+    this.#undo.push(() => Object.assign(node, fields));
+  }
+
+  #tellOfChild(type: EventType, child: Znode, parent: Znode): void {
+    const ofParent = { type: EventType.CHILDREN_CHANGED, path: parent.path, acl: parent.acl };
+    this.events.push({ type, path: child.path, acl: child.acl }, ofParent);
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * Reads the `version-2` folders of an Apache ZooKeeper: its newest whole snapshot, and the log behind that. A
+ * snapshot is fuzzy, so a transaction may find its work done already. Errors: DataDirectoryError.
+ */
+import { DataDirectoryError } from "../core/model/errors.ts";
+import { WireError } from "../core/wire/wire_error.ts";
+import type { Disk } from "../io/disk.ts";
+import { OPEN_ACL, sharedAcl } from "./tree/acl.ts";
+import { ROOT, parentOf } from "./tree/paths.ts";
+import { Tree } from "./tree/tree.ts";
+import { copyOf } from "./tree/writes.ts";
+import { CONTAINER, newZnode } from "./tree/znode.ts";
+import type { Znode } from "./tree/znode.ts";
+import { JuteReader } from "./wire/jute.ts";
+import { Op } from "./wire/protocol.ts";
+
+export interface Imported {
+  /** Without ephemeral znodes: sessions cannot be carried over. */
+  readonly tree: Tree;
+  /** Later than all that ZooKeeper has given out. */
+  readonly zxid: number;
+}
+
+interface Numbered {
+  readonly path: string;
+  readonly zxid: number;
+}
+
+const [SNAPSHOT_MAGIC, LOG_MAGIC] = [0x5a4b534e, 0x5a4b4c47];
+const FILE_HEADER_BYTES = 16;
+const END_OF_TRANSACTION = 0x42;
+const EPHEMERAL = 1;
+
+/** Null: ZooKeeper has stored nothing there. */
+export function readVersion2(disk: Disk, dataDir: string, logDir: string): Imported | null {
+  const [snapshots, logs] = [filesOf(disk, dataDir, "snapshot"), filesOf(disk, logDir, "log")];
+  if (snapshots.length === 0 && logs.length === 0) return null;
+  const { nodes, zxid } = newestSnapshot(disk, snapshots, dataDir);
+  let last = zxid;
+  for (const { path } of logs.slice(
+    Math.max(
+      0,
+      logs.findLastIndex((log) => log.zxid <= zxid),
+    ),
+  )) {
+    for (const reader of transactionsOf(disk.readAll(path)!, path)) {
+      const [, , own, timeMs, op] = [reader.long(), reader.int(), reader.long(), reader.long(), reader.int()];
+      if (own <= last) continue;
+      // Within an epoch, which is the upper half of a zxid, ZooKeeper counts without gaps.
+      const isSameEpoch = Math.floor(own / 2 ** 32) === Math.floor(last / 2 ** 32);
+      if (isSameEpoch && own !== last + 1)
+        throw damaged(path, `the transactions before 0x${own.toString(16)} are missing`);
+      replay(nodes, op, reader, (last = own), timeMs);
+    }
+  }
+  const tree = new Tree();
+  for (const node of [...nodes.values()].sort((one, other) => one.path.length - other.path.length)) {
+    const parent = tree.get(parentOf(node.path));
+    if (parent === undefined && node.path !== ROOT) continue;
+    if (node.owner === 0) tree.link(node);
+    else parent!.pzxid = last + 1;
+  }
+  // It names ZooKeeper's servers, and Curator would connect to those.
+  const config = tree.get("/zookeeper/config");
+  if (config?.data?.length) tree.setData(config, new Uint8Array(0), last + 1, config.mtime);
+  return { tree, zxid: last + 1 };
+}
+
+/** Oldest first. */
+function filesOf(disk: Disk, dir: string, kind: string): Numbered[] {
+  const folder = `${dir}/version-2`;
+  const names = disk.isDirectory(folder)
+    ? disk.list(folder).filter((name) => name.startsWith(`${kind}.`))
+    : [];
+  return names
+    .map((name) => ({ path: `${folder}/${name}`, zxid: parseInt(name.slice(kind.length + 1), 16) }))
+    .sort((one, other) => one.zxid - other.zxid);
+}
+
+function newestSnapshot(disk: Disk, files: readonly Numbered[], dir: string) {
+  for (const { path, zxid } of files.toReversed()) {
+    if (/\.(gz|snappy)$/.test(path)) {
+      throw damaged(path, "it is compressed: run ZooKeeper once without snapshot.compression.method");
+    }
+    try {
+      const nodes = readSnapshot(disk.readAll(path)!);
+      if (nodes !== null) return { nodes, zxid };
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error; // ZooKeeper died while it wrote: an older one will do
+    }
+  }
+  throw damaged(`${dir}/version-2`, "it has no whole snapshot");
+}
+
+/** Null: it is damaged. */
+function readSnapshot(bytes: Uint8Array): Map<string, Znode> | null {
+  if (new JuteReader(bytes).int() !== SNAPSHOT_MAGIC) return null;
+  const reader = new JuteReader(bytes, FILE_HEADER_BYTES);
+  reader.list(() => [reader.long(), reader.int()]); // sessions
+  const acls = new Map(reader.list(() => [reader.long(), sharedAcl(reader.acl())] as const));
+  const nodes = new Map<string, Znode>();
+  for (let path = reader.string(); path !== ROOT; path = reader.string()) {
+    const [data, acl] = [copyOf(reader.buffer()), acls.get(reader.long()) ?? OPEN_ACL];
+    const [czxid, mzxid, ctime, mtime] = [reader.long(), reader.long(), reader.long(), reader.long()];
+    const [version, creates, aversion] = [reader.int(), reader.int(), reader.int()];
+    const { owner, ttlMs } = lifeOf(reader.int(), reader.int() >>> 0);
+    const node = newZnode({ path: path || ROOT, data, acl, owner, ttlMs, zxid: czxid, timeMs: ctime });
+    nodes.set(
+      node.path,
+      Object.assign(node, { mzxid, mtime, version, creates, aversion, pzxid: reader.long() }),
+    );
+  }
+  return adler32(bytes.subarray(0, reader.at)) === reader.long() && nodes.has(ROOT) ? nodes : null;
+}
+
+/** From the halves of ZooKeeper's `ephemeralOwner`. */
+function lifeOf(high: number, low: number): Pick<Znode, "owner" | "ttlMs"> {
+  if (high === -(2 ** 31) && low === 0) return { owner: 0, ttlMs: CONTAINER };
+  if (high >>> 8 === 0xff0000) return { owner: 0, ttlMs: (high & 0xff) * 2 ** 32 + low };
+  return { owner: high === 0 && low === 0 ? 0 : EPHEMERAL, ttlMs: 0 };
+}
+
+/** A transaction that is cut off ends the file: ZooKeeper died before it had acknowledged that one. */
+function* transactionsOf(bytes: Uint8Array, path: string): Generator<JuteReader> {
+  if (bytes.length < FILE_HEADER_BYTES) return;
+  if (new JuteReader(bytes).int() !== LOG_MAGIC) throw damaged(path, "it is no transaction log");
+  const reader = new JuteReader(bytes, FILE_HEADER_BYTES);
+  while (reader.end - reader.at > 12) {
+    const [checksum, length] = [reader.long(), reader.int()];
+    if (length <= 0 || bytes[reader.at + length] !== END_OF_TRANSACTION) return;
+    const transaction = bytes.subarray(reader.at, reader.at + length);
+    if (adler32(transaction) !== checksum) throw damaged(path, `the checksum at byte ${reader.at} is wrong`);
+    yield new JuteReader(transaction);
+    reader.at += length + 1;
+  }
+}
+
+function replay(
+  nodes: Map<string, Znode>,
+  op: number,
+  reader: JuteReader,
+  zxid: number,
+  timeMs: number,
+): void {
+  const remove = (path: string): void => {
+    const parent = nodes.get(parentOf(path));
+    if (parent !== undefined) parent.pzxid = Math.max(parent.pzxid, zxid);
+    nodes.delete(path);
+  };
+  switch (op) {
+    case Op.CREATE:
+    case Op.CREATE2:
+    case Op.CREATE_CONTAINER:
+    case Op.CREATE_TTL: {
+      const [path, data, acl] = [reader.string(), copyOf(reader.buffer()), sharedAcl(reader.acl())];
+      const owner = (op === Op.CREATE || op === Op.CREATE2) && reader.bool() ? EPHEMERAL : 0;
+      const creates = reader.int();
+      const ttlMs = op === Op.CREATE_TTL ? reader.long() : op === Op.CREATE_CONTAINER ? CONTAINER : 0;
+      const parent = nodes.get(parentOf(path));
+      if (parent === undefined) return;
+      if (creates > parent.creates) Object.assign(parent, { creates, pzxid: zxid });
+      if (!nodes.has(path)) nodes.set(path, newZnode({ path, data, acl, owner, ttlMs, zxid, timeMs }));
+      return;
+    }
+    case Op.DELETE:
+    case Op.DELETE_CONTAINER:
+      return remove(reader.string());
+    case Op.CLOSE_SESSION:
+      return (reader.at < reader.end ? reader.strings() : []).forEach(remove);
+    case Op.SET_DATA:
+    case Op.RECONFIG: {
+      const node = nodes.get(reader.string()) ?? {};
+      return void Object.assign(node, {
+        data: copyOf(reader.buffer()),
+        version: reader.int(),
+        mzxid: zxid,
+        mtime: timeMs,
+      });
+    }
+    case Op.SET_ACL:
+      return void Object.assign(nodes.get(reader.string()) ?? {}, {
+        acl: sharedAcl(reader.acl()),
+        aversion: reader.int(),
+      });
+    case Op.MULTI: {
+      const parts = reader.list(() => [reader.int(), reader.buffer() ?? new Uint8Array(0)] as const);
+      if (parts.some(([type]) => type === Op.ERROR)) return;
+      for (const [type, bytes] of parts) replay(nodes, type, new JuteReader(bytes), zxid, timeMs);
+    }
+  }
+}
+
+function adler32(bytes: Uint8Array): number {
+  let [low, high] = [1, 0];
+  for (let at = 0; at < bytes.length; at++) {
+    low = (low + bytes[at]!) % 65_521;
+    high = (high + low) % 65_521;
+  }
+  return high * 65_536 + low;
+}
+
+function damaged(path: string, reason: string): DataDirectoryError {
+  return new DataDirectoryError("DAMAGED", `ZooKeeper's ${path} cannot be imported: ${reason}`);
+}

@@ -1,0 +1,72 @@
+import { expect, test } from "bun:test";
+import { encodeFrames, stampRaftBatch } from "../../../engine/cluster/metadata/raft_batch.ts";
+import { batchesOfSource } from "../../../engine/cluster/metadata/snapshot.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../../engine/core/model/offsets.ts";
+import { scans } from "../../../engine/io/scans.ts";
+import { encodeEntry } from "../../../engine/zookeeper/quorum/entries.ts";
+import { ZnodeState } from "../../../engine/zookeeper/quorum/znode_state.ts";
+import { OPEN_ACL } from "../../../engine/zookeeper/tree/acl.ts";
+import { JuteWriter } from "../../../engine/zookeeper/wire/jute.ts";
+import { Op } from "../../../engine/zookeeper/wire/protocol.ts";
+import { readZooConfig } from "../../../engine/zookeeper/zoo_cfg.ts";
+
+const [EPOCH, NOW] = [1 as LeaderEpoch, 1_000 as TimestampMs];
+
+function apply(state: ZnodeState, ...entries: Uint8Array[]): ZnodeState {
+  state.apply([stampRaftBatch(encodeFrames(entries, NOW, scans().crc32c), state.zxid, EPOCH)]);
+  return state;
+}
+
+const attach = (session: number, knownZxid: number) =>
+  encodeEntry({ kind: "attach", ticket: 1, session, password: new Uint8Array(16), timeoutMs: 1, knownZxid });
+const request = (number: number, body: JuteWriter, attachment = 1) =>
+  encodeEntry({ kind: "request", session: 1, attachment, number, allowsTtl: false, identities: [], bytes: body.take() });
+const create = (path: string, flags = 0) => new JuteWriter().int(Op.CREATE).string(path).buffer(null).acl(OPEN_ACL).int(flags);
+const names = ({ tree }: ZnodeState) => [...tree.get("/")!.children!].filter((name) => name !== "zookeeper");
+
+test("a write that is repeated, or overtakes an earlier one, is ignored", () => {
+  const [first, second] = [request(0, create("/a", 2)), request(1, create("/b", 2))];
+  expect(names(apply(new ZnodeState(), attach(0, 0), second, first, first, second, second))).toEqual(["a0000000000", "b0000000001"]);
+});
+
+test("a late copy of a move does not take the session back, nor do the writes of its old connection count", () => {
+  const state = apply(new ZnodeState(), attach(0, 0), attach(1, 1), attach(1, 2), attach(1, 1));
+  expect(names(apply(state, request(0, create("/old"), 2), request(0, create("/new"), 3)))).toEqual(["new"]);
+});
+
+test("a damaged entry changes nothing; one of a later release is refused", () => {
+  const state = apply(new ZnodeState(), attach(0, 0), Uint8Array.of(0), request(0, new JuteWriter().int(Op.CREATE)), request(1, create("/a")));
+  expect(names(state)).toEqual(["a"]);
+  expect(() => apply(state, Uint8Array.of(0, 0, 0, 99))).toThrow("later release");
+});
+
+test("a snapshot holds the state of its beginning, whatever is applied while it is written", () => {
+  const build = () => apply(new ZnodeState(), attach(0, 0), request(0, create("/a")), request(1, create("/own", 1)));
+  const [state, loaded] = [build(), new ZnodeState()];
+  const batches = batchesOfSource(state.source(), NOW, scans().crc32c);
+  apply(state, request(2, create("/a/b")), encodeEntry({ kind: "expire", session: 1 }));
+  loaded.prepare(Buffer.concat([...batches]), { endOffset: 3 as Offset, epoch: EPOCH })();
+  const shown = ({ sessions, tree }: ZnodeState) => [sessions, [...tree.frozen()], tree.ephemeralsOf(1), tree.dataBytes];
+  expect(shown(loaded)).toEqual(shown(build()));
+});
+
+const configOf = (text: string) =>
+  readZooConfig(new Map(`dataDir=d ${text}`.split(" ").map((pair) => pair.split("=") as [string, string])), (path) => (path === "d/myid" ? "2\n" : null));
+
+test("zoo.cfg: servers, client ports behind a semicolon, and what has no effect", () => {
+  expect(configOf("server.1=a:1:2 server.2=[::1]:3:4:participant;0.0.0.0:5 tickTime=10 initLimit=5 colour=red")).toMatchObject({
+    id: 2, servers: new Map([[1, { host: "a", port: 1 }], [2, { host: "::1", port: 3 }]]), ports: [{ host: "0.0.0.0", port: 5 }],
+    timeoutMsMin: 20, timeoutMsMax: 200, withoutEffect: ["initLimit"], unknown: ["colour"],
+  });
+});
+
+test.each([
+  ["tickTime=1", "clientPort is missing"],
+  ["clientPort=1 sslQuorum=true", "sslQuorum is not supported"],
+  ["clientPort=1 server.1=a:1:2 server.3=b:1:2", "d/myid has to hold the id of this server: one of 1, 3"],
+  ["clientPort=1 server.1=a:1:2:observer", "observers are not supported"],
+  ["secureClientPort=1", "needs ssl.keyStore.location"],
+  ["clientPort=1 java.security.auth.login.config=none", "it cannot be read"],
+])("zoo.cfg with %s is refused", (text, message) => {
+  expect(() => configOf(text)).toThrow(message);
+});
