@@ -166,6 +166,8 @@ export class RaftLog {
 
   /** Whole batches from `from` on, committed or not; at least one, if there is any. */
   read(from: Offset, maxBytes: number): Uint8Array {
+    // An I/O thread may still be writing the newest ones, and followers are not to wait for that.
+    if (from >= this.appliedOffset) return this.#readUncommitted(from, maxBytes);
     const plan = this.#log.planRead(from, this.#log.writtenOffset, maxBytes, true);
     assert(!isOutOfRange(plan), "a read outside of the metadata log", from);
     // Copied: what is not committed may be cut off while it is sent.
@@ -304,6 +306,18 @@ export class RaftLog {
     const flushMode = onFault === undefined ? "os" : "commit"; // O3
     const files = { environment, dir: this.#dir, partition: this.#state.partition, settings };
     return openMetadataFiles({ ...files, flushMode, cleanStop }, logStartOffset);
+  }
+
+  #readUncommitted(from: Offset, maxBytes: number): Uint8Array {
+    const batches: Uint8Array[] = [];
+    let byteCount = 0;
+    for (const each of this.#uncommitted) {
+      if (lastOffsetIn(each) < from) continue;
+      byteCount += each.span.end - each.span.start;
+      if (byteCount > maxBytes && batches.length > 0) break;
+      batches.push(each.bytes.subarray(each.span.start, each.span.end));
+    }
+    return Buffer.concat(batches);
   }
 
   #newKeeper(loaded: SnapshotKeeperOptions["loaded"]): SnapshotKeeper {

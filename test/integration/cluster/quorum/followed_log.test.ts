@@ -46,6 +46,14 @@ describe("followed metadata", () => {
     expect(told).toEqual(["1 4:", "2 4:"]);
   });
 
+  test("can be read by followers before it is written", () => {
+    const { log } = open(simulatedDisk());
+    const second = batch(2, 1, set("2"));
+    log.append(Buffer.concat([FIRST, second]));
+    const read = (from: number, maxBytes: number) => [...log.read(at(from), maxBytes)];
+    expect([read(0, 1), read(0, 10_000), read(2, 10_000)]).toEqual([[...FIRST], [...FIRST, ...second], [...second]]);
+  });
+
   test("of a transaction is seen when that has ended", () => {
     const { log, told } = open(simulatedDisk());
     log.append(FIRST);
