@@ -9,7 +9,6 @@ import type { PlanContext } from "../../engine/cluster/metadata/plan.ts";
 import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
 import { batchesOfSource, imageSource } from "../../engine/cluster/metadata/snapshot.ts";
 import type { Snapshot, SnapshotId } from "../../engine/cluster/metadata/snapshot.ts";
-import type { TimestampMs } from "../../engine/core/model/offsets.ts";
 import type { Crc32c } from "../../engine/core/model/records.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";

@@ -33,7 +33,8 @@ function handled(socket: net.Socket, handlers: Handlers, data?: unknown) {
     end: (bytes?: string | Uint8Array) => (bytes === undefined || socket.write(bytes), socket.destroySoon()),
     shutdown: () => socket.end(),
     terminate: () => socket.resetAndDestroy(),
-    pause: () => socket.pause(),
+    // Once it was paused, a TLS client of Deno never hears of the end, whatever the server is.
+    pause: () => (socket instanceof tls.TLSSocket && "Deno" in globalThis) || socket.pause(),
     resume: () => socket.resume(),
   };
   socket.on("data", (bytes) => handlers.data?.(own, bytes)).on("end", () => handlers.end?.(own));
