@@ -13,8 +13,8 @@ export interface LoginRules {
   readonly requiresSasl: boolean;
 }
 
-/** Every write carries the identities of its connection into the log. */
-const IDENTITIES_LENGTH_MAX = 8 * 1024;
+/** Every write carries the identities of its connection into the log, and `auth` in an ACL repeats them. */
+const IDENTITIES_LENGTH_MAX = 2 * 1024;
 const IDENTITY_LENGTH = 16;
 
 /** Login: whom the client of one connection has proved to be. A client proves it anew after reconnecting. */

@@ -1,3 +1,4 @@
+import { readInt32 } from "../../core/base/int64.ts";
 import { uuidToBytes } from "../../core/base/uuid.ts";
 import { joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
@@ -52,6 +53,10 @@ const READY_BYTES_MAX = 64 * 1024 * 1024;
 const WATCH_BYTES_MAX = 128 * 1024 * 1024;
 /** Until the session is there. After that time the client does better to try another server. */
 const HANDSHAKE_MS_MAX = 5_000;
+/** Their time grows with the tree. Reads behind a write all run in one turn, so these wait outside. */
+const LONG_READS: ReadonlySet<number> = new Set([
+  Op.GET_CHILDREN, Op.GET_CHILDREN2, Op.GET_ALL_CHILDREN_NUMBER, Op.GET_EPHEMERALS, Op.MULTI_READ,
+]);
 const CONNECT_BYTES_MAX = 1024;
 const TICKET_HALF = 2 ** 26;
 
@@ -162,8 +167,9 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     if (!this.#isClosingSession || this.#waiting.length > 0) this.abort("its session has expired");
   }
 
-  protected override isPipelined(): boolean {
-    return this.session !== 0 && this.#ready.bytes < READY_BYTES_PAUSE;
+  protected override isPipelined({ bytes, start }: Frame): boolean {
+    if (this.session === 0 || this.#ready.bytes >= READY_BYTES_PAUSE) return false;
+    return this.#waiting.length === 0 || !LONG_READS.has(readInt32(bytes, start + 4));
   }
 
   protected override dispatch(frame: Frame): ZooCall | null {

@@ -14,17 +14,28 @@ const AUTHENTICATED: ReadonlySet<string> = new Set(["digest", "sasl", "x509"]);
 /** Of an ACL as it is stored: `auth` multiplies entries. */
 const ENTRIES_MAX = 10_000;
 const SHARED_MAX = 1_000;
-const SHARED_KEY_LENGTH_MAX = 1_000;
+const SHARED_LENGTH_MAX = 500;
 
 const shared = new Map<string, Acl>();
 
+/** A multi may ask about one long ACL ten thousand times, and must not go through it each time. */
+const granted = new WeakMap<readonly Identity[], WeakMap<Acl, number>>();
+
 /** `wanted` may have several bits, of which one is enough. */
 export function permits(acl: Acl, wanted: number, identities: readonly Identity[]): boolean {
-  for (const entry of acl) {
-    if ((entry.permissions & wanted) === 0) continue;
-    if (entry.scheme === "world" || identities.some((identity) => names(entry, identity))) return true;
-  }
-  return identities.some(({ scheme }) => scheme === SUPER.scheme);
+  if (acl === OPEN_ACL) return true;
+  let known = granted.get(identities);
+  if (known === undefined) granted.set(identities, (known = new WeakMap()));
+  let permissions = known.get(acl);
+  if (permissions === undefined) known.set(acl, (permissions = permissionsOf(acl, identities)));
+  return (permissions & wanted) !== 0;
+}
+
+function permissionsOf(acl: Acl, identities: readonly Identity[]): number {
+  if (identities.some(({ scheme }) => scheme === SUPER.scheme)) return Permission.ALL;
+  const applies = (entry: AclEntry) =>
+    entry.scheme === "world" || identities.some((own) => names(entry, own));
+  return acl.filter(applies).reduce((bits, { permissions }) => bits | permissions, 0);
 }
 
 function names(entry: Identity, identity: Identity): boolean {
@@ -92,8 +103,8 @@ function isOpen(acl: Acl): boolean {
 /** Most znodes have one of a few ACLs, which are then kept once. */
 export function sharedAcl(acl: Acl): Acl {
   if (isOpen(acl)) return OPEN_ACL;
+  if (acl.reduce((sum, { id }) => sum + id.length + 1, 0) > SHARED_LENGTH_MAX) return acl;
   const key = JSON.stringify(acl);
-  if (key.length > SHARED_KEY_LENGTH_MAX) return acl;
   if (shared.size >= SHARED_MAX) shared.clear();
   if (!shared.has(key)) shared.set(key, acl);
   return shared.get(key)!;

@@ -32,6 +32,15 @@ describe("one server", () => {
     expect(await first).toEqual(["3 /n"]);
   });
 
+  test("long lists of children behind a write wait for their client, and do not close its connection", async () => {
+    await using server = await alone();
+    const client = await connect(server);
+    await Promise.all(Array.from({ length: 100 }, (_, at) => client.create(`/${String(at).padEnd(2_000, "x")}`)));
+    void client.create("/last");
+    const counts = await Promise.all(Array.from({ length: 500 }, async () => (await client.read(Op.GET_CHILDREN, "/")).body.int()));
+    expect(new Set(counts)).toEqual(new Set([102]));
+  });
+
   test("a silent session expires with its ephemerals, and no sooner; containers and TTLs are reaped", async () => {
     await using server = await alone({ "minSessionTimeout": 1_500, "znode.container.checkIntervalMs": 50 });
     const [watcher, holder] = [await connect(server), await connect(server, 0, { timeoutMs: 1 })];

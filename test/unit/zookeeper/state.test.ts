@@ -5,7 +5,7 @@ import type { LeaderEpoch, Offset, TimestampMs } from "../../../engine/core/mode
 import { scans } from "../../../engine/io/scans.ts";
 import { encodeEntry } from "../../../engine/zookeeper/quorum/entries.ts";
 import { ZnodeState } from "../../../engine/zookeeper/quorum/znode_state.ts";
-import { OPEN_ACL } from "../../../engine/zookeeper/tree/acl.ts";
+import { OPEN_ACL, permits } from "../../../engine/zookeeper/tree/acl.ts";
 import { JuteWriter } from "../../../engine/zookeeper/wire/jute.ts";
 import { Op } from "../../../engine/zookeeper/wire/protocol.ts";
 import { readZooConfig } from "../../../engine/zookeeper/zoo_cfg.ts";
@@ -48,6 +48,16 @@ test("a snapshot holds the state of its beginning, whatever is applied while it 
   loaded.prepare(Buffer.concat([...batches]), { endOffset: 3 as Offset, epoch: EPOCH })();
   const shown = ({ sessions, tree }: ZnodeState) => [sessions, [...tree.frozen()], tree.ephemeralsOf(1), tree.dataBytes];
   expect(shown(loaded)).toEqual(shown(build()));
+});
+
+test("a long ACL is gone through once for a client, however often it is asked about", () => {
+  let looks = 0;
+  const entry = { permissions: 1, id: "10.0.0.0/8", get scheme() { return (looks++, "ip"); } };
+  const [acl, identities] = [[entry], [{ scheme: "ip", id: "10.1.2.3" }]];
+  expect(permits(acl, 1, identities)).toBe(true);
+  const once = looks;
+  expect([permits(acl, 1, identities), permits(acl, 2, identities), looks]).toEqual([true, false, once]);
+  expect(permits(acl, 1, [{ scheme: "ip", id: "11.1.2.3" }])).toBe(false);
 });
 
 const configOf = (text: string) =>
