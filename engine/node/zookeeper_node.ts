@@ -156,7 +156,7 @@ function openVoter(
     answerMsMax: ANSWER_MS_MAX,
   };
   const security = securityTowardsControllers(config);
-  // A leader that is cut off resigns after one and a half of this: before its successor can expire a session.
+  // Of a silent leader. Followers fetch at least twice a second.
   const fetchMs = Math.max(1_000, Math.min(2_000, zoo.tickMs));
   return new ZnodeVoter({
     ...held,

@@ -72,7 +72,7 @@ interface Part {
 }
 
 /** A leader gives up when no majority has fetched for so many times what its followers would wait for it. */
-const QUORUM_TIMES = 1.5;
+export const QUORUM_TIMES = 1.5;
 
 /** Where it is certain that nobody leads, the first tries of an election are so many times shorter. */
 const HASTE = 4;

@@ -17,6 +17,8 @@ export interface ZnodeLeaderOptions extends LeaderTimes {
   readonly clock: Clock;
   readonly state: ZnodeState;
   readonly write: WriteBatch;
+  /** How long an earlier leader that is cut off may go on serving its clients. */
+  readonly handOverMs: number;
 }
 
 const BATCH_BYTES = 512 * 1024;
@@ -36,13 +38,17 @@ export function* inBatches(entries: readonly Uint8Array[]): Generator<Uint8Array
  * ZnodeLeader: orders entries, one batch a tick, and is the only one to expire sessions and znodes. It judges
  * no request, so it keeps no uncommitted tree.
  *
- * Invariant: no session expires sooner than its timeout after it was last reported, or this epoch began.
+ * Invariant: a session expires only when its client no longer trusts it. A client does for two thirds of its
+ * timeout after a response, and a server responds for one third after its last report.
  */
 export class ZnodeLeader {
   readonly #options: ZnodeLeaderOptions;
   #entries: Uint8Array[] = [];
   /** By session. Infinity: its expiry is on its way. */
   #heard = new Map<number, { atMs: number; readonly attachment: number }>();
+  /** By server. */
+  readonly #reportedAtMs = new Map<number, number>();
+  #begunAtMs = 0;
   #sweptAtMs = 0;
   #timers: Cancel[] = [];
   #isOver = false;
@@ -53,6 +59,7 @@ export class ZnodeLeader {
 
   begin(): void {
     const { clock, reapMs, sweepMs } = this.#options;
+    this.#begunAtMs = clock.monotonicMs();
     this.#timers = [clock.every(sweepMs, () => this.#sweep()), clock.every(reapMs, () => this.#reap())];
   }
 
@@ -65,8 +72,9 @@ export class ZnodeLeader {
     if (this.#entries.push(entry) === 1) this.#options.clock.atEndOfTick(() => this.#write());
   }
 
-  touch(sessions: Iterable<number>): void {
+  report(server: number, sessions: Iterable<number>): void {
     const nowMs = this.#options.clock.monotonicMs();
+    this.#reportedAtMs.set(server, nowMs);
     for (const id of sessions) {
       const heard = this.#heard.get(id);
       if (heard !== undefined) heard.atMs = Math.max(heard.atMs, nowMs);
@@ -93,10 +101,17 @@ export class ZnodeLeader {
       const heard = known?.attachment === attachment ? known : { atMs: nowMs, attachment };
       this.#heard.set(id, heard);
       if (lateMs > LATE_MS && heard.atMs < nowMs) heard.atMs = Math.min(nowMs, heard.atMs + lateMs);
-      if (nowMs - heard.atMs <= timeoutMs) continue;
+      if (nowMs - heard.atMs <= timeoutMs || this.#mayBeServed(heard.atMs, timeoutMs, nowMs)) continue;
       heard.atMs = Infinity;
       this.append(encodeEntry({ kind: "expire", session: id }));
     }
+  }
+
+  /** By a server that has fallen silent before it could tell that the client was gone. */
+  #mayBeServed(heardAtMs: number, timeoutMs: number, nowMs: number): boolean {
+    if (nowMs - this.#begunAtMs <= this.#options.handOverMs + timeoutMs) return true;
+    return this.#reportedAtMs.values().some((atMs) =>
+      atMs - heardAtMs <= timeoutMs * 2 / 3 && nowMs - atMs <= timeoutMs);
   }
 
   #reap(): void {

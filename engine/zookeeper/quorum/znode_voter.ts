@@ -2,7 +2,7 @@ import { encodeFrames, readBatchesOf } from "../../cluster/metadata/raft_batch.t
 import type { Leader, WriteBatch } from "../../cluster/quorum/leading.ts";
 import { isOfPeer } from "../../cluster/quorum/peers.ts";
 import { RaftLog } from "../../cluster/quorum/raft_log.ts";
-import { RaftVoter } from "../../cluster/quorum/raft_voter.ts";
+import { QUORUM_TIMES, RaftVoter } from "../../cluster/quorum/raft_voter.ts";
 import type { VoterOptions } from "../../cluster/quorum/raft_voter.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
@@ -29,8 +29,8 @@ const PRODUCE_VERSION = 12;
 
 /**
  * ZnodeVoter: the RaftVoter of the znodes, and the way to its leader. Others reach that by a Produce request
- * whose transactional id is the quorum's cluster id. Its first record lists active sessions, and the rest are
- * entries.
+ * whose transactional id is the quorum's cluster id. Its first record has the server's id and its active
+ * sessions, and the rest are entries.
  */
 export class ZnodeVoter extends RaftVoter {
   /** Called when entries that were submitted may be lost, or can be taken now. */
@@ -51,11 +51,11 @@ export class ZnodeVoter extends RaftVoter {
   /** True: a leader has taken them, which commits nothing yet. Never rejects for a fault of the network. */
   async submit(entries: readonly Uint8Array[], activeSessions: readonly number[] = []): Promise<boolean> {
     const { clock, clusterId, nodeId } = this.#options;
-    if (this.#leader !== null) return take(this.#leader, entries, activeSessions);
+    if (this.#leader !== null) return take(this.#leader, entries, nodeId, activeSessions);
     if (this.leaderId < 0 || this.leaderId === nodeId) return false;
     const active = activeSessions.reduce(
       (out, id) => out.long(id),
-      new JuteWriter().int(activeSessions.length),
+      new JuteWriter().int(nodeId).int(activeSessions.length),
     );
     const records = encodeFrames([active.take(), ...entries], clock.wallMs(), scans().crc32c);
     const topicData = [{ name: METADATA_TOPIC_NAME, partitionData: [{ index: ZNODE_PARTITION, records }] }];
@@ -80,7 +80,8 @@ export class ZnodeVoter extends RaftVoter {
   }
 
   protected override lead(_: LeaderEpoch, write: WriteBatch): Leader {
-    const leader = (this.#leader = new ZnodeLeader({ ...this.#options, write }));
+    const handOverMs = this.voters.length === 1 ? 0 : this.#options.quorum.fetchMs * QUORUM_TIMES;
+    const leader = (this.#leader = new ZnodeLeader({ ...this.#options, write, handOverMs }));
     this.onNewLeader();
     return {
       begin: () => leader.begin(),
@@ -99,11 +100,8 @@ export class ZnodeVoter extends RaftVoter {
       const [active = new Uint8Array(0), ...entries] = batches.flatMap((batch) => batch.records);
       // An entry that this release cannot apply would stop it for good.
       entries.forEach(decodeEntry);
-      take(
-        this.#leader,
-        entries,
-        new JuteReader(active).list((reader) => reader.long()),
-      );
+      const report = new JuteReader(active);
+      take(this.#leader, entries, report.int(), report.list(() => report.long()));
       return ErrorCode.NONE;
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DataDirectoryError)) throw error;
@@ -112,8 +110,14 @@ export class ZnodeVoter extends RaftVoter {
   }
 }
 
-function take(leader: ZnodeLeader, entries: readonly Uint8Array[], activeSessions: readonly number[]): true {
-  leader.touch(activeSessions);
+/** Entries come without sessions, so they are no report. */
+function take(
+  leader: ZnodeLeader,
+  entries: readonly Uint8Array[],
+  server: number,
+  active: readonly number[],
+): true {
+  if (entries.length === 0) leader.report(server, active);
   for (const entry of entries) leader.append(entry);
   return true;
 }

@@ -39,6 +39,8 @@ export interface ZooHost {
   readonly proposals: Proposals;
   readonly watches: Watches<Watcher>;
   readonly traffic: Traffic;
+  /** When the last report began that a leader has taken. */
+  readonly reportedAtMs: number;
   /** Connections whose session is on its way through the log, and those that have one. */
   readonly byTicket: Map<number, ZooConnection>;
   readonly bySession: Map<number, ZooConnection>;
@@ -89,7 +91,8 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   #login: Login | null = null;
   #ticket = 0;
   #attachment = 0;
-  #attachedAtMs = 0;
+  /** Of its attach entry: the leader counts the session as active from some time after that. */
+  #proposedAtMs = 0;
   #timeoutMs = 0;
   #writeCount = 0;
   #isClosingSession = false;
@@ -122,15 +125,15 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   }
 
   /**
-   * A client takes its session for safe while it gets responses. So it gets none once the leader may have
-   * stopped hearing of it: `reportedAtMs` is when this server last reached one.
+   * A client trusts its session while it gets responses, so it gets none once the leader may have stopped
+   * hearing of it: see ZnodeLeader. True: the connection is closed.
    */
-  closeIfUnsafe(nowMs: number, reportedAtMs: number): void {
-    if (this.session === 0) {
-      if (nowMs - this.openedAt > HANDSHAKE_MS_MAX) this.abort("it has no session in time");
-    } else if (nowMs - Math.max(reportedAtMs, this.#attachedAtMs) > (this.#timeoutMs * 2) / 3) {
-      this.abort("this server has no leader");
-    }
+  closeIfUnsafe(nowMs: number): boolean {
+    const isUnsafe = this.session === 0
+      ? nowMs - this.openedAt > HANDSHAKE_MS_MAX
+      : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > this.#timeoutMs / 3;
+    if (isUnsafe) this.abort(this.session === 0 ? "it has no session in time" : "this server has no leader");
+    return isUnsafe;
   }
 
   /** The entry of its connect request is applied. */
@@ -149,7 +152,6 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     this.#finishFirst(body.buffer(body.take()).take());
     if (outcome === "unknown") return this.end();
     [this.session, this.#attachment, this.#timeoutMs] = [id, outcome.attachment, timeoutMs];
-    this.#attachedAtMs = this.#host.clock.monotonicMs();
     bySession.set(id, this);
   }
 
@@ -179,6 +181,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     this.#zoo.traffic.received++;
     this.isActive = true;
     if (this.#connect === null) return this.#begin(call, reader);
+    if (this.closeIfUnsafe(call.takenUpAt)) return null;
     call.xid = reader.int();
     const op = reader.int();
     if (op === Op.PING) {
@@ -225,6 +228,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     const { password, sessionId: session, timeoutMs } = this.#connect!;
     const ticket = (this.#ticket = 1 + random.below(TICKET_HALF) * TICKET_HALF + random.below(TICKET_HALF));
     byTicket.set(ticket, this);
+    this.#proposedAtMs = this.#host.clock.monotonicMs();
     call.entry = encodeEntry({ kind: "attach", ticket, session, password, timeoutMs, knownZxid: state.zxid });
     proposals.add(call.entry);
   }

@@ -77,7 +77,6 @@ export class ZooServer implements ZooHost, StateListener {
   readonly #server: Server<ZooConnection>;
   readonly #cancelSweep: Cancel;
   readonly #startedAtMs: number;
-  /** When the last report began that a leader has taken. */
   #reportedAtMs = -Infinity;
   /** Active sessions that no leader has heard of yet. */
   #unreported = new Set<number>();
@@ -107,6 +106,11 @@ export class ZooServer implements ZooHost, StateListener {
     this.#startedAtMs = clock.monotonicMs();
     this.#cancelSweep = clock.every(settings.sweepMs, () => this.#sweep());
     state.listener = this;
+  }
+
+  /** A leader hears of its own clients at once, so a pause of its process closes no connection. */
+  get reportedAtMs(): number {
+    return this.#options.voter.isLeading ? Infinity : this.#reportedAtMs;
   }
 
   /** Returns the addresses that were taken, in the order of the settings. */
@@ -176,6 +180,7 @@ export class ZooServer implements ZooHost, StateListener {
     for (const connection of [...this.#server.connections]) {
       if (connection.isActive && connection.session !== 0) this.#unreported.add(connection.session);
       connection.isActive = false;
+      connection.closeIfUnsafe(nowMs);
     }
     void this.#report(nowMs);
   }
@@ -183,10 +188,6 @@ export class ZooServer implements ZooHost, StateListener {
   async #report(nowMs: number): Promise<void> {
     const active = [...this.#unreported];
     this.#unreported.clear();
-    // A leader takes its own report within the call, so a pause of its process closes no connection.
-    if (this.#options.voter.isLeading) this.#reportedAtMs = nowMs;
-    for (const connection of [...this.#server.connections])
-      connection.closeIfUnsafe(nowMs, this.#reportedAtMs);
     if (await this.#options.voter.submit([], active))
       this.#reportedAtMs = Math.max(this.#reportedAtMs, nowMs);
     else for (const id of active) this.#unreported.add(id);

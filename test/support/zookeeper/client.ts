@@ -11,6 +11,8 @@ export interface Reply {
   readonly error: number;
   readonly zxid: number;
   readonly body: JuteReader;
+  /** That have come before it. */
+  readonly eventCount: number;
 }
 
 export interface ZooSession {
@@ -37,6 +39,7 @@ export class ZooClient {
   /** `TYPE PATH`. */
   readonly events: string[] = [];
   onEvent = () => {};
+  onFrame = () => {};
   readonly #closed = Promise.withResolvers<void>();
   readonly #waiting: PromiseWithResolvers<Reply>[] = [];
   readonly #pings: PromiseWithResolvers<Reply>[] = [];
@@ -74,9 +77,9 @@ export class ZooClient {
     return reply.promise;
   }
 
-  /** All frames of one turn leave together. */
+  /** Frames that are sent in a row leave together. */
   sendFrame(frame: Uint8Array): void {
-    if (this.#unsent.length === 0) process.nextTick(() => this.#stream.write(this.#unsent.take()));
+    if (this.#unsent.length === 0) queueMicrotask(() => this.#stream.write(this.#unsent.take()));
     this.#unsent.buffer(frame);
   }
 
@@ -109,6 +112,7 @@ export class ZooClient {
   /** The session stays. */
   drop(): void {
     this.#stream.reset();
+    this.#ended();
   }
 
   #received(bytes: Uint8Array): void {
@@ -121,8 +125,9 @@ export class ZooClient {
         this.#greeted = null;
         continue;
       }
-      const [xid, zxid, error] = [body.int(), body.long(), body.int()];
-      if (xid !== EVENT_XID) (xid === PING_XID ? this.#pings : this.#waiting).shift()?.resolve({ error, zxid, body });
+      this.onFrame();
+      const [xid, zxid, error, eventCount] = [body.int(), body.long(), body.int(), this.events.length];
+      if (xid !== EVENT_XID) (xid === PING_XID ? this.#pings : this.#waiting).shift()?.resolve({ error, zxid, body, eventCount });
       else {
         const [type] = [body.int(), body.int()];
         this.events.push(`${type} ${body.string()}`);
