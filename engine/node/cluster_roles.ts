@@ -102,7 +102,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
 /** What the data directory says, once this process holds it. */
 export type Held = Pick<
   ControllerNodeOptions,
-  "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed" | "secondQuorum"
+  "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed"
 >;
 
 export interface ControllerDirectory {
@@ -141,11 +141,12 @@ export function holdForController(platform: Platform, options: NodeOptions): Con
 
 export function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
   const { clock, hostName, random } = platform;
-  const { config, dirs: [dir], events, logger, requestMeter } = options;
+  const { config, dirs: [dir], events, logger, requestMeter, secondQuorum } = options;
   const [net, dialer] = [platform.netOf("controller"), platform.dialerOf("controller")];
   const controller = new ControllerNode({
     ...held, clock, random, hostName, net, dialer, config, dir, logger,
     ...(requestMeter !== undefined && { requestMeter }),
+    ...(secondQuorum !== undefined && { secondQuorum }),
   });
   events?.controllerOpened?.(controller);
   return controller;

@@ -30,7 +30,7 @@ import { quorumApis } from "../server/kafka/quorum_apis.ts";
 import type { SecondQuorum } from "../server/kafka/quorum_apis.ts";
 import { SameCluster } from "../cluster/member/same_cluster.ts";
 import { SelfRegistration } from "../cluster/member/self_registration.ts";
-import { VoteGiver } from "../cluster/member/vote_giver.ts";
+import { VoteGiver, metadataVoting } from "../cluster/member/vote_giver.ts";
 import type { DirectoryPlace } from "../cluster/store/several_directories.ts";
 import type { Dialer } from "../io/tcp_stream.ts";
 
@@ -67,6 +67,8 @@ export interface ControllerNodeOptions {
 export class ControllerNode {
   readonly quorum: MetadataQuorum;
   readonly role: ControllerRole;
+  /** To another controller, with this node's credentials. */
+  readonly connect: ConnectController;
   readonly #options: ControllerNodeOptions;
   readonly #listener: ControllerListener;
   readonly #registration: SelfRegistration;
@@ -79,7 +81,7 @@ export class ControllerNode {
     this.#options = options;
     let configNow = () => config; // until the metadata log is open
     const security = followSecurity(securityTowardsControllers, config, () => configNow());
-    const connect = (address: HostAndPort) => connectController(options, security(), address);
+    const connect = this.connect = (address) => connectController(options, security(), address);
     const quorum = this.quorum = openQuorum(options, connect);
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
@@ -108,7 +110,7 @@ export class ControllerNode {
     quorum.onLeadership(role);
     this.#sameCluster = new SameCluster({ ...options, others: otherControllers(options, quorum), connect });
     this.#growth = !config.flag("controller.quorum.auto.grow.enable") ? [] : [
-      new VoteGiver({ ...options, quorum, role }),
+      new VoteGiver({ ...options, nodeId: config.nodeId, quorum, rules: metadataVoting(quorum, role) }),
       new InternalCopies({ ...options, role, image: () => quorum.image }),
     ];
     this.#registration = new SelfRegistration({
@@ -158,6 +160,10 @@ export class ControllerNode {
   /** The one with its metadata log. */
   get directory(): DirectoryPlace {
     return { dir: this.#options.dir, disk: this.#options.environment.disk };
+  }
+
+  get environment(): LogEnvironment {
+    return this.#options.environment;
   }
 
   /** Of its listeners that authenticate or encrypt. */

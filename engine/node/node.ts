@@ -6,6 +6,7 @@ import type { BrokerConfig } from "../core/config/broker_config.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Broker, BrokerOptions } from "../server/kafka/broker.ts";
 import type { RequestMeter } from "../server/kafka/call.ts";
+import type { SecondQuorum } from "../server/kafka/quorum_apis.ts";
 import type { ControllerNode } from "./controller_node.ts";
 
 export interface NodeOptions
@@ -23,6 +24,8 @@ export interface NodeOptions
   /** Counts the requests of a node that is only a controller. */
   readonly requestMeter?: RequestMeter;
   readonly events?: NodeEvents;
+  /** Served on the controller's listener. */
+  readonly secondQuorum?: SecondQuorum;
 }
 
 /** Moments of a start or a stop, for logs and for the simulation's checks. */

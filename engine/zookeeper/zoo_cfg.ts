@@ -6,7 +6,16 @@ import { readTlsSettings } from "../core/config/tls_settings.ts";
 import { UsageError } from "../core/model/errors.ts";
 import type { ClientPort, ZooSettings } from "./server/zoo_server.ts";
 
-export interface ZooConfig extends ZooSettings {
+/** What holds wherever the znodes are served. */
+export interface ZooService extends ZooSettings {
+  readonly tickMs: number;
+  readonly reapMs: number;
+  /** Names in the file that are accepted and change nothing, and those that nobody knows. */
+  readonly withoutEffect: readonly string[];
+  readonly unknown: readonly string[];
+}
+
+export interface ZooConfig extends ZooService {
   readonly dataDir: string;
   /** Where the log is kept: `dataLogDir`, or else `dataDir`. */
   readonly logDir: string;
@@ -14,11 +23,8 @@ export interface ZooConfig extends ZooSettings {
   /** Their addresses for each other. Empty: this server is alone. */
   readonly servers: ReadonlyMap<number, HostAndPort>;
   readonly listensEverywhere: boolean;
-  readonly tickMs: number;
-  readonly reapMs: number;
-  /** Names in the file that are accepted and change nothing, and those that nobody knows. */
-  readonly withoutEffect: readonly string[];
-  readonly unknown: readonly string[];
+  /** Of ZooKeeper's Prometheus provider; null: it is not configured. */
+  readonly metrics: HostAndPort | null;
 }
 
 /** The text of a file, or null. */
@@ -87,30 +93,58 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
   const file = new Settings(properties);
   const dataDir =
     file.text("dataDir") ?? file.refuse("dataDir is missing: name the directory for the data", "");
-  const tickMs = file.number("tickTime", 1) ?? 3_000;
   const lines = file.servers();
   const id = lines.size > 1 ? readId(file, dataDir, lines, readText) : ([...lines.keys()][0] ?? 1);
-  const ports = clientPorts(file, lines.get(id));
-  const timeoutMsMin = file.number("minSessionTimeout", 1) ?? 2 * tickMs;
-  const timeoutMsMax = file.number("maxSessionTimeout", timeoutMsMin) ?? Math.max(timeoutMsMin, 20 * tickMs);
-  const connectionsOfAddressMax = file.number("maxClientCnxns", 0) ?? 0;
   const logDir = file.text("dataLogDir") ?? dataDir;
-  const superuser = (scheme: string, name: string) =>
-    [file.text(name) ?? []].flat().map((own) => ({ scheme, id: own }));
-  const config = {
+  const service = readService(file, lines.get(id), readText);
+  const hasMetrics = file.text("metricsProvider.className")?.endsWith("PrometheusMetricsProvider") === true;
+  return {
+    ...service,
     dataDir,
     logDir,
     id,
+    servers: new Map(lines.size > 1 ? Array.from(lines, ([each, { peer }]) => [each, peer]) : []),
+    listensEverywhere: file.flag("quorumListenOnAllIPs"),
+    metrics: hasMetrics ? metricsAddress(file) : null,
+    shown: [...service.shown, ...Object.entries({ dataDir, dataLogDir: logDir, serverId: id })],
+    ...file.finish(),
+  };
+}
+
+/** The same inside `serve`, whose data directory and cluster hold. Throws UsageError. */
+export function readHostedConfig(properties: ReadonlyMap<string, string>, readText: ReadText): ZooService {
+  const file = new Settings(properties);
+  for (const name of [...properties.keys()].filter((each) => OF_OWN_NODE.test(each))) {
+    file.refuse(`${name} has no meaning inside \`serve\`: remove it, or run \`millrace zookeeper\``, null);
+  }
+  return { ...readService(file, undefined, readText), ...file.finish() };
+}
+
+const OF_OWN_NODE = /^(dataDir|dataLogDir|server\.\d+|quorumListenOnAllIPs|metricsProvider\..*)$/;
+
+function metricsAddress(file: Settings): HostAndPort {
+  const host = file.text("metricsProvider.httpHost") ?? "0.0.0.0";
+  return { host, port: file.number("metricsProvider.httpPort", 0, 65_535) ?? 7000 };
+}
+
+function readService(
+  file: Settings,
+  own: ServerLine | undefined,
+  readText: ReadText,
+): Omit<ZooService, "withoutEffect" | "unknown"> {
+  const tickMs = file.number("tickTime", 1) ?? 3_000;
+  const ports = clientPorts(file, own);
+  const timeoutMsMin = file.number("minSessionTimeout", 1) ?? 2 * tickMs;
+  const timeoutMsMax = file.number("maxSessionTimeout", timeoutMsMin) ?? Math.max(timeoutMsMin, 20 * tickMs);
+  const connectionsOfAddressMax = file.number("maxClientCnxns", 0) ?? 0;
+  const superuser = (scheme: string, name: string) =>
+    [file.text(name) ?? []].flat().map((id) => ({ scheme, id }));
+  const config = {
     tickMs,
     ports,
     timeoutMsMin,
     timeoutMsMax,
     connectionsOfAddressMax,
-    servers:
-      lines.size > 1
-        ? new Map(Array.from(lines, ([each, { peer }]) => [each, peer]))
-        : new Map<number, HostAndPort>(),
-    listensEverywhere: file.flag("quorumListenOnAllIPs"),
     sweepMs: Math.max(1, Math.min(250, Math.floor(timeoutMsMin / 8))),
     reapMs: file.number("znode.container.checkIntervalMs", 1) ?? 60_000,
     allowsTtl: file.flag("extendedTypesEnabled"),
@@ -127,19 +161,16 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
     shown: Object.entries({
       clientPort: ports.find(({ tls }) => tls === null)?.port ?? -1,
       secureClientPort: ports.find(({ tls }) => tls !== null)?.port ?? -1,
-      dataDir,
-      dataLogDir: logDir,
       tickTime: tickMs,
       maxClientCnxns: connectionsOfAddressMax,
       minSessionTimeout: timeoutMsMin,
       maxSessionTimeout: timeoutMsMax,
-      serverId: id,
     }),
   };
   if (config.requiresSasl && config.passwords.size === 0) {
     file.refuse("sessionRequireClientSASLAuth needs users: set java.security.auth.login.config", null);
   }
-  return { ...config, ...file.finish() };
+  return config;
 }
 
 interface ServerLine {

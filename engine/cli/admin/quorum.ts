@@ -26,6 +26,7 @@ export const quorumCommand: Command = {
     config: { kind: "text", value: "FILE", help: "add-controller, rescue: its server.properties" },
     dir: { kind: "text", value: "DIR", help: "rescue: the data directory, instead of --config" },
     force: { kind: "switch", help: "rescue: apply the change" },
+    znodes: { kind: "switch", help: "rescue: the quorum of the znodes, not that of the metadata" },
     "controller-id": { kind: "number", short: "i", value: "ID", help: "remove-controller: node ID" },
     "controller-directory-id": {
       kind: "text",

@@ -13,6 +13,7 @@ import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import { nameOf } from "./manifest.ts";
 import type { SavedDirectory, SavedLog } from "./manifest.ts";
 import { Unsteady } from "./unsteady.ts";
+import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 
 export type Place = Pick<SavedLog, "topic" | "partition">;
 
@@ -37,11 +38,8 @@ export class LiveNode {
     if (unformatted !== undefined) {
       throw new UsageError(`${unformatted} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
     }
-    const withZnodes = paths.find((path) => disk.exists(`${path}/${ZNODE_LOG_DIRECTORY}`));
-    if (withZnodes !== undefined) {
-      throw new UsageError(`${withZnodes} holds znodes, which a backup lacks: stop the server, and copy it`);
-    }
-    const first = paths.find((path) => hasMetadataFiles(disk, `${path}/${METADATA_LOG_DIRECTORY}`));
+    const folders = [METADATA_LOG_DIRECTORY, ...isZooKeeperAlone(disk, paths) ? [ZNODE_LOG_DIRECTORY] : []];
+    const first = paths.find((path) => folders.some((name) => hasMetadataFiles(disk, `${path}/${name}`)));
     if (first === undefined) {
       throw new UsageError(`${paths.join(", ")}: no metadata log: name all data directories of the node`);
     }
@@ -99,10 +97,16 @@ export class LiveNode {
 
   #folders(): Place[] {
     return this.directories.flatMap(({ path }) => this.disk.listEntries(path)).flatMap((entry) => {
-      const isLog = entry.isDirectory && entry.name !== METADATA_LOG_DIRECTORY;
+      const isLog = entry.isDirectory &&
+        ![METADATA_LOG_DIRECTORY, ZNODE_LOG_DIRECTORY].includes(entry.name);
       const name = isLog ? parsePartitionDirectory(entry.name) : null;
       if (name?.kind !== "live" && name?.kind !== "future") return [];
       return { topic: name.topic, partition: name.partition };
     });
   }
+}
+
+/** A single `millrace zookeeper` has no metadata log. */
+function isZooKeeperAlone(disk: Disk, [path]: readonly string[]): boolean {
+  return inspectDirectory(disk, path!, { clusterId: null, nodeId: null }).meta?.clusterId === ENSEMBLE_ID;
 }

@@ -49,6 +49,11 @@ export interface SavedMetadata {
   readonly segments: readonly SavedSegment[];
 }
 
+export interface SavedZnodes extends SavedMetadata {
+  /** Null for `millrace zookeeper`. */
+  readonly treeId: string | null;
+}
+
 export interface SavedDirectory {
   readonly path: string;
   readonly id: Uuid | null;
@@ -67,13 +72,16 @@ export interface Manifest {
   readonly directories: readonly SavedDirectory[];
   readonly metadata: SavedMetadata;
   readonly logs: readonly SavedLog[];
+  readonly znodes?: SavedZnodes;
 }
 
-const VERSION = 1;
+/** A release that knows no znodes would leave them out of a restore, and sweep their chunks. */
+const [VERSION, VERSION_WITH_ZNODES] = [1, 2];
 
 /** Two lines: the SHA-256 of the second, and JSON. */
 export function formatManifest(manifest: Manifest): Uint8Array {
-  const json = JSON.stringify({ version: VERSION, ...manifest });
+  const version = manifest.znodes === undefined ? VERSION : VERSION_WITH_ZNODES;
+  const json = JSON.stringify({ version, ...manifest });
   return Buffer.from(`${sha256(json)}\n${json}\n`);
 }
 
@@ -82,7 +90,7 @@ export function parseManifest(path: string, bytes: Uint8Array): Manifest {
   const [hash, json = ""] = new TextDecoder().decode(bytes).split("\n");
   if (hash !== sha256(json)) throw new DataDirectoryError("DAMAGED", `${path} does not match its checksum`);
   const manifest = JSON.parse(json) as Manifest & { readonly version: number };
-  if (manifest.version !== VERSION) {
+  if (manifest.version !== VERSION && manifest.version !== VERSION_WITH_ZNODES) {
     throw new DataDirectoryError("NEWER_FORMAT", `${path} was written by a later release: use that release`);
   }
   if (hasPlainNames(manifest)) return manifest;
@@ -97,12 +105,16 @@ function hasPlainNames(manifest: Manifest): boolean {
     chunksOf(manifest).every(({ hash }) => /^[0-9a-f]{64}$/.test(hash));
 }
 
-function filesOf({ directories, metadata }: Manifest): SavedFile[] {
-  return [metadata, ...directories].flatMap(({ files }) => files);
+function raftLogsOf({ metadata, znodes }: Manifest): SavedMetadata[] {
+  return znodes === undefined ? [metadata] : [metadata, znodes];
+}
+
+function filesOf(manifest: Manifest): SavedFile[] {
+  return [...raftLogsOf(manifest), ...manifest.directories].flatMap(({ files }) => files);
 }
 
 export function chunksOf(manifest: Manifest): Chunk[] {
-  return [...filesOf(manifest), ...[manifest.metadata, ...manifest.logs].flatMap(batchChunksOf)];
+  return [...filesOf(manifest), ...[...raftLogsOf(manifest), ...manifest.logs].flatMap(batchChunksOf)];
 }
 
 export function batchChunksOf({ segments }: Pick<SavedLog, "segments">): BatchChunk[] {

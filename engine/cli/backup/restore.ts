@@ -16,9 +16,13 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
+import { ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { writeReplica } from "../../zookeeper/quorum/replica_file.ts";
+import { ZNODE_PARTITION } from "../../zookeeper/quorum/znode_state.ts";
+import { ENSEMBLE_ID, writeFreshStart } from "../../zookeeper/stored_znodes.ts";
 import { Destination, requireVacant } from "./destination.ts";
 import { batchChunksOf, bytesOf, endOfLog, nameOf } from "./manifest.ts";
-import type { SavedFile, SavedSegment } from "./manifest.ts";
+import type { SavedFile, SavedMetadata, SavedSegment, SavedZnodes } from "./manifest.ts";
 import { writeFile } from "./repository.ts";
 import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
 import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
@@ -82,8 +86,9 @@ class Restore {
         this.#restoreLog(log);
         if (this.#open.length === SHARED_SYNC_MIN) await this.#closeLogs();
       }
-      if (transactions === null) this.#copyMetadata();
-      else this.#writeMetadata();
+      if (transactions !== null) this.#writeMetadata();
+      else if (manifest.clusterId !== ENSEMBLE_ID) this.#copyRaftLog(0, manifest.metadata);
+      if (manifest.znodes !== undefined) this.#restoreZnodes(manifest.znodes);
       for (const [at, destination] of this.#destinations.entries()) {
         const { files } = manifest.directories[at]!;
         const kept = files.filter(({ name }) => transactions === null || name === BOOTSTRAP_FILE);
@@ -188,9 +193,21 @@ class Restore {
     this.#appends.push(result.settled);
   }
 
-  #copyMetadata(): void {
-    const { files, segments } = this.#plan.manifest.metadata;
-    this.#writeFiles(this.#destinations[0]!, this.#writeMetadataLog(segments), files);
+  #copyRaftLog(partition: number, { files, segments }: SavedMetadata): void {
+    this.#writeFiles(this.#destinations[0]!, this.#writeRaftLog(partition, segments), files);
+  }
+
+  /** As a new replica: the old one may have voted, and acknowledged writes, after the backup. */
+  #restoreZnodes(saved: SavedZnodes): void {
+    const [{ clock, random }, { znodes }, { dir, disk }] = [this.#tools, this.#plan, this.#destinations[0]!];
+    const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
+    if (znodes === null) this.#copyRaftLog(ZNODE_PARTITION, saved);
+    else {
+      disk.makeDirectory(folder);
+      writeFreshStart(disk, folder, znodes, clock.wallMs());
+    }
+    const replica = { directoryId: newDirectoryId(random), treeId: saved.treeId, isFounder: znodes !== null };
+    if (saved.treeId !== null) writeReplica(disk, folder, replica);
   }
 
   /** One snapshot, and an empty log behind it. The directories get new ids: their history parts here. */
@@ -201,7 +218,7 @@ class Restore {
     const { epoch, offset } = this.#plan.newest.position;
     const endOffset = offset + 1 as Offset;
     const empty = { baseOffset: endOffset, chunks: [], modifiedMs: nowMs, identity: "", lastBatch: null };
-    const folder = this.#writeMetadataLog([empty]);
+    const folder = this.#writeRaftLog(0, [empty]);
     this.#destinations[0]!.disk.replaceFile(`${folder}/${QUORUM_STATE_FILE}`, formatQuorumState({
       leaderId: -1, leaderEpoch: epoch, votedId: -1, votedDirectoryId: ZERO_UUID,
       currentVoters: [this.#plan.manifest.nodeId], version: 0,
@@ -217,9 +234,9 @@ class Restore {
   }
 
   /** Returns its folder. */
-  #writeMetadataLog(segments: readonly SavedSegment[]): string {
+  #writeRaftLog(partition: number, segments: readonly SavedSegment[]): string {
     return this.#writeLog(this.#destinations[0]!, {
-      topic: METADATA_TOPIC_NAME, partition: 0, topicId: METADATA_TOPIC_ID, directory: 0, segments,
+      topic: METADATA_TOPIC_NAME, partition, topicId: METADATA_TOPIC_ID, directory: 0, segments,
       startOffset: 0, settledOffset: 0, cleanedOffset: null, endOffset: endOfLog({ segments }),
     }).log.dir;
   }

@@ -61,7 +61,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     requirePlaces(plan, places);
     const restored = !isDry && (plan.losses.length === 0 || flags.switch("force"));
     if (restored) await restore(tools, plan, places);
-    return { restored, directories: dirs, ...summaryOf(plan) };
+    const znodes = plan.manifest.znodes !== undefined && { hasZnodes: true };
+    return { restored, directories: dirs, ...summaryOf(plan), ...znodes };
   }).catch(withAdvice);
   const { backup, losses, partitions, restored, time } = outcome;
   if (flags.switch("json")) {
@@ -70,7 +71,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const head = ["topic", "partition", "start", "end", "left out"];
     if (isDry) terminal.out(tableText(head, partitions.map((row) => Object.values(row).map(String))));
     for (const loss of losses) terminal.out(`warning: ${loss}\n`);
-    const what = `${counted(partitions.length, "partition")} as of ${time} from backup ${backup}`;
+    const znodes = outcome.hasZnodes === true ? " and the znodes" : "";
+    const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;
     terminal.out(`${restored ? "restored" : "would restore"} ${what} to ${dirs.join(", ")}\n`);
   }
   if (restored || isDry) return 0;

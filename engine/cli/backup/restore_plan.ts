@@ -1,11 +1,15 @@
+import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
+import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
+import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup, endAtTime } from "./cuts.ts";
 import { batchChunksOf, bytesOf, endOfLog, endOfSegment, nameOf } from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";
 import { batchesOf, isCommit } from "./saved_batches.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
+import { znodesAt } from "./saved_znodes.ts";
 import type { Tools } from "./tools.ts";
 import { transactionsAt, unsettled } from "./transactions_at.ts";
 import type { TransactionsAt } from "./transactions_at.ts";
@@ -35,6 +39,8 @@ export interface RestorePlan {
   readonly logs: readonly PlannedLog[];
   /** Null: the node goes back to its cluster, so its logs must stay as their leaders wrote them. */
   readonly transactions: TransactionsAt | null;
+  /** What the znodes begin anew with. Null: there are none, or the node goes back to the others with its copy. */
+  readonly znodes: ZnodeState | null;
   /** Where the result differs from what was there at that point, for people. */
   readonly losses: readonly string[];
 }
@@ -43,11 +49,37 @@ export interface RestorePlan {
 export function planRestore(tools: Tools, point: RestorePoint): RestorePlan {
   const id = point.backup ?? chooseBackup(tools, point.timeMs);
   const manifest = tools.repository.manifest(id);
+  const rejoins = manifest.isMember && !point.isStandalone;
+  if (rejoins && (point.timeMs !== null || point.offsets.size > 0)) {
+    throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
+  }
+  const plan = manifest.clusterId === ENSEMBLE_ID
+    ? planWithoutTopics(id, manifest, point)
+    : planTopics(tools, id, manifest, point);
+  if (manifest.znodes === undefined || rejoins) return { ...plan, znodes: null };
+  const znodes = znodesAt(tools, manifest.znodes, point.timeMs ?? Infinity);
+  const { timestamp } = znodes.position;
+  const later = timestamp > (point.timeMs ?? Infinity) ? [`the znodes are those of ${isoTime(timestamp)}`] : [];
+  return { ...plan, znodes, losses: [...plan.losses, ...later] };
+}
+
+type TopicsPlan = Omit<RestorePlan, "znodes">;
+
+function planWithoutTopics(id: number, manifest: Manifest, point: RestorePoint): TopicsPlan {
+  if (point.offsets.size > 0) throw new UsageError(`--to-offset: backup ${id} has only znodes`);
+  requireReach(id, manifest, point.timeMs ?? 0);
+  const [image, timeMs] = [EMPTY_IMAGE, point.timeMs ?? manifest.timeMs];
+  return { id, manifest, timeMs, image, newest: image, logs: [], transactions: null, losses: [] };
+}
+
+function requireReach(id: number, manifest: Manifest, timeMs: number): void {
+  if (timeMs <= manifest.timeMs) return;
+  throw new UsageError(`--to-time: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
+}
+
+function planTopics(tools: Tools, id: number, manifest: Manifest, point: RestorePoint): TopicsPlan {
   const newest = imageAt(tools, manifest.metadata, Infinity);
   if (manifest.isMember && !point.isStandalone) {
-    if (point.timeMs !== null || point.offsets.size > 0) {
-      throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
-    }
     const logs = manifest.logs.map((log) => ({ ...log, endOffset: endOfLog(log) }));
     const { timeMs } = manifest;
     return { id, manifest, timeMs, image: newest, newest, logs, transactions: null, losses: [] };
@@ -88,9 +120,7 @@ type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
 
 /** The topics of an earlier time. What was deleted since comes from the backup before. */
 function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
-  if (timeMs > manifest.timeMs) {
-    throw new UsageError(`--to-time: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
-  }
+  requireReach(id, manifest, timeMs);
   const image = imageAt(tools, manifest.metadata, timeMs);
   if (!image.brokers.has(manifest.nodeId)) {
     throw new UsageError(`--to-time: the broker did not exist at ${isoTime(timeMs)}: give a later time`);

@@ -1,19 +1,24 @@
 import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { pause } from "../../io/clock.ts";
-import { METADATA_LOG_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
+import { METADATA_LOG_DIRECTORY, SEAT_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { isJournalAhead } from "../../storage/journal/journal_replay.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { CLEANED_SUFFIX, SWAP_SUFFIX } from "../../storage/segment/segment_names.ts";
 import { BOOTSTRAP_FILE } from "../../cluster/metadata/format.ts";
+import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { QUORUM_STATE_FILE } from "../../cluster/metadata/quorum_state.ts";
 import { parseSnapshotName } from "../../cluster/metadata/snapshot.ts";
 import { DataDirectoryError, DiskFault, UsageError } from "../../core/model/errors.ts";
+import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
+import { readReplica } from "../../zookeeper/quorum/replica_file.ts";
+import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup } from "./cuts.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
-import type { Manifest, SavedFile, SavedLog, SavedMetadata } from "./manifest.ts";
+import type { Manifest, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
+import { znodesAt } from "./saved_znodes.ts";
 import { SegmentCopier, listSegments } from "./segment_copier.ts";
 import type { Tools } from "./tools.ts";
 import { Unsteady, steadily } from "./unsteady.ts";
@@ -95,7 +100,8 @@ class Backup {
       if (!logs.some((log) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs))) {
         const directories = this.#node.directories.map((one) =>
           ({ ...one, files: this.#copyFiles(one.path, NODE_FILES) }));
-        return { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
+        const znodes = await steadily(() => this.#copyZnodes());
+        return { timeMs, clusterId, nodeId, isMember, directories, metadata, logs, ...(znodes && { znodes }) };
       }
       before = copied;
     }
@@ -113,6 +119,7 @@ class Backup {
       }
       if (isFull) return;
       this.#copier.remember(METADATA_LOG_DIRECTORY, newest.metadata.segments);
+      this.#copier.remember(ZNODE_LOG_DIRECTORY, newest.znodes?.segments ?? []);
       for (const log of newest.logs) this.#copier.remember(`${log.topicId} ${nameOf(log)}`, log.segments);
       return;
     }
@@ -184,6 +191,11 @@ class Backup {
   #copyMetadata(): { metadata: SavedMetadata; image: MetadataImage; isMember: boolean } {
     const { directories, disk, nodeId } = this.#node;
     const dir = `${directories[0]!.path}/${METADATA_LOG_DIRECTORY}`;
+    if (this.#node.clusterId === ENSEMBLE_ID) {
+      // The metadata quorum of `millrace zookeeper` is idle, and only an ensemble has one.
+      const isMember = hasMetadataFiles(disk, dir);
+      return { metadata: { files: [], segments: [] }, image: EMPTY_IMAGE, isMember };
+    }
     const snapshots = this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
     const segments = this.#copier.copy(METADATA_LOG_DIRECTORY, dir);
     const metadata = { files: [...snapshots, ...this.#copyFiles(dir, [QUORUM_STATE_FILE])], segments };
@@ -192,6 +204,22 @@ class Backup {
       this.#node.requireAll(image);
       const nodes = [...image.brokers.keys(), ...image.controllers.keys()];
       return { metadata, image, isMember: !image.brokers.has(nodeId) || nodes.some((id) => id !== nodeId) };
+    } catch (error) {
+      if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
+      throw new Unsteady(`${dir}: ${error.message}`, { cause: error });
+    }
+  }
+
+  #copyZnodes(): SavedZnodes | null {
+    const { directories, disk } = this.#node;
+    const dir = `${directories[0]!.path}/${ZNODE_LOG_DIRECTORY}`;
+    if (!hasMetadataFiles(disk, dir)) return null;
+    const files = this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
+    const segments = this.#copier.copy(ZNODE_LOG_DIRECTORY, dir);
+    const saved = { files, segments, treeId: readReplica(disk, dir)?.treeId ?? null };
+    try {
+      znodesAt(this.#tools, saved, Infinity); // a new snapshot may have replaced the front of the log
+      return saved;
     } catch (error) {
       if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
       throw new Unsteady(`${dir}: ${error.message}`, { cause: error });

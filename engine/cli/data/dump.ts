@@ -8,6 +8,7 @@ import { decodeMetadataRecord } from "../../cluster/metadata/records.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { offsetsDecoder, shareStateDecoder, transactionsDecoder } from "./coordinator_records.ts";
+import { entryText, snapshotRecordText, treeLines } from "./dump_znodes.ts";
 
 /** Lines handed to standard output at once: enough for a system call to be worth it. */
 const LINES_AT_ONCE = 256;
@@ -28,6 +29,7 @@ export const dumpCommand: Command = {
     "offsets-decoder": { kind: "switch", help: "decode the keys and values of __consumer_offsets" },
     "transaction-log-decoder": { kind: "switch", help: "decode the records of __transaction_state" },
     "share-group-state-decoder": { kind: "switch", help: "decode the records of __share_group_state" },
+    "znodes": { kind: "switch", help: "decode the files of the znodes; for a data directory, print the tree" },
     "skip-record-metadata": { kind: "switch", help: "print only the keys and values of records" },
   },
   notes: `
@@ -39,7 +41,8 @@ In JSON, hashes and other integers above 2^53 lose precision.
 Examples:
   millrace dump --deep-iteration data/events-0/00000000000000000000.log
   millrace dump --cluster-metadata-decoder data/__cluster_metadata-0/00000000000000000000.log
-  millrace dump --offsets-decoder data/__consumer_offsets-7/00000000000000000000.log`,
+  millrace dump --offsets-decoder data/__consumer_offsets-7/00000000000000000000.log
+  millrace dump --znodes data`,
   run: dump,
 };
 
@@ -53,11 +56,14 @@ async function dump(flags: Flags, positionals: readonly string[], terminal: Term
     deepIteration: flags.switch("deep-iteration"),
     printData: flags.switch("print-data-log"),
     dataOnly: flags.switch("skip-record-metadata"),
-    ...decoderOf(flags),
   };
   for (const file of files) {
+    const path = resolve(file);
+    const all = flags.switch("znodes") && disk.isDirectory(path)
+      ? treeLines(disk, path)
+      : dumpFile(disk, path, { ...options, ...decoderOf(flags, path) });
     let lines: string[] = [];
-    for (const line of dumpFile(disk, resolve(file), options)) {
+    for (const line of all) {
       lines.push(line);
       if (lines.length < LINES_AT_ONCE) continue;
       await print(lines, terminal);
@@ -68,17 +74,18 @@ async function dump(flags: Flags, positionals: readonly string[], terminal: Term
   return 0;
 }
 
-const DECODERS: Readonly<Record<string, () => Partial<DumpOptions>>> = {
+const DECODERS: Readonly<Record<string, (path: string) => Partial<DumpOptions>>> = {
   "cluster-metadata-decoder": () => ({ decodeValue: metadataText }),
   "offsets-decoder": () => ({ decodeRecord: offsetsDecoder() }),
   "transaction-log-decoder": () => ({ decodeRecord: transactionsDecoder() }),
   "share-group-state-decoder": () => ({ decodeRecord: shareStateDecoder() }),
+  "znodes": (path) => ({ decodeValue: path.endsWith(".checkpoint") ? snapshotRecordText : entryText }),
 };
 
-function decoderOf(flags: Flags): Partial<DumpOptions> {
+function decoderOf(flags: Flags, path: string): Partial<DumpOptions> {
   const given = Object.keys(DECODERS).filter((name) => flags.switch(name));
   if (given.length > 1) throw new UsageError(`--${given.join(" or --")}: give one decoder`);
-  return given.length === 0 ? {} : DECODERS[given[0]!]!();
+  return given.length === 0 ? {} : DECODERS[given[0]!]!(path);
 }
 
 async function print(lines: readonly string[], terminal: Terminal): Promise<void> {

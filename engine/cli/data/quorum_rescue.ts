@@ -8,7 +8,13 @@ import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directo
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { becomeSoleVoter } from "../../cluster/member/sole_voter.ts";
-import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { DEFAULT_DIRECTORY, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { newDirectoryId } from "../../cluster/metadata/format.ts";
+import { holdAll } from "../../cluster/store/held_directories.ts";
+import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
+import type { StoreOptions } from "../../cluster/store/store_parts.ts";
+import { readReplica, writeReplica } from "../../zookeeper/quorum/replica_file.ts";
+import { readZnodes, writeFreshStart } from "../../zookeeper/stored_znodes.ts";
 import type { Flags, Terminal } from "../shell/command.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
 import { parseServerProperties } from "../shell/server_properties.ts";
@@ -26,17 +32,25 @@ If there is any hope for the others, wait. Else run this again with --force, on 
 touch with them last.
 `;
 
+const ZNODES_WARNING = `This begins the znodes anew with the copy that this stopped node has.
+
+All sessions end, and writes that had not reached this node are lost. Before the other nodes start again,
+delete their folders ${ZNODE_LOG_DIRECTORY}.
+
+If there is any hope for the others, wait. Else run this again with --force.
+`;
+
 /** `millrace quorum rescue`. */
 export async function rescue(flags: Flags, terminal: Terminal): Promise<number> {
   const config = configOf(flags);
   if (!flags.switch("force")) {
-    terminal.out(WARNING);
+    terminal.out(flags.switch("znodes") ? ZNODES_WARNING : WARNING);
     return 1;
   }
   const clock = new SystemClock();
   const write = (line: string) => terminal.error(line);
   const [first = DEFAULT_DIRECTORY] = config.dataDirectories;
-  const { nodeId, others } = await becomeSoleVoter({
+  const options = {
     clock,
     config,
     dir: resolve(first),
@@ -44,10 +58,36 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
     random: new SystemRandom(),
     codecs: new NativeCodecs(),
     logger: new LineLogger({ clock, level: "warn", json: false, write }),
-  });
+  };
+  if (flags.switch("znodes")) {
+    terminal.out(`the znodes begin anew with this node's ${rescueZnodes(options)}. Start it as before.\n`);
+    return 0;
+  }
+  const { nodeId, others } = await becomeSoleVoter(options);
   const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} are no longer voters`;
   terminal.out(`node ${nodeId} is the only controller: ${gone}. Start it as before.\n`);
+  if (options.disk.exists(`${options.dir}/${ZNODE_LOG_DIRECTORY}`)) {
+    terminal.out("The znodes have a quorum of their own: if that is lost too, run this with --znodes.\n");
+  }
   return 0;
+}
+
+/** Returns how many there are. */
+function rescueZnodes(options: StoreOptions): number {
+  const { clock, config, dir, disk, random } = options;
+  const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
+  if (!hasMetadataFiles(disk, folder)) throw new UsageError(`${dir} holds no znodes: do this on a node that does`);
+  const expected = { clusterId: null, nodeId: config.nodeId };
+  const { directory } = holdAll({ ...options, expected, configNow: () => config });
+  try {
+    const [state, replica] = [readZnodes(disk, folder), readReplica(disk, folder)];
+    writeFreshStart(disk, folder, state, clock.wallMs());
+    const directoryId = newDirectoryId(random);
+    if (replica !== null) writeReplica(disk, folder, { ...replica, directoryId, isFounder: true });
+    return state.tree.size;
+  } finally {
+    directory.abandon(true); // nothing was recovered: the next start does that
+  }
 }
 
 function configOf(flags: Flags): BrokerConfig {

@@ -24,7 +24,7 @@ import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listene
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
 import { securedSettings } from "../shell/secure_folder.ts";
-import { NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
+import { HTTP_FLAGS, NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
 import { checkDirectoryNames, parseServerProperties, unknownProperty } from "../shell/server_properties.ts";
 import { Signals } from "../shell/signals.ts";
@@ -35,6 +35,8 @@ import type { NodeEvents, NodeOptions } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import { DEFAULT_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
+import type * as ZooKeeperPort from "./zookeeper_port.ts";
+import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
 const LONG_STOP_MS = 5_000;
@@ -91,8 +93,9 @@ export const serveCommand: Command = {
     },
     adopt: { kind: "switch", help: "recreate topics from partition directories missing from the metadata" },
     ...LOG_FLAGS,
-    "health-port": { kind: "text", value: "PORT", help: "serve GET /health and /metrics; or HOST:PORT" },
-    "metrics-port": { kind: "text", value: "PORT", help: "separate port for Prometheus; or HOST:PORT" },
+    ...HTTP_FLAGS,
+    "zookeeper-port": { kind: "text", value: "PORT", help: "also serve ZooKeeper's protocol; or HOST:PORT" },
+    "zookeeper-config": { kind: "text", value: "FILE", help: "settings of that service, as in zoo.cfg" },
     ...PAGE_FLAGS,
   },
   notes: `
@@ -133,9 +136,11 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   if (flags.switch("from-environment") && !flags.has("join")) {
     loadEnvironment().formatFirst(given, process.env["CLUSTER_ID"]);
   }
+  const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
+  const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
   const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
   const signals = new Signals(clock);
-  const run = { start, terminal, platform, logger, settings, signals, cancelSlowStop() {} };
+  const run = { start, terminal, platform, logger, settings, signals, zoo, cancelSlowStop() {} };
   return serveAs(place === null ? given : readConfig(flags, settings, place), run);
 }
 
@@ -153,6 +158,7 @@ interface Run {
   readonly logger: Logger;
   readonly settings: KeptWarnings;
   readonly signals: Signals;
+  readonly zoo: ZooService | null;
   /** Of the warning about a slow stop. */
   cancelSlowStop: Cancel;
 }
@@ -168,11 +174,13 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const pagePlan = planPage(flags, probe);
   const status = new NodeStatus(platform.clock, config);
-  const node = await startNode(platform, { ...nodeOptions(config, dirs, run), ...status.nodeOptions });
+  const options = { ...nodeOptions(config, dirs, run), ...status.nodeOptions };
+  const znodes = run.zoo === null ? null : await loadZooKeeperPort().start(platform, options, run.zoo);
+  const node = znodes?.node ?? await startNode(platform, options);
   const { broker } = node;
   let health: Pick<Listener, "stop"> | null = null;
   try {
-    health = status.serve(node, httpPlaces, probe);
+    health = status.serve(node, httpPlaces, probe, znodes?.status);
     await Promise.race([node.ready, signals.first]);
   } catch (error) {
     health?.stop();
@@ -182,8 +190,8 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);
   const stopTelling = tellUnheard(logger);
   tellSystemd(`${broker === null ? "controller" : "broker"} ${node.nodeId}`, logger);
-  if (broker === null) terminal.out(controllerLine(config, dirs[0]));
-  else terminal.out(readyLines(broker, config, dirs.join(", ")) + (page?.line ?? ""));
+  if (broker === null) terminal.out(controllerLine(config, dirs[0]) + (znodes?.line ?? ""));
+  else terminal.out(readyLines(broker, config, dirs.join(", ")) + (znodes?.line ?? "") + (page?.line ?? ""));
   const end = await Promise.race([signals.first, node.ended]);
   const excluded = typeof end !== "string" && "error" in end ? end.error : null;
   const grown = typeof end !== "string" && end.kind === "growing" ? end.config : null;
@@ -235,6 +243,10 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
 
 function loadEnvironment(): typeof EnvironmentProperties {
   return require("./environment_properties.ts") as typeof EnvironmentProperties;
+}
+
+function loadZooKeeperPort(): typeof ZooKeeperPort {
+  return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
 }
 
 function loadClusterFlags(): typeof ClusterFlags {

@@ -16,29 +16,45 @@ import { RequestTimes } from "../../server/kafka/request_times.ts";
 import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import type * as Metrics from "../../server/metrics/node_metrics.ts";
+import type { Exposition } from "../../server/metrics/exposition.ts";
 
 export interface HttpPlace extends HostAndPort {
+  /** Or the setting that asked for it. */
   readonly flag: string;
   /** Host names that requests may carry. */
   readonly names: readonly string[];
 }
 
+export const HTTP_FLAGS = {
+  "health-port": { kind: "text", value: "PORT", help: "serve GET /health and /metrics; or HOST:PORT" },
+  "metrics-port": { kind: "text", value: "PORT", help: "separate port for Prometheus; or HOST:PORT" },
+} as const;
+
+/** Another service of the process, as /health and /metrics show it. */
+export interface StatusPart {
+  details(): Health["details"];
+  addMetrics(page: Exposition): void;
+}
+
 export function httpPlacesOf(flags: Flags, { advertised, listeners }: ListenerSettings): HttpPlace[] {
-  return ["health-port", "metrics-port"].flatMap((flag) => {
-    const address = addressOf(flags, flag);
-    if (address === null) return [];
-    const hosts = [...advertised.values(), ...listeners].map(({ host }) => host);
-    return { ...address, flag, names: [hostname(), ...hosts, ...flags.list("page-name")] };
+  const hosts = [...advertised.values(), ...listeners].map(({ host }) => host);
+  return flaggedPlaces(flags, flags.text("host") ?? DEFAULT_HOST, [...hosts, ...flags.list("page-name")]);
+}
+
+/** A port alone is on `host`, which clients use. */
+export function flaggedPlaces(flags: Flags, host: string, names: readonly string[]): HttpPlace[] {
+  return Object.keys(HTTP_FLAGS).flatMap((flag) => {
+    const address = addressOf(flags, flag, host);
+    return address === null ? [] : { ...address, flag: `--${flag}`, names: [hostname(), ...names] };
   });
 }
 
-/** A port alone is on the host that clients use. */
-function addressOf(flags: Flags, flag: string): HostAndPort | null {
+export function addressOf(flags: Flags, flag: string, host: string): HostAndPort | null {
   const text = flags.text(flag);
   const address = text?.includes(":") === true ? parseAddress(text) : null;
   if (address !== null) return address;
   const port = flags.port(flag);
-  return port === undefined ? null : { host: flags.text("host") ?? DEFAULT_HOST, port };
+  return port === undefined ? null : { host, port };
 }
 
 /** What /health and /metrics say of a node. Nothing of the metrics is loaded before the first scrape. */
@@ -57,11 +73,19 @@ export class NodeStatus {
   }
 
   /** Throws UsageError. */
-  serve(node: Node, places: readonly HttpPlace[], net: Net): Pick<Listener, "stop"> {
+  serve(node: Node, places: readonly HttpPlace[], net: Net, part?: StatusPart): Pick<Listener, "stop"> {
     if (places.length > 0) node.broker?.measureRequests();
     let metrics: Metrics.NodeMetrics | null = null;
-    const pages = { "/metrics": () => (metrics ??= this.#metricsOf(node)).page() };
-    return startHttp(places, net, () => healthOf(node), pages);
+    const scrape = () => {
+      metrics ??= this.#metricsOf(node);
+      metrics.addMore = (page) => part?.addMetrics(page);
+      return metrics.page();
+    };
+    const check = (): Health => {
+      const { details, ok } = healthOf(node);
+      return { ok, details: { ...details, ...part?.details() } };
+    };
+    return startHttp(places, net, check, { "/metrics": scrape });
   }
 
   #metricsOf({ broker, controller, nodeId }: Node): Metrics.NodeMetrics {
@@ -106,7 +130,7 @@ export function startHttp(
       stop();
       if (!(error instanceof NetError)) throw error;
       const reason = error.code === "EADDRINUSE" ? "the port is in use: choose another" : error.message;
-      throw new UsageError(`--${flag} ${port}: ${reason} (${error.code})`, { cause: error });
+      throw new UsageError(`${flag} ${port}: ${reason} (${error.code})`, { cause: error });
     }
   }
   return { stop };

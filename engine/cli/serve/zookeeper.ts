@@ -1,10 +1,18 @@
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { LineLogger } from "../../io/logger.ts";
 import { systemPlatform } from "../../io/runtime/system_platform.ts";
+import type { Listener } from "../../io/net.ts";
+import type { Platform } from "../../io/platform.ts";
+import { releaseVersion } from "../../io/system/version.ts";
 import { startZooKeeper } from "../../node/zookeeper_node.ts";
+import type { ZooKeeperNode } from "../../node/zookeeper_node.ts";
+import { Exposition } from "../../server/metrics/exposition.ts";
+import { ProcessMetrics } from "../../server/metrics/process_metrics.ts";
+import type { Health } from "../../server/net/health.ts";
+import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
+import type { ZooConfig } from "../../zookeeper/zoo_cfg.ts";
 import { readZooConfig } from "../../zookeeper/zoo_cfg.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
@@ -12,13 +20,15 @@ import { Signals } from "../shell/signals.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { withoutFloods } from "./node_log.ts";
 import { tellSystemd } from "./systemd.ts";
+import { HTTP_FLAGS, flaggedPlaces, startHttp } from "./serve_health.ts";
+import type { HttpPlace } from "./serve_health.ts";
+import { ZOO_DEFAULTS, tellOfSettings, textOrNull } from "./zoo_settings.ts";
 
 const WITHOUT_FILE: ReadonlyMap<string, string> = new Map([
   ["dataDir", "zookeeper-data"],
   ["clientPort", "2181"],
   ["clientPortAddress", "127.0.0.1"],
-  ["tickTime", "2000"],
-  ["4lw.commands.whitelist", "*"],
+  ...ZOO_DEFAULTS,
 ]);
 
 export const zookeeperCommand: Command = {
@@ -28,6 +38,7 @@ export const zookeeperCommand: Command = {
   flags: {
     set: { kind: "list", value: "KEY=VALUE", help: "set a property; repeatable, overrides the file" },
     ...LOG_FLAGS,
+    ...HTTP_FLAGS,
   },
   notes: `
 Without a file, it listens on 127.0.0.1:2181 and keeps its data in ./zookeeper-data.
@@ -49,29 +60,49 @@ async function serveZooKeeper(
   const [path] = positionals;
   const given = path === undefined ? WITHOUT_FILE : readPropertiesFile(null, path).properties;
   const zoo = readZooConfig(new Map([...given, ...flags.pairs("set")]), textOrNull);
-  for (const name of zoo.unknown) lines.warn("unknown property", { name });
-  if (zoo.withoutEffect.length > 0)
-    lines.info("properties without effect", { names: zoo.withoutEffect.join() });
+  tellOfSettings(zoo, lines);
+  const places = httpPlaces(flags, zoo);
+  // Before anything is made: a port in use should not leave a new directory behind.
+  startHttp(places, platform.netOf("broker"), () => ({ ok: false, details: {} }), {}).stop();
   const signals = new Signals(clock);
   const node = await startZooKeeper(
     platform,
     { ...zoo, dataDir: resolve(zoo.dataDir), logDir: resolve(zoo.logDir) },
     logger,
   );
+  const status = places.length === 0 ? null : serveStatus(platform, node, places);
   tellSystemd(`zookeeper ${zoo.id}`, logger);
   const addresses = node.addresses.map(({ host, port }) => formatHostAndPort(host || "0.0.0.0", port));
   terminal.out(`millrace zookeeper ready on ${addresses.join(" and ")}, data in ${node.dir}\n`);
   const end = await Promise.race([signals.first, node.failed.catch((error: Error) => error)]);
   logger.info("stopping", { signal: typeof end === "string" ? end : end.message });
   const isWhole = await node.stop();
+  status?.stop();
   if (typeof end !== "string") throw end;
   return isWhole ? 0 : 1;
 }
 
-function textOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null; // the caller says which file it needs
-  }
+/** Throws UsageError. */
+function serveStatus(
+  platform: Platform,
+  { service }: ZooKeeperNode,
+  places: readonly HttpPlace[],
+): Pick<Listener, "stop"> {
+  const ofProcess = new ProcessMetrics(platform.clock);
+  const scrape = () => {
+    const page = new Exposition();
+    ofProcess.addTo(page);
+    addZooMetrics(page, service.server.status());
+    return Promise.resolve(page.pieces());
+  };
+  const check = (): Health => {
+    const { mode } = service.server;
+    return { ok: mode !== null, details: { version: releaseVersion(), mode, zxid: service.state.zxid } };
+  };
+  return startHttp(places, platform.netOf("broker"), check, { "/metrics": scrape });
+}
+
+function httpPlaces(flags: Flags, { metrics, ports }: ZooConfig): HttpPlace[] {
+  const configured = metrics === null ? [] : [{ ...metrics, flag: "metricsProvider.httpPort", names: [] }];
+  return [...configured, ...flaggedPlaces(flags, ports[0]!.host || "0.0.0.0", [])];
 }

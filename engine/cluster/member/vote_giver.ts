@@ -6,16 +6,28 @@ import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { ReplicaKey } from "../quorum/election.ts";
 import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
+import type { VoterListener } from "../quorum/voter_set.ts";
 import type { ControllerRole } from "./controller_role.ts";
 import { planVotes } from "./vote_plan.ts";
 import type { VoteChange } from "./vote_plan.ts";
+
+/** Who may vote in one quorum. */
+export interface VotingRules {
+  isLeading(): boolean;
+  /** Of a node that has caught up. */
+  mayVote(key: ReplicaKey): boolean;
+  /** A voter that has left the cluster loses its vote. */
+  hasLeft(id: number): boolean;
+  endpointsOf(id: number): readonly VoterListener[];
+}
 
 export interface VoteGiverOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly clusterId: string;
-  readonly quorum: MetadataQuorum;
-  readonly role: ControllerRole;
+  readonly nodeId: number;
+  readonly quorum: Pick<MetadataQuorum, "requests" | "voters" | "makeVotersChangeable">;
+  readonly rules: VotingRules;
 }
 
 const LOOK_MS = 500;
@@ -24,27 +36,41 @@ const CAUGHT_UP_MS_MAX = 3_000;
 const CHANGE_MS_MAX = 30_000;
 const [DESCRIBE_VERSION, ADD_VERSION, REMOVE_VERSION] = [2, 1, 0];
 
+/** A process that had a vote gets no new one: somebody has taken it away on purpose. */
+export function metadataVoting(quorum: MetadataQuorum, role: ControllerRole): VotingRules {
+  /** By directory: the epoch of its broker when it was last seen with a vote. */
+  const voted = new Map<string, number | undefined>();
+  quorum.onImage(({ brokers }) => {
+    for (const { directoryId, id } of quorum.voters) voted.set(directoryId, brokers.get(id)?.epoch);
+  });
+  return {
+    isLeading: () => role.active !== null,
+    // The registration of its broker says which directory is this node now.
+    mayVote({ directoryId, id }) {
+      const { brokers, controllers } = quorum.image;
+      const broker = brokers.get(id);
+      return controllers.has(id) && isActive(broker) && broker.logDirs.includes(directoryId) &&
+        voted.get(directoryId) !== broker.epoch;
+    },
+    hasLeft: () => false, // `cluster remove` takes the vote first
+    endpointsOf: (id) => quorum.image.controllers.get(id)?.endpoints ?? [],
+  };
+}
+
 /**
  * VoteGiver: keeps three voters where there are three controllers (vote_plan.ts), one change after the other
- * (KIP-853). A process that had a vote gets no new one: somebody has taken it away on purpose.
+ * (KIP-853).
  *
- * Owner: the ControllerNode of a cluster that grows by itself, from `start` to `stop`. Errors: none; what
- * fails is tried again.
+ * Owner: a voter of a quorum that grows by itself, from `start` to `stop`. Errors: none; what fails is tried
+ * again.
  */
 export class VoteGiver {
   readonly #options: VoteGiverOptions;
   #cancel: Cancel = () => {};
   #isBusy = false;
-  /** By directory: the epoch of its broker when it was last seen with a vote. */
-  readonly #voted = new Map<string, number | undefined>();
 
   constructor(options: VoteGiverOptions) {
     this.#options = options;
-    options.quorum.onImage(({ brokers }) => {
-      for (const { directoryId, id } of options.quorum.voters) {
-        this.#voted.set(directoryId, brokers.get(id)?.epoch);
-      }
-    });
   }
 
   start(): void {
@@ -56,8 +82,8 @@ export class VoteGiver {
   }
 
   async #look(): Promise<void> {
-    const { logger, role } = this.#options;
-    if (this.#isBusy || role.active === null) return;
+    const { logger, rules } = this.#options;
+    if (this.#isBusy || !rules.isLeading()) return;
     this.#isBusy = true;
     try {
       await this.#give();
@@ -70,32 +96,33 @@ export class VoteGiver {
   }
 
   async #give(): Promise<void> {
-    const { clock, quorum } = this.#options;
+    const { clock, nodeId, quorum, rules } = this.#options;
     const { topics } = await quorum.requests.describeQuorum({
       topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [{ partitionIndex: 0 }] }],
     }, DESCRIBE_VERSION);
+    const { currentVoters, observers } = topics[0]!.partitions[0]!;
+    const fetchedMs = (id: number) =>
+      currentVoters.find(({ replicaId }) => replicaId === id)?.lastFetchTimestamp ?? -1;
+    // The silent ones first, and this node last: then a majority of those that are left runs after each step.
+    const [gone] = quorum.voters.filter(({ id }) => rules.hasLeft(id)).toSorted((one, other) =>
+      Number(one.id === nodeId) - Number(other.id === nodeId) || fetchedMs(one.id) - fetchedMs(other.id));
+    if (gone !== undefined && quorum.voters.length > 1) return this.#carryOut({ kind: "remove", key: gone });
     const sinceMs = clock.wallMs() - CAUGHT_UP_MS_MAX;
-    const ready = topics[0]!.partitions[0]!.observers
+    const ready = observers
       .filter(({ lastCaughtUpTimestamp }) => (lastCaughtUpTimestamp ?? -1) >= sinceMs)
+      // A disk that was replaced a moment ago is still remembered as an observer.
+      .filter(({ lastFetchTimestamp, replicaId }) => (lastFetchTimestamp ?? -1) >= fetchedMs(replicaId))
       .map(({ replicaDirectoryId, replicaId }) => ({ id: replicaId, directoryId: replicaDirectoryId! }))
-      .filter((key) => this.#mayVote(key));
+      .filter((key) => rules.mayVote(key));
     const changes = planVotes(quorum.voters, ready);
     if (changes.length > 0) await quorum.makeVotersChangeable();
     for (const change of changes) await this.#carryOut(change);
   }
 
-  /** The registration of its broker says which directory is this node now. */
-  #mayVote({ directoryId, id }: ReplicaKey): boolean {
-    const { brokers, controllers } = this.#options.quorum.image;
-    const broker = brokers.get(id);
-    return controllers.has(id) && isActive(broker) && broker.logDirs.includes(directoryId) &&
-      this.#voted.get(directoryId) !== broker.epoch;
-  }
-
   async #carryOut({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
-    const { clusterId, logger, quorum: { image, requests } } = this.#options;
+    const { clusterId, logger, quorum: { requests }, rules } = this.#options;
     const voter = { clusterId, voterId: id, voterDirectoryId: directoryId };
-    const listeners = [...image.controllers.get(id)!.endpoints];
+    const listeners = [...rules.endpointsOf(id)];
     const added = { ...voter, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: true };
     const { errorCode, errorMessage } = kind === "add"
       ? await requests.addRaftVoter(added, ADD_VERSION)

@@ -38,6 +38,8 @@ export interface FollowingOptions {
   readonly exclusively: (work: () => Promise<void>) => Promise<void>;
   /** The leader has answered as one. */
   readonly served: () => void;
+  /** True: it has applied all that the leader had committed. False: it needs a snapshot. */
+  readonly caughtUp: (isCaughtUp: boolean) => void;
   /** The leader's process has died: others may be elected at once. */
   readonly deserted: () => void;
   readonly heard: (event: ElectionEvent) => void;
@@ -162,8 +164,9 @@ export class Following {
   }
 
   async #take({ divergingEpoch, highWatermark, records, snapshotId }: PartitionAnswer): Promise<void> {
-    const { exclusively, log } = this.#options;
+    const { caughtUp, exclusively, log } = this.#options;
     if (snapshotId.endOffset >= 0) {
+      caughtUp(false);
       return this.#takeSnapshot(snapshotId.endOffset as Offset, snapshotId.epoch as LeaderEpoch);
     }
     if (divergingEpoch.endOffset >= 0) {
@@ -180,6 +183,7 @@ export class Following {
         await this.#storedOrStalled();
       }
       log.commitTo(highWatermark as Offset);
+      if (highWatermark >= 0 && log.appliedOffset >= highWatermark) caughtUp(true);
     });
   }
 

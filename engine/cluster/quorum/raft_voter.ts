@@ -53,6 +53,8 @@ export interface VoterOptions extends Omit<RaftLogOptions, "onFault"> {
   readonly voters: ReadonlyMap<number, ServerAddress>;
   /** Controllers that a node without a vote may ask for the leader, beside the voters. */
   readonly servers?: readonly ServerAddress[];
+  /** The same, as far as they become known later. */
+  readonly moreServers?: () => readonly ServerAddress[];
   /** Where this node listens, for a quorum whose voters can change. */
   readonly address?: ServerAddress;
   /** controller.quorum.auto.join.enable */
@@ -118,6 +120,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   /** For the time of one election: after that a slow network or disk gets all that it is allowed. */
   #hastyUntilMs = -Infinity;
   #predecessor: Predecessor | undefined;
+  #hasCaughtUp = false;
   #timer: Cancel = () => {};
   #cancelStallWatch: Cancel = () => {};
   #state: "new" | "running" | "stopped" = "new";
@@ -167,6 +170,15 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   get voters(): readonly ReplicaKey[] {
     return this.#voters.voters.map(({ key }) => key);
+  }
+
+  get hasVote(): boolean {
+    return isVoter(this.#voters, this.#self);
+  }
+
+  /** With a leader, at some time since its start or the last snapshot that it had to fetch. */
+  get hasCaughtUp(): boolean {
+    return this.#hasCaughtUp;
   }
 
   get leaderAddress(): ServerAddress | null {
@@ -432,7 +444,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #search({ epoch }: Election): void {
-    const servers = [...this.controllers.values(), ...this.#options.servers ?? []];
+    const { moreServers, servers: named = [] } = this.#options;
+    const servers = [...this.controllers.values(), ...named, ...moreServers?.() ?? []];
     const searching = this.#part = new Searching({
       ...this.#options, epoch, servers,
       self: this.#self,
@@ -457,6 +470,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
         this.#predecessor = { id: leaderId, heardMs: clock.monotonicMs() };
         this.#take({ kind: "served" });
       },
+      caughtUp: (isCaughtUp) => this.#hasCaughtUp = isCaughtUp,
       deserted: () => this.#deserted(),
       heard: (event) => this.#take(event),
       failed: (error) => this.#fail(error),

@@ -154,6 +154,11 @@ export class Store implements MetadataAccess {
     return this.#parts.options.clock;
   }
 
+  /** Of the first directory. */
+  get environment(): StoreParts["environment"] {
+    return this.#parts.environment;
+  }
+
   /** Bytes of the metadata log. */
   get metadataBytes(): number {
     return this.#parts.metadata.sizeBytes;

@@ -88,7 +88,7 @@ export class Reactor {
   #dirty: Member[] = [];
   #isFlushPlanned = false;
   #isFlushing = false;
-  #willTidy = false;
+  #tidyTimer: ReturnType<typeof setTimeout> | null = null;
 
   constructor({ calls, filesMax, mode, native }: ReactorOptions) {
     this.native = native;
@@ -260,10 +260,8 @@ export class Reactor {
   }
 
   #tidySoon(): void {
-    if (this.#willTidy) return;
-    this.#willTidy = true;
-    setTimeout(() => {
-      this.#willTidy = false;
+    this.#tidyTimer ??= setTimeout(() => {
+      this.#tidyTimer = null;
       if (this.#socketCount === 0) this.#closeLanes(1);
       if (this.slabs.trim()) this.#tidySoon();
     }, TIDY_MS).unref();
@@ -274,7 +272,10 @@ export class Reactor {
     this.#doorbell?.close();
     this.#doorbell = null;
     this.#closeLanes(0);
-    this.#tidySoon();
+    // Deno's test runner takes a timer that is left over for a leak, even one that is unref'd.
+    if (this.#tidyTimer !== null) clearTimeout(this.#tidyTimer);
+    this.#tidyTimer = null;
+    while (this.slabs.trim());
   }
 
   /** Threads first: they ring the loop's bell. */

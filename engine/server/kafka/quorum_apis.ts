@@ -19,8 +19,8 @@ import { kraftVersionApis } from "./kraft_version.ts";
 
 /** Another quorum on the same listener. Requests name it by its own cluster id. */
 export interface SecondQuorum {
-  readonly clusterId: string;
-  readonly requests: QuorumRequests;
+  /** Null: the id is another's, or that quorum does not run here yet. */
+  requestsFor(clusterId: string | null): QuorumRequests | null;
   /** What only that one answers. */
   readonly apis: readonly ServedApi<NodeServices>[];
 }
@@ -28,7 +28,7 @@ export interface SecondQuorum {
 /** What the quorum itself answers: other voters, and those who follow the metadata log, ask it. */
 export function quorumApis(quorum: MetadataQuorum, second?: SecondQuorum): ServedApi<NodeServices>[] {
   const of = ({ clusterId }: { readonly clusterId: string | null }): QuorumRequests =>
-    clusterId === second?.clusterId ? second.requests : quorum.requests;
+    second?.requestsFor(clusterId) ?? quorum.requests;
   return [
     ...second?.apis ?? [],
     ...kraftVersionApis(quorum),

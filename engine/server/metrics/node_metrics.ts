@@ -29,6 +29,8 @@ export interface MeasuredNode {
 
 /** NodeMetrics: what `GET /metrics` answers. Made at the first scrape, and kept as long as the process. */
 export class NodeMetrics {
+  /** Adds the metrics of another service in this process. */
+  addMore: (page: Exposition) => void = () => {};
   readonly #node: MeasuredNode;
   readonly #process: ProcessMetrics;
   readonly #broker: BrokerMetrics | null;
@@ -68,6 +70,7 @@ export class NodeMetrics {
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());
     addCertificates(page, this.#node.gates);
+    this.addMore(page);
     await this.#controller?.addTo(page, turn);
     await this.#broker?.addTo(page, turn);
     return page.pieces();

@@ -26,6 +26,8 @@ export type PartitionDirectoryKind = "live" | "delete" | "stray" | "future";
 export const METADATA_LOG_DIRECTORY = "__cluster_metadata-0";
 /** The log of the znodes. Apache Kafka leaves a folder of this name alone. */
 export const ZNODE_LOG_DIRECTORY = "__cluster_metadata-1";
+/** In that folder, on a node of a Kafka cluster: which tree it holds, and as which replica. */
+export const ZNODE_REPLICA_FILE = "replica.properties";
 /** Tiered storage's cache, ignored. */
 export const REMOTE_INDEX_DIRECTORY = "remote-log-index-cache";
 

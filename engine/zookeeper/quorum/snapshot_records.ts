@@ -45,19 +45,23 @@ function* recordsOf(sessions: readonly Session[], nodes: Iterable<Znode>): Gener
   }
 }
 
-export function addRecord({ sessions, tree }: Contents, record: Uint8Array): void {
+export function addRecord({ sessions, tree }: Contents, bytes: Uint8Array): void {
+  const record = decodeRecord(bytes);
+  if ("path" in record) tree.link(record);
+  else sessions.set(record.id, record);
+}
+
+export function decodeRecord(record: Uint8Array): Session | Znode {
   const reader = new JuteReader(record);
   const kind = reader.int();
   if (kind === SESSION) {
-    const id = reader.long();
-    sessions.set(id, {
-      id,
+    return {
+      id: reader.long(),
       password: copyOf(reader.buffer())!,
       timeoutMs: reader.int(),
       attachment: reader.long(),
       nextNumber: reader.long(),
-    });
-    return;
+    };
   }
   if (kind !== ZNODE)
     throw new DataDirectoryError("NEWER_FORMAT", "a later release wrote these znodes: upgrade");
@@ -76,5 +80,5 @@ export function addRecord({ sessions, tree }: Contents, record: Uint8Array): voi
   node.version = reader.int();
   node.aversion = reader.int();
   node.creates = reader.int();
-  tree.link(node);
+  return node;
 }

@@ -156,11 +156,9 @@ export class ZnodeState implements ReplicatedState, Contents {
     if (write?.kind === "closeSession") this.listener?.ended(session.id);
   }
 
-  /** Sorted, because the order of the set depends on when a server has loaded a snapshot. */
   #end(id: number): void {
-    const { tree } = this;
     this.sessions.delete(id);
-    for (const path of [...tree.ephemeralsOf(id)].sort()) tree.delete(tree.get(path)!, this.zxid);
+    this.tree.deleteEphemerals(id, this.zxid);
     this.#tellEvents();
   }
 

@@ -5,7 +5,7 @@ import type { Traffic } from "./traffic.ts";
 
 export interface ServerStatus {
   /** Null: it has no leader. */
-  readonly mode: "standalone" | "leader" | "follower" | null;
+  readonly mode: "standalone" | "leader" | "follower" | "observer" | null;
   readonly tree: Tree;
   readonly zxid: number;
   readonly traffic: Traffic;
@@ -96,7 +96,8 @@ function summary({ clients, mode, outstanding, traffic, tree, zxid }: ServerStat
   ];
 }
 
-function measures(status: ServerStatus): Record<string, string | number | null> {
+/** By the names that ZooKeeper gives them, in `mntr` and for Prometheus. */
+export function measures(status: ServerStatus): Record<string, string | number | null> {
   const { traffic, tree } = status;
   const { average, max, min } = traffic.latency;
   return {

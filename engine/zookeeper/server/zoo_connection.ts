@@ -164,6 +164,16 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     while (this.#waiting[0]?.respond != null) this.#finishFirst(this.#waiting[0].respond()); // K2
   }
 
+  /** A client without a session has missed no event, but the snapshot may hide the outcome of its entry. */
+  treeReplaced(): void {
+    if (this.session !== 0) return this.abort("a snapshot has replaced the tree");
+    const [call] = this.#waiting;
+    if (call === undefined) return;
+    this.#zoo.byTicket.delete(this.#ticket);
+    this.#zoo.proposals.forget(call.entry!);
+    this.#proposeAttach(call);
+  }
+
   /** After a request to close the session, the connection ends behind its response. */
   sessionEnded(): void {
     if (!this.#isClosingSession || this.#waiting.length > 0) this.abort("its session has expired");

@@ -141,7 +141,7 @@ export class ZooServer implements ZooHost, StateListener {
   }
 
   command(word: string): string | null {
-    return runCommand(word, this.#options.settings.commands, () => this.#status());
+    return runCommand(word, this.#options.settings.commands, () => this.status());
   }
 
   changed(event: TreeEvent): void {
@@ -166,8 +166,7 @@ export class ZooServer implements ZooHost, StateListener {
   }
 
   replaced(): void {
-    for (const connection of [...this.#server.connections])
-      connection.abort("a snapshot has replaced the tree");
+    for (const connection of [...this.#server.connections]) connection.treeReplaced();
   }
 
   #openTls(started: TlsRules): ListenerTlses.ListenerTls {
@@ -193,14 +192,18 @@ export class ZooServer implements ZooHost, StateListener {
     else for (const id of active) this.#unreported.add(id);
   }
 
-  #status(): ServerStatus {
+  get mode(): ServerStatus["mode"] {
+    const { clock, voter } = this.#options;
+    if (voter.isLeading) return voter.voters.length === 1 ? "standalone" : "leader";
+    if (voter.leaderId < 0 || !voter.hasCaughtUp) return null;
+    if (clock.monotonicMs() - this.#reportedAtMs >= SERVING_MS) return null;
+    return voter.hasVote ? "follower" : "observer";
+  }
+
+  status(): ServerStatus {
     const { clock, settings, voter } = this.#options;
-    const voterCount = voter.voters.length;
-    const role = voter.isLeading ? "leader" : "follower";
-    const isServing =
-      voter.isLeading || (voter.leaderId >= 0 && clock.monotonicMs() - this.#reportedAtMs < SERVING_MS);
     return {
-      mode: isServing ? (voterCount === 1 ? "standalone" : role) : null,
+      mode: this.mode,
       tree: this.state.tree,
       zxid: this.state.zxid,
       traffic: this.traffic,
@@ -208,7 +211,7 @@ export class ZooServer implements ZooHost, StateListener {
       watchCount: this.watches.count,
       outstanding: this.proposals.count,
       uptimeMs: clock.monotonicMs() - this.#startedAtMs,
-      voterCount,
+      voterCount: voter.voters.length,
       clients: Array.from(this.#server.connections, ({ inFlight, remoteAddress, remotePort }) => ({
         address: formatHostAndPort(remoteAddress, remotePort),
         inFlight,

@@ -89,6 +89,11 @@ export class Tree {
     this.#tellOfChild(EventType.DELETED, node, parent);
   }
 
+  /** Sorted, because the order of the set depends on when a server has loaded a snapshot. */
+  deleteEphemerals(session: number, zxid: number): void {
+    for (const path of [...this.ephemeralsOf(session)].sort()) this.delete(this.#nodes.get(path)!, zxid);
+  }
+
   setData(node: Znode, data: Uint8Array | null, zxid: number, timeMs: number): void {
     this.#willChange(node);
     this.#dataBytes += (data?.length ?? 0) - (node.data?.length ?? 0);

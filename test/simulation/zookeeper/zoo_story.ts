@@ -85,8 +85,8 @@ export function zooStory(seed: number): Findings {
   for (const actor of actors) actor.isOver = true;
   world.wait(working);
   time.advance(30_000);
-  const [first, ...others] = machines.map(({ node }) => [node!.state.sessions, [...node!.state.tree.frozen()]]);
+  const [first, ...others] = machines.map(({ node }) => [node!.service.state.sessions, [...node!.service.state.tree.frozen()]]);
   findings.require(others.every((other) => Bun.deepEquals(other, first)), "the servers' trees differ");
-  findings.require(machines[0]!.node!.state.sessions.size === 0, "a session outlives its client");
+  findings.require(machines[0]!.node!.service.state.sessions.size === 0, "a session outlives its client");
   return findings;
 }

@@ -10,7 +10,7 @@ import { Op, ZkError } from "../../../engine/zookeeper/wire/protocol.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
-import { freePort, run } from "../../support/programs/process.ts";
+import { freePort } from "../../support/programs/process.ts";
 import { SeededRandom } from "../../support/programs/seeded_random.ts";
 import { until } from "../../support/programs/until.ts";
 import { ZooClient, fourLetters } from "../../support/zookeeper/client.ts";
@@ -65,7 +65,6 @@ describe("one server", () => {
     expect(await server.programs[0]!.stop()).toBe(0);
     const dir = join(server.dir(0), "millrace");
     expect(await problemsIn(dir)).toBe("");
-    expect((await run([process.execPath, server.entry, "backup", dir, join(server.root, "backup")])).stderr).toContain("znodes");
     await server.start();
     const again = await connect(server, 0, { session: client.session, lastZxid: zxid });
     expect((await again.call(Op.GET_EPHEMERALS, (out) => out.string("/"))).body.strings()).toEqual(["/own"]);

@@ -23,6 +23,7 @@ const describeCluster = guard<typeof describeClusterRequest, typeof describeClus
 
 export const CONTROLLER_ACCESS = {
   ...ACCESS,
+  Produce: forNodes({ responses: [] }), // of the znodes: its entries name their clients' identities
   Fetch: forNodes({ responses: [] }),
   Vote: forNodes({ topics: [] }),
   BeginQuorumEpoch: forNodes({ topics: [] }),

@@ -13,7 +13,7 @@ const FOLDER = join(ROOT, "build/contracts");
 const standIns: BunPlugin = {
   name: "stand-ins",
   setup(building) {
-    building.onResolve({ filter: /^bun:test$/ }, () => ({ path: join(import.meta.dir, "bun_test.ts") }));
+    building.onResolve({ filter: /^bun:test$/ }, () => ({ path: join(import.meta.dir, "bun_api.ts") }));
     building.onLoad({ filter: /\/test\/(unit|integration|system|support)\/.*\.ts$/ }, ({ path }) => {
       const text = readFileSync(path, "utf8").replaceAll(/\bimport\.meta\.dir\b/g, JSON.stringify(dirname(path)));
       return { contents: `import { Bun } from ${JSON.stringify(join(import.meta.dir, "bun_for_tests.ts"))};${text}`, loader: "ts" };

@@ -1,0 +1,23 @@
+import { parseSnapshotName } from "../../cluster/metadata/snapshot.ts";
+import { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
+import { replay } from "../../zookeeper/stored_znodes.ts";
+import { batchChunksOf } from "./manifest.ts";
+import type { SavedZnodes } from "./manifest.ts";
+import type { Tools } from "./tools.ts";
+
+/** The znodes at a time, or the earliest that the backup has. Throws DataDirectoryError. */
+export function znodesAt({ repository }: Tools, saved: SavedZnodes, timeMs: number): ZnodeState {
+  const state = new ZnodeState();
+  const logStart = saved.segments[0]?.baseOffset ?? null;
+  for (const file of saved.files.toReversed()) {
+    const id = parseSnapshotName(file.name)!;
+    if (id.endOffset < (logStart ?? 0)) break;
+    state.prepare(repository.read(file), id)();
+    if (state.position.timestamp <= timeMs) break;
+  }
+  const replayed = state.position.timestamp > timeMs && logStart === 0 ? new ZnodeState() : state;
+  for (const chunk of batchChunksOf(saved)) {
+    if (chunk.endOffset > replayed.zxid && !replay(replayed, repository.read(chunk), timeMs)) break;
+  }
+  return replayed;
+}

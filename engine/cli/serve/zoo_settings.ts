@@ -1,0 +1,23 @@
+/** What `zookeeper` and `serve --zookeeper-port` do alike with ZooKeeper's settings. */
+import { readFileSync } from "node:fs";
+import type { Logger } from "../../io/logger.ts";
+import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
+
+/** Where there is no zoo.cfg of ZooKeeper's own. */
+export const ZOO_DEFAULTS: ReadonlyMap<string, string> = new Map([
+  ["tickTime", "2000"],
+  ["4lw.commands.whitelist", "*"],
+]);
+
+export function tellOfSettings({ unknown, withoutEffect }: ZooService, logger: Logger): void {
+  for (const name of unknown) logger.warn("unknown property", { name });
+  if (withoutEffect.length > 0) logger.info("properties without effect", { names: withoutEffect.join() });
+}
+
+export function textOrNull(path: string): string | null {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return null; // the caller says which file it needs
+  }
+}

@@ -1,0 +1,60 @@
+/** `serve --zookeeper-port`. Nothing of it is loaded without that flag. */
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Platform } from "../../io/platform.ts";
+import { startWithZnodes } from "../../node/hosted_znodes.ts";
+import type { Node, NodeOptions } from "../../node/node.ts";
+import { isFree } from "../../node/seat.ts";
+import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
+import { readHostedConfig } from "../../zookeeper/zoo_cfg.ts";
+import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
+import type { Flags } from "../shell/command.ts";
+import { DEFAULT_HOST } from "../shell/listener_flags.ts";
+import { readPropertiesFile } from "../shell/properties_file.ts";
+import { addressOf } from "./serve_health.ts";
+import type { StatusPart } from "./serve_health.ts";
+import { ZOO_DEFAULTS, tellOfSettings, textOrNull } from "./zoo_settings.ts";
+
+export interface StartedWithZnodes {
+  readonly node: Node;
+  readonly status: StatusPart;
+  /** For whoever started the node. */
+  readonly line: string;
+}
+
+/** Throws UsageError, also for a port that is in use. */
+export function planZnodes(flags: Flags, platform: Platform, logger: Logger): ZooService {
+  const path = flags.text("zookeeper-config");
+  const settings = new Map(ZOO_DEFAULTS);
+  const host = flags.text("host") ?? DEFAULT_HOST;
+  settings.set("clientPortAddress", host).set("secureClientPortAddress", host);
+  const file = path === undefined ? [] : readPropertiesFile("zookeeper-config", path).properties;
+  for (const [name, value] of file) settings.set(name, value);
+  const address = addressOf(flags, "zookeeper-port", settings.get("clientPortAddress")!);
+  if (address !== null) settings.set("clientPortAddress", address.host).set("clientPort", String(address.port));
+  const zoo = readHostedConfig(settings, textOrNull);
+  tellOfSettings(zoo, logger);
+  const taken = zoo.ports.find((port) => !isFree(platform.netOf("broker"), port));
+  if (taken === undefined) return zoo;
+  throw new UsageError(`${formatHostAndPort(taken.host, taken.port)} is in use: choose another --zookeeper-port`);
+}
+
+export async function start(
+  platform: Platform,
+  options: NodeOptions,
+  zoo: ZooService,
+): Promise<StartedWithZnodes> {
+  const node = await startWithZnodes(platform, options, zoo);
+  const { znodes } = node;
+  const addresses = (znodes.service === null ? zoo.ports : znodes.addresses).map(({ host, port }) =>
+    formatHostAndPort(host, port),
+  );
+  const status: StatusPart = {
+    details: () => ({
+      zookeeper: { mode: znodes.service?.server.mode ?? null, fault: znodes.fault?.message ?? null },
+    }),
+    addMetrics: (page) => addZooMetrics(page, znodes.service?.server.status() ?? null),
+  };
+  return { node, status, line: `zookeeper: ${addresses.join(" and ")}\n` };
+}

@@ -1,0 +1,33 @@
+import type { Exposition } from "../../server/metrics/exposition.ts";
+import { measures } from "./commands.ts";
+import type { ServerStatus } from "./commands.ts";
+
+/** Of `measures`. ZooKeeper's Prometheus provider has all of them as gauges, and dashboards expect that. */
+const HELP: Readonly<Record<string, string>> = {
+  avg_latency: "Mean time of a request, in milliseconds",
+  max_latency: "Longest time of a request, in milliseconds",
+  min_latency: "Shortest time of a request, in milliseconds",
+  packets_received: "Requests since the start",
+  packets_sent: "Responses and events since the start",
+  num_alive_connections: "Connections of ZooKeeper clients",
+  outstanding_requests: "Writes of this server's clients that are not applied yet",
+  znode_count: "Znodes",
+  watch_count: "Watches of this server's clients",
+  ephemerals_count: "Ephemeral znodes",
+  approximate_data_size: "Bytes of all paths and values",
+  global_sessions: "Sessions of all servers",
+  quorum_size: "Voters of the znodes' quorum",
+  uptime: "Milliseconds since the start",
+};
+
+/** `status` null: the znodes are not served here at the moment. */
+export function addZooMetrics(page: Exposition, status: ServerStatus | null): void {
+  const mode = status?.mode ?? null;
+  page.gauge("millrace_zookeeper_serving", "1 while this server has a leader").add(Number(mode !== null));
+  const isLeader = mode === "leader" || mode === "standalone";
+  page.gauge("millrace_zookeeper_leader", "1 on the leader of the znodes").add(Number(isLeader));
+  if (status === null) return;
+  page.gauge("millrace_zookeeper_zxid", "The last zxid that this server has applied").add(status.zxid);
+  const values = measures(status);
+  for (const [name, help] of Object.entries(HELP)) page.gauge(name, help).add(Number(values[name]));
+}
