@@ -140,7 +140,11 @@ export class HostedZnodes {
       if (this.#replica.treeId !== null && this.service === null && this.#ended === null) this.#open();
       this.#tellIfLasting(this.#whatIsAmiss());
     } catch (error) {
-      if (!(error instanceof DataDirectoryError || error instanceof DiskFault || error instanceof UsageError)) {
+      if (!(
+        error instanceof DataDirectoryError ||
+        error instanceof DiskFault ||
+        error instanceof UsageError
+      )) {
         throw error;
       }
       this.#fail(error);
@@ -152,7 +156,8 @@ export class HostedZnodes {
     const isAlone = this.#node.controller === null;
     const named = treeOf(this.#image);
     if (named === undefined || (isAlone && named !== (treeId ?? directoryId))) {
-      if (named !== undefined && treeId === null) this.#logger.warn("their folder was lost: the tree is empty");
+      if (named !== undefined && treeId === null)
+        this.#logger.warn("their folder was lost: the tree is empty");
       await this.#nameTree(treeId ?? directoryId);
     }
     const agreed = treeOf(this.#image);
@@ -226,7 +231,10 @@ export class HostedZnodes {
   }
 
   #otherControllers(): HostAndPort[] {
-    const registered = Array.from(this.#image.controllers, ([id, { endpoints }]) => [id, endpoints[0]] as const);
+    const registered = Array.from(
+      this.#image.controllers,
+      ([id, { endpoints }]) => [id, endpoints[0]] as const,
+    );
     const all = new Map([...registered, ...(this.#node.controller?.quorum.controllers ?? [])]);
     return [...all].flatMap(([id, address]) => (id === this.#node.nodeId ? [] : (address ?? [])));
   }

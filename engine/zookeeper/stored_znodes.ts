@@ -28,7 +28,7 @@ export function readZnodes(disk: Disk, folder: string): ZnodeState {
     try {
       replay(state, disk.readAll(`${folder}/${name}`) ?? new Uint8Array(0));
     } catch (error) {
-      if (!(error instanceof RaftBatchError) || name !== logs.at(-1)) throw error; // a write that was cut short
+      if (!(error instanceof RaftBatchError) || name !== logs.at(-1)) throw error; // a torn write
     }
   }
   return state;
@@ -50,7 +50,13 @@ export function writeFreshStart(disk: Disk, folder: string, state: ZnodeState, n
   // By the time, so that a second restore of one backup is ahead of the first.
   const endOffset = Math.max(state.zxid + ZXIDS_SKIPPED, Math.floor(nowMs) * 1000) as Offset;
   for (const session of sessions.keys()) tree.deleteEphemerals(session, endOffset);
-  writeTree(disk, folder, tree, { endOffset, epoch: (position.epoch + EPOCHS_SKIPPED) as LeaderEpoch }, nowMs);
+  writeTree(
+    disk,
+    folder,
+    tree,
+    { endOffset, epoch: (position.epoch + EPOCHS_SKIPPED) as LeaderEpoch },
+    nowMs,
+  );
 }
 
 /** As a snapshot. The next start drops a log that ends below it. */

@@ -5,14 +5,14 @@
 import { DataDirectoryError } from "../core/model/errors.ts";
 import { WireError } from "../core/wire/wire_error.ts";
 import type { Disk } from "../io/disk.ts";
-import { OPEN_ACL, sharedAcl } from "./tree/acl.ts";
+import { sharedAcl } from "./tree/acl.ts";
 import { ROOT, parentOf } from "./tree/paths.ts";
 import { Tree } from "./tree/tree.ts";
 import { copyOf } from "./tree/writes.ts";
 import { CONTAINER, newZnode } from "./tree/znode.ts";
 import type { Znode } from "./tree/znode.ts";
 import { JuteReader } from "./wire/jute.ts";
-import { Op } from "./wire/protocol.ts";
+import { OPEN_ACL, Op } from "./wire/protocol.ts";
 
 export interface Imported {
   /** Without ephemeral znodes: sessions cannot be carried over. */

@@ -39,7 +39,7 @@ export interface RestorePlan {
   readonly logs: readonly PlannedLog[];
   /** Null: the node goes back to its cluster, so its logs must stay as their leaders wrote them. */
   readonly transactions: TransactionsAt | null;
-  /** What the znodes begin anew with. Null: there are none, or the node goes back to the others with its copy. */
+  /** What the znodes begin anew with. Null: there are none, or the node rejoins with its copy. */
   readonly znodes: ZnodeState | null;
   /** Where the result differs from what was there at that point, for people. */
   readonly losses: readonly string[];
@@ -59,7 +59,9 @@ export function planRestore(tools: Tools, point: RestorePoint): RestorePlan {
   if (manifest.znodes === undefined || rejoins) return { ...plan, znodes: null };
   const znodes = znodesAt(tools, manifest.znodes, point.timeMs ?? Infinity);
   const { timestamp } = znodes.position;
-  const later = timestamp > (point.timeMs ?? Infinity) ? [`the znodes are those of ${isoTime(timestamp)}`] : [];
+  const later = timestamp > (point.timeMs ?? Infinity)
+    ? [`the znodes are those of ${isoTime(timestamp)}`]
+    : [];
   return { ...plan, znodes, losses: [...plan.losses, ...later] };
 }
 

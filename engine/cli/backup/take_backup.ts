@@ -101,7 +101,8 @@ class Backup {
         const directories = this.#node.directories.map((one) =>
           ({ ...one, files: this.#copyFiles(one.path, NODE_FILES) }));
         const znodes = await steadily(() => this.#copyZnodes());
-        return { timeMs, clusterId, nodeId, isMember, directories, metadata, logs, ...(znodes && { znodes }) };
+        const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
+        return { ...manifest, ...(znodes && { znodes }) };
       }
       before = copied;
     }

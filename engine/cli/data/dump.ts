@@ -29,7 +29,7 @@ export const dumpCommand: Command = {
     "offsets-decoder": { kind: "switch", help: "decode the keys and values of __consumer_offsets" },
     "transaction-log-decoder": { kind: "switch", help: "decode the records of __transaction_state" },
     "share-group-state-decoder": { kind: "switch", help: "decode the records of __share_group_state" },
-    "znodes": { kind: "switch", help: "decode the files of the znodes; for a data directory, print the tree" },
+    "znodes": { kind: "switch", help: "decode files of the znodes; for a directory, print the tree" },
     "skip-record-metadata": { kind: "switch", help: "print only the keys and values of records" },
   },
   notes: `

@@ -12,7 +12,7 @@ import { readWrite } from "../../zookeeper/wire/requests.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** A line for each znode, parents first. `dir`: a data directory, ZooKeeper's dataDir, or the folder itself. */
+/** A line for each znode, parents first. `dir`: a data directory, ZooKeeper's dataDir, or their folder. */
 export function* treeLines(disk: Disk, dir: string): Generator<string> {
   const folder = [`${dir}/${ZNODE_LOG_DIRECTORY}`, `${dir}/millrace/${ZNODE_LOG_DIRECTORY}`, dir].find(
     (path) => path.endsWith(`/${ZNODE_LOG_DIRECTORY}`) && disk.isDirectory(path),

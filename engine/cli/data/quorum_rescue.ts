@@ -76,7 +76,9 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
 function rescueZnodes(options: StoreOptions): number {
   const { clock, config, dir, disk, random } = options;
   const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
-  if (!hasMetadataFiles(disk, folder)) throw new UsageError(`${dir} holds no znodes: do this on a node that does`);
+  if (!hasMetadataFiles(disk, folder)) {
+    throw new UsageError(`${dir} holds no znodes: do this on a node that does`);
+  }
   const expected = { clusterId: null, nodeId: config.nodeId };
   const { directory } = holdAll({ ...options, expected, configNow: () => config });
   try {

@@ -32,12 +32,15 @@ export function planZnodes(flags: Flags, platform: Platform, logger: Logger): Zo
   const file = path === undefined ? [] : readPropertiesFile("zookeeper-config", path).properties;
   for (const [name, value] of file) settings.set(name, value);
   const address = addressOf(flags, "zookeeper-port", settings.get("clientPortAddress")!);
-  if (address !== null) settings.set("clientPortAddress", address.host).set("clientPort", String(address.port));
+  if (address !== null)
+    settings.set("clientPortAddress", address.host).set("clientPort", String(address.port));
   const zoo = readHostedConfig(settings, textOrNull);
   tellOfSettings(zoo, logger);
   const taken = zoo.ports.find((port) => !isFree(platform.netOf("broker"), port));
   if (taken === undefined) return zoo;
-  throw new UsageError(`${formatHostAndPort(taken.host, taken.port)} is in use: choose another --zookeeper-port`);
+  throw new UsageError(
+    `${formatHostAndPort(taken.host, taken.port)} is in use: choose another --zookeeper-port`,
+  );
 }
 
 export async function start(

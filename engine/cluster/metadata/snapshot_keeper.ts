@@ -146,16 +146,33 @@ export class SnapshotKeeper {
     const id = { endOffset: (offset + 1) as Offset, epoch };
     const name = snapshotFileName(id);
     if (this.#snapshots.some((snapshot) => snapshot.name === name)) return;
-    const { clock } = this.#options.environment;
-    const pieces: Uint8Array[] = [];
-    const batches = batchesOfSource(source, clock.wallMs(), this.#options.crc32c);
-    await this.#work.run(batches, (batch) => void pieces.push(batch));
-    const bytes = Buffer.concat(pieces.splice(0));
-    await this.#disk.replaceFileLater(`${this.#dir}/${name}`, bytes);
-    this.#newestBytes = bytes.length;
+    const batches = batchesOfSource(source, this.#options.environment.clock.wallMs(), this.#options.crc32c);
+    this.#newestBytes = await this.#writeFile(`${this.#dir}/${name}`, batches);
     this.#snapshots = [...this.#snapshots, { ...id, name, isRest: false }];
     this.#timestamps.set(name, timestamp);
     await this.#clean();
+  }
+
+  /** As Disk.replaceFileLater, without holding the whole file in memory. Resolves to its size. */
+  async #writeFile(path: string, batches: Iterable<Uint8Array>): Promise<number> {
+    const file = this.#disk.file(`${path}.tmp`);
+    let size = 0;
+    try {
+      await file.createSoon("keep");
+      await file.truncateSoon(0);
+      await this.#work.run(batches, (batch) => {
+        size += batch.length;
+        return file.writeSoon([batch], size - batch.length);
+      });
+      await file.sync();
+      await file.renameToSoon(path);
+    } catch (error) {
+      await file.removeLater().catch(() => {}); // or the next start removes it
+      throw error;
+    }
+    file.close();
+    await this.#disk.syncDirectoryLater(this.#dir);
+    return size;
   }
 
   /** Drops the oldest snapshot, and the log below the next one, while there is too much or too old. */

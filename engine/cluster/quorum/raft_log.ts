@@ -26,6 +26,7 @@ import { scans } from "../../io/scans.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { cutOffset } from "./log_agreement.ts";
 import type { ReplicatedState } from "./replicated_state.ts";
+import { parseSegmentFileName } from "../../storage/segment/segment_names.ts";
 
 export interface RaftLogOptions {
   readonly environment: LogEnvironment;
@@ -107,7 +108,8 @@ export class RaftLog {
     this.#endOffset = endOffset;
     this.#lastEpoch = Math.max(state.position.epoch, 0) as LeaderEpoch;
     let bytesSinceSnapshot = 0;
-    for (const name of files.logs) {
+    const isPast = (name: string): boolean => parseSegmentFileName(name)!.baseOffset <= endOffset;
+    for (const name of files.logs.slice(Math.max(0, files.logs.findLastIndex(isPast)))) {
       const bytes = disk.readAll(`${this.#dir}/${name}`);
       if (bytes !== null) bytesSinceSnapshot += this.#remember(bytes, this.#log.logEndOffset);
     }

@@ -6,7 +6,7 @@ import type { Disk } from "../../io/disk.ts";
 import { ZNODE_REPLICA_FILE } from "../../storage/log/directory_names.ts";
 
 export interface ZnodeReplica {
-  /** Of the folder, not of the data directory: a node that has lost only the folder must not vote as before. */
+  /** Of the folder, not of the data directory: a node that lost only the folder must not vote as before. */
   readonly directoryId: Uuid;
   /** Null: the cluster has not named its tree yet. */
   readonly treeId: string | null;
@@ -29,8 +29,14 @@ export function readReplica(disk: Disk, folder: string): ZnodeReplica | null {
   const bytes = disk.readAll(path);
   if (bytes === null) return null;
   const texts = parseProperties(new TextDecoder().decode(bytes));
-  const [directoryId = "", treeId, founder] = ["directory.id", "tree.id", "founder"].map((key) => texts.get(key));
-  if (!/^[\w-]{22}$/.test(directoryId) || treeId === undefined || (founder !== "true" && founder !== "false")) {
+  const [directoryId = "", treeId, founder] = ["directory.id", "tree.id", "founder"].map((key) =>
+    texts.get(key),
+  );
+  if (
+    !/^[\w-]{22}$/.test(directoryId) ||
+    treeId === undefined ||
+    (founder !== "true" && founder !== "false")
+  ) {
     const advice = `delete ${folder} if other nodes have the znodes, or restore a backup`;
     throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
   }

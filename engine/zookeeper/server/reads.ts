@@ -1,12 +1,12 @@
 /** What a server answers from its own tree, and the watches that it sets on the way. */
-import { OPEN_ACL, permits, shownAcl } from "../tree/acl.ts";
-import { ROOT, childOf } from "../tree/paths.ts";
+import { permits, shownAcl } from "../tree/acl.ts";
+import { ROOT, nameOf } from "../tree/paths.ts";
 import type { Tree, TreeEvent } from "../tree/tree.ts";
 import { endResults, writeFailure } from "../tree/writes.ts";
 import { childCount, writeStat } from "../tree/znode.ts";
 import type { Znode } from "../tree/znode.ts";
 import type { JuteWriter } from "../wire/jute.ts";
-import { EventType, Op, Permission, ZkError } from "../wire/protocol.ts";
+import { EventType, OPEN_ACL, Op, Permission, ZkError } from "../wire/protocol.ts";
 import type { Identity } from "../wire/protocol.ts";
 import type { NodeRead, Read, SetWatches } from "../wire/requests.ts";
 import { WatchKind } from "./watches.ts";
@@ -92,7 +92,8 @@ function readNode({ op, path, watches: isWatched }: NodeRead, context: ReadConte
   if (op === Op.GET_DATA) out.buffer(node.data);
   else if (op === Op.GET_ACL) out.acl(shownAcl(node.acl, identities));
   else if (op === Op.GET_ALL_CHILDREN_NUMBER) out.int(countBelow(tree, node));
-  else if (op !== Op.EXISTS) out.strings(childCount(node), node.children ?? []);
+  else if (op !== Op.EXISTS)
+    out.strings(childCount(node), node.children?.values().map(({ path }) => nameOf(path)) ?? []);
   if (op !== Op.GET_CHILDREN && op !== Op.GET_ALL_CHILDREN_NUMBER) writeStat(out, node);
   return ZkError.OK;
 }
@@ -100,9 +101,7 @@ function readNode({ op, path, watches: isWatched }: NodeRead, context: ReadConte
 function countBelow(tree: Tree, top: Znode): number {
   if (top.path === ROOT) return tree.size - 1;
   const nodes = [top];
-  for (const { children, path } of nodes) {
-    for (const name of children ?? []) nodes.push(tree.get(childOf(path, name))!);
-  }
+  for (const { children } of nodes) for (const child of children ?? []) nodes.push(child);
   return nodes.length - 1;
 }
 

@@ -53,7 +53,7 @@ const READY_BYTES_PAUSE = 1024 * 1024;
 /** Beyond these the connection is closed. Events, and reads behind a write, cannot wait for a slow client. */
 const READY_BYTES_MAX = 64 * 1024 * 1024;
 const WATCH_BYTES_MAX = 128 * 1024 * 1024;
-/** Until the session is there. After that time the client does better to try another server. */
+/** Until the session is there, and at most a third of its timeout: the client must try another in time. */
 const HANDSHAKE_MS_MAX = 5_000;
 /** Their time grows with the tree. Reads behind a write all run in one turn, so these wait outside. */
 const LONG_READS: ReadonlySet<number> = new Set([
@@ -130,7 +130,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
    */
   closeIfUnsafe(nowMs: number): boolean {
     const isUnsafe = this.session === 0
-      ? nowMs - this.openedAt > HANDSHAKE_MS_MAX
+      ? nowMs - this.openedAt > Math.min(HANDSHAKE_MS_MAX, (this.#connect?.timeoutMs ?? Infinity) / 3)
       : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > this.#timeoutMs / 3;
     if (isUnsafe) this.abort(this.session === 0 ? "it has no session in time" : "this server has no leader");
     return isUnsafe;

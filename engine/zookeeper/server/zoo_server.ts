@@ -211,7 +211,7 @@ export class ZooServer implements ZooHost, StateListener {
       watchCount: this.watches.count,
       outstanding: this.proposals.count,
       uptimeMs: clock.monotonicMs() - this.#startedAtMs,
-      voterCount: voter.voters.length,
+      voterCount: Math.max(1, voter.voters.length), // the log does not name a founder that votes alone
       clients: Array.from(this.#server.connections, ({ inFlight, remoteAddress, remotePort }) => ({
         address: formatHostAndPort(remoteAddress, remotePort),
         inFlight,

@@ -1,9 +1,8 @@
 /** Who may do what to a znode. ACLs are not inherited. */
 import { addressBytes } from "../../core/base/ip_address.ts";
-import { Permission } from "../wire/protocol.ts";
+import { OPEN_ACL, Permission } from "../wire/protocol.ts";
 import type { Acl, AclEntry, Identity } from "../wire/protocol.ts";
 
-export const OPEN_ACL: Acl = [{ permissions: Permission.ALL, scheme: "world", id: "anyone" }];
 export const READABLE_ACL: Acl = [{ permissions: Permission.READ, scheme: "world", id: "anyone" }];
 
 /** Passes every check. */

@@ -20,10 +20,6 @@ export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
-export function childOf(path: string, name: string): string {
-  return path === ROOT ? path + name : `${path}/${name}`;
-}
-
 /** As Java's `%010d`: the counter wraps to negative numbers. */
 export function sequenceSuffix(count: number): string {
   return count < 0 ? `-${String(-count).padStart(9, "0")}` : String(count).padStart(10, "0");

@@ -1,8 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
-import { EventType } from "../wire/protocol.ts";
+import { EventType, OPEN_ACL } from "../wire/protocol.ts";
 import type { Acl } from "../wire/protocol.ts";
-import { OPEN_ACL, READABLE_ACL } from "./acl.ts";
-import { ROOT, SYSTEM_PATHS, nameOf, parentOf } from "./paths.ts";
+import { READABLE_ACL } from "./acl.ts";
+import { ROOT, SYSTEM_PATHS, parentOf } from "./paths.ts";
 import { newZnode } from "./znode.ts";
 import type { Znode } from "./znode.ts";
 
@@ -129,7 +129,7 @@ export class Tree {
     if (path !== ROOT) {
       const parent = this.#nodes.get(parentOf(path));
       assert(parent !== undefined, "a znode without a parent", path); // T1
-      (parent.children ??= new Set()).add(nameOf(path));
+      (parent.children ??= new Set()).add(node);
     }
     this.#nodes.set(path, node);
     this.#dataBytes += path.length + (node.data?.length ?? 0);
@@ -155,7 +155,7 @@ export class Tree {
   #unlink(node: Znode): void {
     const { owner, path } = node;
     const parent = this.#nodes.get(parentOf(path))!;
-    parent.children!.delete(nameOf(path));
+    parent.children!.delete(node);
     if (parent.children!.size === 0) parent.children = null;
     this.#nodes.delete(path);
     this.#dataBytes -= path.length + (node.data?.length ?? 0);

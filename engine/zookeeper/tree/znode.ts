@@ -23,8 +23,7 @@ export interface Znode {
   readonly owner: number;
   /** 0: none. */
   readonly ttlMs: number;
-  /** Their names. */
-  children: Set<string> | null;
+  children: Set<Znode> | null;
 }
 
 export interface NewZnode extends Pick<Znode, "path" | "data" | "acl" | "owner" | "ttlMs"> {

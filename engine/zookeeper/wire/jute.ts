@@ -1,14 +1,18 @@
 /** Jute, ZooKeeper's encoding: big-endian numbers, and a length of four bytes before all else; -1 is null. */
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
-import type { Acl, AclEntry, Identity } from "./protocol.ts";
+import { OPEN_ACL } from "./protocol.ts";
+import type { Acl, Identity } from "./protocol.ts";
 
 /** Shorter ASCII texts are converted faster by a loop than by a call into the runtime. */
 const LOOPED_LENGTH_MAX = 24;
 const FIRST_BYTES = 4096;
 const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+/** Unlike a TextDecoder it needs no view, which would cost as much as the decoding. */
+const { utf8Slice } = Buffer.prototype as {
+  utf8Slice: (this: Uint8Array, start: number, end: number) => string;
+};
 const encoder = new TextEncoder();
 
 /** Errors: WireError. */
@@ -44,8 +48,8 @@ export class JuteReader {
 
   /** Null reads as the empty string. */
   string(): string {
-    const bytes = this.buffer();
-    return bytes === null ? "" : decoder.decode(bytes);
+    const length = this.int();
+    return length === -1 ? "" : utf8Slice.call(this.source, this.#skip(length), this.at);
   }
 
   /** Null reads as an empty list. Every item takes at least a byte, so a false count ends in an error. */
@@ -63,12 +67,20 @@ export class JuteReader {
     return this.list((reader) => ({ scheme: reader.string(), id: reader.string() }));
   }
 
-  acl(): AclEntry[] {
+  acl(): Acl {
+    if (this.#skipIfNext(OPEN_ACL_BYTES)) return OPEN_ACL;
     return this.list((reader) => ({
       permissions: reader.int(),
       scheme: reader.string(),
       id: reader.string(),
     }));
+  }
+
+  #skipIfNext(bytes: Uint8Array): boolean {
+    if (bytes.length > this.end - this.at) return false;
+    for (let at = 0; at < bytes.length; at++) if (this.source[this.at + at] !== bytes[at]) return false;
+    this.at += bytes.length;
+    return true;
   }
 
   #skip(count: number): number {
@@ -170,3 +182,6 @@ export class JuteWriter {
     return (this.length += count) - count;
   }
 }
+
+/** Nearly every znode has it. */
+const OPEN_ACL_BYTES = new JuteWriter().acl(OPEN_ACL).take();

@@ -35,3 +35,5 @@ export type Acl = readonly AclEntry[];
 /** In a request: any version will do. */
 export const ANY_VERSION = -1;
 export const PASSWORD_BYTES = 16;
+
+export const OPEN_ACL: Acl = [{ permissions: Permission.ALL, scheme: "world", id: "anyone" }];

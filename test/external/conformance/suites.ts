@@ -8,6 +8,7 @@ import { librdkafkaCluster } from "./librdkafka_cluster/suite.ts";
 import { logins } from "./logins/suite.ts";
 import { aiokafka, confluentKafka, kafkaPython } from "./python/suite.ts";
 import type { Suite } from "./suite.ts";
+import { curator, goZookeeper, kazoo } from "./zookeeper/suite.ts";
 
 /** Every suite there is, in the order of the report. */
 export const SUITES: readonly Suite[] = [
@@ -28,4 +29,7 @@ export const SUITES: readonly Suite[] = [
   librdkafkaCluster,
   franzGoCluster,
   javaCluster,
+  kazoo,
+  goZookeeper,
+  curator,
 ];

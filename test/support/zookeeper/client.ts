@@ -2,9 +2,8 @@
 import { FrameSplitter, joinFrame } from "../../../engine/core/wire/frame_splitter.ts";
 import { connectTcp } from "../../../engine/io/runtime/dial.ts";
 import type { Dialer, TcpStream } from "../../../engine/io/tcp_stream.ts";
-import { OPEN_ACL } from "../../../engine/zookeeper/tree/acl.ts";
 import { JuteReader, JuteWriter } from "../../../engine/zookeeper/wire/jute.ts";
-import { Op } from "../../../engine/zookeeper/wire/protocol.ts";
+import { OPEN_ACL, Op } from "../../../engine/zookeeper/wire/protocol.ts";
 import type { Acl } from "../../../engine/zookeeper/wire/protocol.ts";
 
 export interface Reply {

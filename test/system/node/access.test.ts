@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 import { createAclsRequest, createAclsResponse } from "../../../engine/core/wire/api/30_create_acls.ts";
 import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../engine/core/wire/api/49_alter_client_quotas.ts";
@@ -22,7 +23,7 @@ const GUARDED = {
 };
 
 const nodes = new Nodes(["controller", "broker", "broker"], GUARDED);
-beforeAll(() => nodes.startAll(), 180_000);
+beforeAll(() => Promise.all(nodes.all.map((node) => node.start(node.id === 1 ? ["--zookeeper-port", "0"] : []))), 180_000);
 afterAll(() => nodes.remove());
 
 function connect(port: number, user: string, password: string): Promise<Client> {
@@ -58,6 +59,18 @@ test("rights hold whichever node is asked", async () => {
   const { errorCode } = await direct.call(allocate, { brokerId: 2, brokerEpoch: 0 });
   expect(errorCode).toBe(ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
   for (const client of [alice, node, direct]) client.close();
+}, 180_000);
+
+test("only nodes may submit entries of the znodes, which name their clients' identities", async () => {
+  const submit = async (user: string, password: string) => {
+    const client = await connect(nodes.node(1).controllerPort, user, password);
+    const request = { transactionalId: "another tree", acks: 1, timeoutMs: 0, topicData: [] };
+    const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, 12);
+    client.close();
+    return responses.length;
+  };
+  await eventually(() => submit("node", "n"), (count) => count === 1);
+  expect(await submit("alice", "wonder land")).toBe(0);
 }, 180_000);
 
 test("changes of topics over their quota are refused by the controller, and the broker does the waiting", async () => {

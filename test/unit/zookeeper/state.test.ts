@@ -5,9 +5,9 @@ import type { LeaderEpoch, Offset, TimestampMs } from "../../../engine/core/mode
 import { scans } from "../../../engine/io/scans.ts";
 import { encodeEntry } from "../../../engine/zookeeper/quorum/entries.ts";
 import { ZnodeState } from "../../../engine/zookeeper/quorum/znode_state.ts";
-import { OPEN_ACL, permits } from "../../../engine/zookeeper/tree/acl.ts";
+import { permits } from "../../../engine/zookeeper/tree/acl.ts";
 import { JuteWriter } from "../../../engine/zookeeper/wire/jute.ts";
-import { Op } from "../../../engine/zookeeper/wire/protocol.ts";
+import { OPEN_ACL, Op } from "../../../engine/zookeeper/wire/protocol.ts";
 import { readZooConfig } from "../../../engine/zookeeper/zoo_cfg.ts";
 
 const [EPOCH, NOW] = [1 as LeaderEpoch, 1_000 as TimestampMs];
@@ -22,7 +22,7 @@ const attach = (session: number, knownZxid: number) =>
 const request = (number: number, body: JuteWriter, attachment = 1) =>
   encodeEntry({ kind: "request", session: 1, attachment, number, allowsTtl: false, identities: [], bytes: body.take() });
 const create = (path: string, flags = 0) => new JuteWriter().int(Op.CREATE).string(path).buffer(null).acl(OPEN_ACL).int(flags);
-const names = ({ tree }: ZnodeState) => [...tree.get("/")!.children!].filter((name) => name !== "zookeeper");
+const names = ({ tree }: ZnodeState) => [...tree.get("/")!.children!].map(({ path }) => path.slice(1)).filter((name) => name !== "zookeeper");
 
 test("a write that is repeated, or overtakes an earlier one, is ignored", () => {
   const [first, second] = [request(0, create("/a", 2)), request(1, create("/b", 2))];

@@ -1,8 +1,7 @@
 /** Seeded random calls, and their responses in a form that does not depend on the server. */
 import { createHash } from "node:crypto";
-import { OPEN_ACL } from "../../../../engine/zookeeper/tree/acl.ts";
 import type { JuteReader, JuteWriter } from "../../../../engine/zookeeper/wire/jute.ts";
-import { Op } from "../../../../engine/zookeeper/wire/protocol.ts";
+import { OPEN_ACL, Op } from "../../../../engine/zookeeper/wire/protocol.ts";
 import type { Acl } from "../../../../engine/zookeeper/wire/protocol.ts";
 import type { SeededRandom } from "../../../support/programs/seeded_random.ts";
 
