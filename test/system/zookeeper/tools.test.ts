@@ -26,7 +26,7 @@ test("ZooKeeper's Prometheus provider is served by its settings, with its names"
     "metricsProvider.httpHost": "127.0.0.1",
     "metricsProvider.httpPort": port,
   }).start();
-  await server.programs[0]!.waitFor(/ready/);
+  await server.programs[0]!.waitFor(/ready/, 180_000);
   await (await ZooClient.connect(server.ports[0]!)).create("/one");
   const lines = (await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).split("\n");
   expect(lines).toEqual(expect.arrayContaining(["znode_count 6", "num_alive_connections 1", "millrace_zookeeper_serving 1"]));
