@@ -53,7 +53,7 @@ export function executeRead(read: Read, context: ReadContext): ZkError {
       setWatches(read, context);
       return ZkError.OK;
     case "getEphemerals": {
-      const prefix = read.prefix.trim();
+      const prefix = trimmedAsJava(read.prefix);
       const paths = [...tree.ephemeralsOf(session)].filter((path) => path.startsWith(prefix));
       out.strings(paths.length, paths);
       return ZkError.OK;
@@ -96,6 +96,14 @@ function readNode({ op, path, watches: isWatched }: NodeRead, context: ReadConte
     out.strings(childCount(node), node.children?.values().map(({ path }) => nameOf(path)) ?? []);
   if (op !== Op.GET_CHILDREN && op !== Op.GET_ALL_CHILDREN_NUMBER) writeStat(out, node);
   return ZkError.OK;
+}
+
+/** Java trims control characters too, and no white space beyond ASCII. */
+function trimmedAsJava(text: string): string {
+  let [from, to] = [0, text.length];
+  while (from < to && text.charCodeAt(from) <= 0x20) from++;
+  while (to > from && text.charCodeAt(to - 1) <= 0x20) to--;
+  return text.slice(from, to);
 }
 
 function countBelow(tree: Tree, top: Znode): number {
