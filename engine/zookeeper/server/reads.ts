@@ -53,7 +53,7 @@ export function executeRead(read: Read, context: ReadContext): ZkError {
       setWatches(read, context);
       return ZkError.OK;
     case "getEphemerals": {
-      const prefix = trimmedAsJava(read.prefix);
+      const prefix = meansAll(read.prefix) ? ROOT : read.prefix;
       const paths = [...tree.ephemeralsOf(session)].filter((path) => path.startsWith(prefix));
       out.strings(paths.length, paths);
       return ZkError.OK;
@@ -98,12 +98,10 @@ function readNode({ op, path, watches: isWatched }: NodeRead, context: ReadConte
   return ZkError.OK;
 }
 
-/** Java trims control characters too, and no white space beyond ASCII. */
-function trimmedAsJava(text: string): string {
-  let [from, to] = [0, text.length];
-  while (from < to && text.charCodeAt(from) <= 0x20) from++;
-  while (to > from && text.charCodeAt(to - 1) <= 0x20) to--;
-  return text.slice(from, to);
+/** ZooKeeper trims the prefix for this question alone, and Java trims control characters too. */
+function meansAll(prefix: string): boolean {
+  const kept = [...prefix].filter((character) => character > " ").join("");
+  return kept === "" || kept === ROOT;
 }
 
 function countBelow(tree: Tree, top: Znode): number {
