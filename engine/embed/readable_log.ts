@@ -11,6 +11,8 @@ export interface RecordsPlan {
   readonly ranges: readonly FileRange[];
   readonly byteCount: number;
   readonly abortedTransactions: readonly AbortedProducer[] | null;
+  /** See FetchPlan. */
+  readonly download?: Promise<void>;
 }
 
 /** What a reader needs of a partition, whether this process serves it or only looks at its files. */

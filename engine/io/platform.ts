@@ -2,6 +2,7 @@ import type { Codecs } from "../core/model/compression.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 import type { Net } from "./net.ts";
+import type { ObjectStore } from "./object_store.ts";
 import type { Random } from "./random.ts";
 import type { Dialer } from "./tcp_stream.ts";
 
@@ -18,6 +19,8 @@ export interface Platform {
   netOf(role: NodeRole): Net;
   /** For connections to other nodes. */
   dialerOf(role: NodeRole): Dialer;
+  /** Stands for the store of tiered storage that the configuration names. */
+  readonly objects?: ObjectStore;
 }
 
 export type NodeRole = "broker" | "controller";

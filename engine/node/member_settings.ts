@@ -9,7 +9,7 @@ import type { Properties } from "./seat.ts";
 /** With more properties, which win. The file is not read again: it may have changed. Throws UsageError. */
 export function configWith(given: BrokerConfig, more: Properties): BrokerConfig {
   const own = new Map(Array.from(given.setNames, (name) => [name, given.effectiveText(name)!]));
-  const { config, problems } = parseBrokerConfig(own, more);
+  const { config, problems } = parseBrokerConfig(new Map([...own, ...given.pluginProperties]), more);
   if (config === null) throw new UsageError(problems.join("; "));
   return config;
 }

@@ -4,9 +4,10 @@ import type { NodeOptions } from "./node.ts";
 
 /** What a node's data directories are opened with. */
 export function storeOptionsOf(platform: Platform, options: NodeOptions): StoreOptions {
-  const { clock, codecs, random } = platform;
+  const { clock, codecs, objects, random } = platform;
   const { adopt, config, dirs: [dir, ...more], logger } = options;
   const others = more.map((other) => ({ dir: other, disk: platform.diskOf(other) }));
   const disk = platform.diskOf(dir);
-  return { clock, codecs, random, config, logger, dir, disk, others, ...(adopt !== undefined && { adopt }) };
+  const optional = { ...(adopt !== undefined && { adopt }), ...(objects !== undefined && { objects }) };
+  return { clock, codecs, random, config, logger, dir, disk, others, ...optional };
 }

@@ -115,7 +115,8 @@ export class WholeNode extends Machine {
     const netOf = (role: NodeRole) => at((role === "broker" ? brokerHost : controllerHost)!);
     const { disk, secondDisk } = this;
     const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);
-    const node = await startNode({ ...parts, hostName: this.name, diskOf, netOf, dialerOf: netOf }, {
+    const objects = this.world.bucket.clientOf(this.name, parts.clock);
+    const node = await startNode({ ...parts, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects }, {
       config: this.#options.config,
       dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
       logger: parts.logger,

@@ -19,6 +19,7 @@ import type { Node } from "../../engine/node/node.ts";
 import { startNode } from "../../engine/node/start_node.ts";
 import { Chance } from "../support/chance.ts";
 import { NOW } from "../support/log_harness.ts";
+import { SimulatedBucket } from "../../engine/io/simulated/objects_simulated.ts";
 
 export const PORT = 9092;
 const DATA_DIR = "/data";
@@ -58,6 +59,7 @@ export class World {
   readonly seed: number;
   readonly time = new SimulatedTime();
   readonly network: SimulatedNetwork;
+  readonly bucket = new SimulatedBucket();
 
   constructor(seed: number) {
     this.seed = seed;
@@ -113,7 +115,8 @@ export class SimulatedNode {
     const parts = { clock, random, codecs: new SimulatedCodecs(), logger: this.#logger };
     this.#clock = clock;
     const [{ disk }, net] = [this, this.#world.network.host(this.name)];
-    const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net };
+    const objects = this.#world.bucket.clientOf(this.name, clock);
+    const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net, objects };
     this.#node = this.#world.wait(startNode(platform, { config, dirs: [DATA_DIR], logger: this.#logger }));
     this.broker = this.#node.broker;
     this.store = this.broker!.store;

@@ -11,11 +11,11 @@ const ROOT = join(import.meta.dir, "../..");
 const LAYERS = [
   "core/base", "core/model", "core/config", "core/wire",
   "native",
-  "io", "io/crypto", "io/codecs", "io/system", "io/reactor", "io/bun", "io/nodejs", "io/runtime", "io/simulated",
+  "io", "io/crypto", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime", "io/simulated",
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
   "storage/directory", "storage/inspect", "storage/partition",
   "cluster/client", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
-  "cluster/store", "cluster/member",
+  "cluster/tier", "cluster/store", "cluster/member",
   "server/net", "server/security", "server/coordinators/runtime", "server/coordinators/group",
   "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics", "server/page",
   "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",

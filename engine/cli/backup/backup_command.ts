@@ -17,6 +17,7 @@ export const backupCommand: Command = {
   name: "backup",
   summary: "Back up the data directories of a running or stopped node.",
   positionals: "DIR... TARGET",
+  takesS3: true,
   flags: {
     ...DIRECTORIES_FLAG,
     keep: { kind: "number", value: "N", help: "after the backup, keep only the newest N" },
@@ -26,7 +27,8 @@ export const backupCommand: Command = {
     json: { kind: "switch", help: "print one JSON object per backup" },
   },
   notes: `
-TARGET is a local directory for all backups of one node. Each run copies only data added since the last.
+TARGET is a local directory, or s3://BUCKET/PREFIX with the usual AWS_* variables, for all backups of one
+node. Each run copies only data added since the last.
 
   millrace backup data /mnt/backups --keep 14
   millrace backup --verify /mnt/backups
@@ -60,10 +62,10 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
   if (positionals.length !== 1 || ["keep", "full", "config"].some((name) => flags.has(name))) {
     throw new UsageError("--list and --verify make no backup: name only the folder with the backups");
   }
-  const rows = await withBackups(positionals[0]!, "read", terminal, (tools) => {
-    const damaged = flags.switch("verify") ? damagedChunks(tools) : null;
-    return tools.repository.ids().map((backup) => {
-      const manifest = tools.repository.soundManifest(backup);
+  const rows = await withBackups(positionals[0]!, "read", terminal, async (tools) => {
+    const damaged = flags.switch("verify") ? await damagedChunks(tools) : null;
+    return Array.fromAsync(await tools.repository.ids(), async (backup) => {
+      const manifest = await tools.repository.soundManifest(backup);
       const problems = manifest === null
         ? [`the manifest of backup ${backup} is damaged`]
         : chunksOf(manifest).flatMap(({ hash }) => damaged?.get(hash) ?? []);

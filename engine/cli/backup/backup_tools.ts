@@ -12,6 +12,12 @@ import { scans } from "../../io/scans.ts";
 import type { Flags, Terminal } from "../shell/command.ts";
 import { namedDirectories } from "../data/data_directories.ts";
 import { Progress } from "../shell/progress.ts";
+import { checkLocalPath } from "../shell/local_path.ts";
+import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
+import { openObjects } from "../../io/objects/open_objects.ts";
+import type { BackupPlace } from "./backup_place.ts";
+import { BucketPlace } from "./bucket_place.ts";
+import { FolderPlace } from "./folder_place.ts";
 
 /** Records and metadata hold secrets: what these commands make is for its owner alone. */
 const PRIVATE_UMASK = 0o077;
@@ -23,17 +29,16 @@ export async function withBackups<Result>(
   terminal: Terminal,
   work: (tools: Tools) => Result | Promise<Result>,
 ): Promise<Result> {
-  const disk = systemDisk({ readOnly: access === "read" });
-  const repository = new Repository(disk, resolve(folder));
-  if (access === "read" && repository.ids().length === 0) {
-    throw new UsageError(`${folder} has no backups: name the TARGET of \`millrace backup\``);
-  }
-  if (access === "write") requireWritable(repository.dir);
   const clock = new SystemClock();
+  const place = openPlace(folder, access, clock);
+  const repository = new Repository(place);
   const bars = new Map<string, Progress>();
   const mayEnd = keepProcessAlive();
   const umask = process.umask(PRIVATE_UMASK);
   try {
+    if (access === "read" && (await repository.ids()).length === 0) {
+      throw new UsageError(`${folder} has no backups: name the TARGET of \`millrace backup\``);
+    }
     return await work({
       repository,
       clock,
@@ -48,8 +53,18 @@ export async function withBackups<Result>(
   } finally {
     for (const bar of bars.values()) bar.end();
     process.umask(umask);
+    place.close();
     mayEnd();
   }
+}
+
+function openPlace(folder: string, access: "read" | "write", clock: SystemClock): BackupPlace {
+  const [url, random] = [parseS3Url(folder), new SystemRandom()];
+  if (url !== null) {
+    return new BucketPlace(openObjects(defaultBucket(url.bucket), clock, random), url.prefix, clock, random);
+  }
+  if (access === "write") requireWritable(resolve(folder));
+  return new FolderPlace(systemDisk({ readOnly: access === "read" }), resolve(folder));
 }
 
 /** The real paths of a node's data directories. Throws UsageError unless they and `folder` lie apart. */
@@ -60,8 +75,9 @@ export function nodeDirectories(
   folder: string,
 ): string[] {
   const named = namedDirectories(command, flags, positionals);
+  for (const path of named) if (parseS3Url(path) !== null) checkLocalPath("data directory ", path, () => {});
   const dirs = [...new Set(named.map(realPath))];
-  const all = [...dirs, realPath(folder)];
+  const all = parseS3Url(folder) === null ? [...dirs, realPath(folder)] : dirs;
   for (const [at, outer] of all.entries()) {
     const inner = all.find((path, other) => other !== at && `${path}/`.startsWith(`${outer}/`));
     if (inner !== undefined) throw new UsageError(`${inner} is inside ${outer}: name separate directories`);

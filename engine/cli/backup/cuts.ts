@@ -10,9 +10,9 @@ import type { Tools } from "./tools.ts";
 export type IsCommitted = (log: SavedLog, producerId: number, lastMarkerMs: number) => boolean;
 
 /** Before the first commit or marker after the time: other logs may lack the records that it is about. */
-export function endAtBackup(tools: Tools, log: SavedLog, timeMs: number): number {
+export async function endAtBackup(tools: Tools, log: SavedLog, timeMs: number): Promise<number> {
   const isInternal = isInternalTopic(log.topic);
-  for (const batch of batchesOf(tools, log, log.settledOffset)) {
+  for await (const batch of batchesOf(tools, log, log.settledOffset)) {
     if (batch.timeMs > timeMs && (isInternal || batch.kind === "marker")) return batch.baseOffset;
   }
   return endOfLog(log);
@@ -22,10 +22,15 @@ export function endAtBackup(tools: Tools, log: SavedLog, timeMs: number): number
  * Before the first record after the time. A record does not count as later when a transaction that was
  * committed by then ends behind it: its producer's clock was ahead.
  */
-export function endAtTime(tools: Tools, log: SavedLog, timeMs: number, isCommitted: IsCommitted): number {
+export async function endAtTime(
+  tools: Tools,
+  log: SavedLog,
+  timeMs: number,
+  isCommitted: IsCommitted,
+): Promise<number> {
   const markerTimes = new Map<number, number>();
   let later: SavedBatch | null = null;
-  for (const batch of batchesOf(tools, log)) {
+  for await (const batch of batchesOf(tools, log)) {
     const { kind, producerId } = batch;
     if (batch.timeMs > timeMs) later ??= batch;
     if (kind === "marker") {

@@ -25,6 +25,14 @@ export interface SavedSegment {
   readonly lastBatch: { readonly position: number; readonly header: string } | null;
 }
 
+/** What a log has of its records before the first local segment. */
+export interface RemoteFront {
+  readonly logStartOffset: number;
+  readonly localStartOffset: number;
+  /** The producer snapshot at the local start, in base64: a transaction may be open there. */
+  readonly producers: string | null;
+}
+
 export interface SavedLog {
   readonly topic: string;
   readonly partition: number;
@@ -32,6 +40,8 @@ export interface SavedLog {
   /** Which of the node's data directories had it. */
   readonly directory: number;
   readonly startOffset: number;
+  /** Only of tiered topics. */
+  readonly remote?: RemoteFront | undefined;
   /** All below was there before the time of the backup, whatever its timestamps say. */
   readonly settledOffset: number;
   /** Up to where it may have been compacted; null: it never was. */

@@ -4,7 +4,7 @@ import type { AppendResult } from "../../storage/log/append_result.ts";
 import { Log } from "../../storage/log/log.ts";
 import { META_PROPERTIES_FILE, formatMetaProperties } from "../../storage/directory/meta_properties.ts";
 import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/log/partition_metadata.ts";
-import { LOG_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
+import { LOG_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
 import { SHARED_SYNC_MIN } from "../../storage/segment/syncer.ts";
 import { BOOTSTRAP_FILE, newDirectoryId } from "../../cluster/metadata/format.ts";
 import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/metadata/quorum_state.ts";
@@ -23,7 +23,7 @@ import { ENSEMBLE_ID, writeFreshStart } from "../../zookeeper/stored_znodes.ts";
 import { Destination, requireVacant } from "./destination.ts";
 import { batchChunksOf, bytesOf, endOfLog, nameOf } from "./manifest.ts";
 import type { SavedFile, SavedMetadata, SavedSegment, SavedZnodes } from "./manifest.ts";
-import { writeFile } from "./repository.ts";
+import { writeFile } from "./folder_place.ts";
 import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
 import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
 import { batchesOfChunk, shortened } from "./saved_batches.ts";
@@ -83,16 +83,16 @@ class Restore {
     const rank = ({ topic }: PlannedLog) => Number(isInternalTopic(topic));
     try {
       for (const log of logs.toSorted((one, other) => rank(one) - rank(other))) {
-        this.#restoreLog(log);
+        await this.#restoreLog(log);
         if (this.#open.length === SHARED_SYNC_MIN) await this.#closeLogs();
       }
-      if (transactions !== null) this.#writeMetadata();
-      else if (manifest.clusterId !== ENSEMBLE_ID) this.#copyRaftLog(0, manifest.metadata);
-      if (manifest.znodes !== undefined) this.#restoreZnodes(manifest.znodes);
+      if (transactions !== null) await this.#writeMetadata();
+      else if (manifest.clusterId !== ENSEMBLE_ID) await this.#copyRaftLog(0, manifest.metadata);
+      if (manifest.znodes !== undefined) await this.#restoreZnodes(manifest.znodes);
       for (const [at, destination] of this.#destinations.entries()) {
         const { files } = manifest.directories[at]!;
         const kept = files.filter(({ name }) => transactions === null || name === BOOTSTRAP_FILE);
-        this.#writeFiles(destination, destination.dir, kept);
+        await this.#writeFiles(destination, destination.dir, kept);
         destination.writeCheckpoints();
       }
       await this.#closeLogs();
@@ -107,12 +107,12 @@ class Restore {
     await Promise.all([...closing, ...this.#appends.splice(0)]);
   }
 
-  #restoreLog(planned: PlannedLog): void {
+  async #restoreLog(planned: PlannedLog): Promise<void> {
     const { cleanedOffset, partition, topic } = planned;
     const destination = this.#destinations[planned.directory] ?? this.#destinations[0]!;
-    const { log, written } = this.#writeLog(destination, planned);
+    const { log, written } = await this.#writeLog(destination, planned);
     this.#ends.set(nameOf(planned), written.endOffset);
-    if (this.#plan.transactions !== null) this.#repair(log, planned, written);
+    if (this.#plan.transactions !== null) await this.#repair(log, planned, written);
     destination.ends.set(topic, partition, log.logEndOffset);
     if (log.logStartOffset > 0) destination.starts.set(topic, partition, log.logStartOffset);
     // Named, so that its gaps are legal. All counts as dirty: it may have been copied in mid-compaction.
@@ -120,25 +120,30 @@ class Restore {
   }
 
   /** Recovery then checks every batch as it lies there, and makes indexes, epochs and producer state. */
-  #writeLog({ dir: root, disk, environment }: Destination, planned: PlannedLog) {
+  async #writeLog({ dir: root, disk, environment }: Destination, planned: PlannedLog) {
     const dir = `${root}/${nameOf(planned)}`;
     const topicId = planned.topicId!;
     const written: Written = { endOffset: 0, markerTimes: new Map() };
     disk.makeDirectory(dir);
-    writeFile(disk, `${dir}/${PARTITION_METADATA_FILE}`, [formatPartitionMetadata({ topicId })]);
+    await writeFile(disk, `${dir}/${PARTITION_METADATA_FILE}`, [formatPartitionMetadata({ topicId })]);
     for (const segment of planned.segments.filter(({ baseOffset }) => baseOffset <= planned.endOffset)) {
       const path = segmentPath(dir, segment.baseOffset as Offset, LOG_SUFFIX);
-      writeFile(disk, path, this.#piecesOf(segment, planned.endOffset, written));
+      await writeFile(disk, path, this.#piecesOf(segment, planned.endOffset, written));
       disk.setModifiedMs(path, segment.modifiedMs); // retention goes by it where records have no time
+    }
+    const { remote } = planned;
+    if (remote?.producers != null) {
+      const path = segmentPath(dir, remote.localStartOffset as Offset, SNAPSHOT_SUFFIX);
+      await writeFile(disk, path, [Buffer.from(remote.producers, "base64")]);
     }
     const log = Log.open({
       environment, dir, topicId,
       topic: planned.topic,
       partition: planned.partition,
-      config: LOG_CONFIG_DEFAULTS,
+      config: { ...LOG_CONFIG_DEFAULTS, remoteStorageEnable: remote !== undefined },
       cleanStop: false,
       recoveryPoint: 0 as Offset,
-      logStartOffset: Math.min(planned.startOffset, written.endOffset) as Offset,
+      logStartOffset: Math.min(remote?.logStartOffset ?? planned.startOffset, written.endOffset) as Offset,
       wasCompacted: planned.cleanedOffset !== null,
     });
     this.#open.push(log);
@@ -146,10 +151,9 @@ class Restore {
     throw new DataDirectoryError("DAMAGED", `${dir} ends at ${log.logEndOffset}, not ${written.endOffset}`);
   }
 
-  *#piecesOf(segment: SavedSegment, endOffset: number, written: Written): Generator<Uint8Array> {
+  async *#piecesOf(segment: SavedSegment, endOffset: number, written: Written): AsyncGenerator<Uint8Array> {
     written.endOffset = segment.baseOffset;
-    for (const chunk of segment.chunks) {
-      const bytes = this.#tools.repository.read(chunk);
+    for await (const bytes of this.#tools.repository.readEach(segment.chunks)) {
       for (const batch of batchesOfChunk(bytes)) {
         if (batch.endOffset > endOffset) {
           const rest = shortened(this.#tools, batch, endOffset);
@@ -166,7 +170,7 @@ class Restore {
   }
 
   /** Ends every open transaction, and takes the state of coordinators back into the logs. */
-  #repair(log: Log, planned: PlannedLog, { markerTimes }: Written): void {
+  async #repair(log: Log, planned: PlannedLog, { markerTimes }: Written): Promise<void> {
     const [tools, plan] = [this.#tools, this.#plan];
     const epoch = restoredEpoch(plan, log.topicId, log.partition);
     const committing: number[] = [];
@@ -181,7 +185,7 @@ class Restore {
       this.#note(log.appendMarker(end, epoch));
     }
     const endOf = (topic: string, partition: number) => this.#ends.get(nameOf({ topic, partition })) ?? 0;
-    for (const run of recordRuns(repairsOf({ tools, plan, endOf }, planned, committing))) {
+    for (const run of recordRuns(await repairsOf({ tools, plan, endOf }, planned, committing))) {
       const batch = plainBatch(run, tools.clock.wallMs(), tools.crc32c);
       this.#note(log.appendAsLeader([batch], epoch, "coordinator"));
     }
@@ -193,15 +197,15 @@ class Restore {
     this.#appends.push(result.settled);
   }
 
-  #copyRaftLog(partition: number, { files, segments }: SavedMetadata): void {
-    this.#writeFiles(this.#destinations[0]!, this.#writeRaftLog(partition, segments), files);
+  async #copyRaftLog(partition: number, { files, segments }: SavedMetadata): Promise<void> {
+    await this.#writeFiles(this.#destinations[0]!, await this.#writeRaftLog(partition, segments), files);
   }
 
   /** As a new replica: the old one may have voted, and acknowledged writes, after the backup. */
-  #restoreZnodes(saved: SavedZnodes): void {
+  async #restoreZnodes(saved: SavedZnodes): Promise<void> {
     const [{ clock, random }, { znodes }, { dir, disk }] = [this.#tools, this.#plan, this.#destinations[0]!];
     const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
-    if (znodes === null) this.#copyRaftLog(ZNODE_PARTITION, saved);
+    if (znodes === null) await this.#copyRaftLog(ZNODE_PARTITION, saved);
     else {
       disk.makeDirectory(folder);
       writeFreshStart(disk, folder, znodes, clock.wallMs());
@@ -211,14 +215,14 @@ class Restore {
   }
 
   /** One snapshot, and an empty log behind it. The directories get new ids: their history parts here. */
-  #writeMetadata(): void {
+  async #writeMetadata(): Promise<void> {
     const { clock, crc32c, random } = this.#tools;
     const nowMs = clock.wallMs();
     const ids = this.#destinations.map(() => newDirectoryId(random));
     const { epoch, offset } = this.#plan.newest.position;
     const endOffset = offset + 1 as Offset;
     const empty = { baseOffset: endOffset, chunks: [], modifiedMs: nowMs, identity: "", lastBatch: null };
-    const folder = this.#writeRaftLog(0, [empty]);
+    const folder = await this.#writeRaftLog(0, [empty]);
     this.#destinations[0]!.disk.replaceFile(`${folder}/${QUORUM_STATE_FILE}`, formatQuorumState({
       leaderId: -1, leaderEpoch: epoch, votedId: -1, votedDirectoryId: ZERO_UUID,
       currentVoters: [this.#plan.manifest.nodeId], version: 0,
@@ -234,14 +238,16 @@ class Restore {
   }
 
   /** Returns its folder. */
-  #writeRaftLog(partition: number, segments: readonly SavedSegment[]): string {
-    return this.#writeLog(this.#destinations[0]!, {
+  async #writeRaftLog(partition: number, segments: readonly SavedSegment[]): Promise<string> {
+    const { log } = await this.#writeLog(this.#destinations[0]!, {
       topic: METADATA_TOPIC_NAME, partition, topicId: METADATA_TOPIC_ID, directory: 0, segments,
       startOffset: 0, settledOffset: 0, cleanedOffset: null, endOffset: endOfLog({ segments }),
-    }).log.dir;
+    });
+    return log.dir;
   }
 
-  #writeFiles({ disk }: Destination, dir: string, files: readonly SavedFile[]): void {
-    for (const file of files) disk.replaceFile(`${dir}/${file.name}`, this.#tools.repository.read(file));
+  async #writeFiles({ disk }: Destination, dir: string, files: readonly SavedFile[]): Promise<void> {
+    const { repository } = this.#tools;
+    for (const file of files) disk.replaceFile(`${dir}/${file.name}`, await repository.read(file));
   }
 }

@@ -19,6 +19,7 @@ export const restoreCommand: Command = {
   name: "restore",
   summary: "Restore a data directory from a backup, optionally to a point in time or an offset.",
   positionals: "BACKUPS DIR...",
+  takesS3: true,
   flags: {
     ...DIRECTORIES_FLAG,
     backup: {
@@ -57,7 +58,7 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
   const places = dirs.map((dir) => ({ dir, disk: systemDisk({ readOnly: false }) }));
   const isDry = flags.switch("dry-run");
   const outcome = await withBackups(folder, "read", terminal, async (tools) => {
-    const plan = planRestore(tools, point);
+    const plan = await planRestore(tools, point);
     requirePlaces(plan, places);
     const restored = !isDry && (plan.losses.length === 0 || flags.switch("force"));
     if (restored) await restore(tools, plan, places);

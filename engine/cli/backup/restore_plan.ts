@@ -1,7 +1,7 @@
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup, endAtTime } from "./cuts.ts";
@@ -13,6 +13,7 @@ import { znodesAt } from "./saved_znodes.ts";
 import type { Tools } from "./tools.ts";
 import { transactionsAt, unsettled } from "./transactions_at.ts";
 import type { TransactionsAt } from "./transactions_at.ts";
+import type { SavedBatch } from "./saved_batches.ts";
 
 export interface RestorePoint {
   /** Null: the newest, or the first that reaches `timeMs`. */
@@ -46,18 +47,18 @@ export interface RestorePlan {
 }
 
 /** Only reads. Throws UsageError for a point that the backups do not have, DataDirectoryError for damage. */
-export function planRestore(tools: Tools, point: RestorePoint): RestorePlan {
-  const id = point.backup ?? chooseBackup(tools, point.timeMs);
-  const manifest = tools.repository.manifest(id);
+export async function planRestore(tools: Tools, point: RestorePoint): Promise<RestorePlan> {
+  const id = point.backup ?? await chooseBackup(tools, point.timeMs);
+  const manifest = await tools.repository.manifest(id);
   const rejoins = manifest.isMember && !point.isStandalone;
   if (rejoins && (point.timeMs !== null || point.offsets.size > 0)) {
     throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
   }
   const plan = manifest.clusterId === ENSEMBLE_ID
     ? planWithoutTopics(id, manifest, point)
-    : planTopics(tools, id, manifest, point);
+    : await planTopics(tools, id, manifest, point);
   if (manifest.znodes === undefined || rejoins) return { ...plan, znodes: null };
-  const znodes = znodesAt(tools, manifest.znodes, point.timeMs ?? Infinity);
+  const znodes = await znodesAt(tools, manifest.znodes, point.timeMs ?? Infinity);
   const { timestamp } = znodes.position;
   const later = timestamp > (point.timeMs ?? Infinity)
     ? [`the znodes are those of ${isoTime(timestamp)}`]
@@ -79,8 +80,13 @@ function requireReach(id: number, manifest: Manifest, timeMs: number): void {
   throw new UsageError(`--to-time: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
 }
 
-function planTopics(tools: Tools, id: number, manifest: Manifest, point: RestorePoint): TopicsPlan {
-  const newest = imageAt(tools, manifest.metadata, Infinity);
+async function planTopics(
+  tools: Tools,
+  id: number,
+  manifest: Manifest,
+  point: RestorePoint,
+): Promise<TopicsPlan> {
+  const newest = await imageAt(tools, manifest.metadata, Infinity);
   if (manifest.isMember && !point.isStandalone) {
     const logs = manifest.logs.map((log) => ({ ...log, endOffset: endOfLog(log) }));
     const { timeMs } = manifest;
@@ -88,19 +94,24 @@ function planTopics(tools: Tools, id: number, manifest: Manifest, point: Restore
   }
   const { image, logs: saved, losses } = point.timeMs === null
     ? { image: newest, logs: manifest.logs, losses: [] as string[] }
-    : pastOf(tools, { id, manifest, newest }, point.timeMs);
-  const transactions = transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
+    : await pastOf(tools, { id, manifest, newest }, point.timeMs);
+  const transactions = await transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
   const { isCommitted, timeMs } = transactions;
   const unknown = [...point.offsets.keys()].find((name) => !saved.some((log) => nameOf(log) === name));
   if (unknown !== undefined) throw new UsageError(`--to-offset: backup ${id} has no records of ${unknown}`);
   const total = bytesOf(saved.flatMap(batchChunksOf));
   let done = 0;
-  const logs = saved.map((log) => {
+  const logs = await Array.fromAsync(saved, async (log) => {
+    // Its later records tell of segments that the backup no longer has.
+    if (log.topic === REMOTE_METADATA_TOPIC) return { ...log, endOffset: endOfLog(log) };
     const atTime = point.timeMs === null || isInternalTopic(log.topic)
-      ? endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
-      : endAtTime(tools, log, timeMs, isCommitted);
+      ? await endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
+      : await endAtTime(tools, log, timeMs, isCommitted);
+    if (point.timeMs !== null && log.remote !== undefined && atTime <= log.startOffset) {
+      losses.push(`${nameOf(log)} keeps all below offset ${atTime}, which is in remote storage`);
+    }
     const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
-    if (endOffset !== atTime) losses.push(...lossesOfCut(tools, log, endOffset, atTime));
+    if (endOffset !== atTime) losses.push(...await lossesOfCut(tools, log, endOffset, atTime));
     const goesBack = point.timeMs !== null || endOffset !== atTime;
     if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
       losses.push(`${nameOf(log)} was compacted later: keys that were written again may be missing`);
@@ -112,18 +123,19 @@ function planTopics(tools: Tools, id: number, manifest: Manifest, point: Restore
   return { id, manifest, timeMs, image, newest, logs, transactions, losses: [...losses, ...ofCluster] };
 }
 
-function chooseBackup({ repository }: Tools, timeMs: number | null): number {
-  const ids = repository.ids();
+async function chooseBackup({ repository }: Tools, timeMs: number | null): Promise<number> {
+  const ids = await repository.ids();
   if (timeMs === null) return ids.at(-1)!;
-  return ids.find((id) => (repository.soundManifest(id)?.timeMs ?? -1) >= timeMs) ?? ids.at(-1)!;
+  for (const id of ids) if (((await repository.soundManifest(id))?.timeMs ?? -1) >= timeMs) return id;
+  return ids.at(-1)!;
 }
 
 type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
 
 /** The topics of an earlier time. What was deleted since comes from the backup before. */
-function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
+async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
   requireReach(id, manifest, timeMs);
-  const image = imageAt(tools, manifest.metadata, timeMs);
+  const image = await imageAt(tools, manifest.metadata, timeMs);
   if (!image.brokers.has(manifest.nodeId)) {
     throw new UsageError(`--to-time: the broker did not exist at ${isoTime(timeMs)}: give a later time`);
   }
@@ -132,7 +144,7 @@ function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) 
   if (timestamp > timeMs) losses.push(`topics, configs and ACLs are those of ${isoTime(timestamp)}`);
   const ofImage = (all: readonly SavedLog[]) => all.filter((log) => isKnown(image, log)).map(unsettled);
   const logs = new Map(ofImage(manifest.logs).map((log) => [nameOf(log), log]));
-  const earlier = backupBefore(tools, id, manifest);
+  const earlier = await backupBefore(tools, id, manifest);
   for (const old of ofImage(earlier?.logs ?? [])) {
     const log = logs.get(nameOf(old));
     const whole = log === undefined ? old : joined(old, log);
@@ -140,7 +152,7 @@ function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) 
       logs.set(nameOf(old), whole);
       continue;
     }
-    const [first] = batchesOf(tools, log!);
+    const first = (await batchesOf(tools, log!).next()).value as SavedBatch | undefined;
     if (first === undefined || first.timeMs > timeMs) logs.set(nameOf(old), old);
     losses.push(`${nameOf(old)}: offsets ${endOfLog(old)} to ${log!.startOffset - 1} are in no backup`);
   }
@@ -153,9 +165,9 @@ function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) 
 }
 
 /** Null also where a restore lies between the two: the same offsets may mean other records. */
-function backupBefore({ repository }: Tools, id: number, manifest: Manifest): Manifest | null {
-  const before = repository.ids().findLast((other) => other < id);
-  const earlier = before === undefined ? null : repository.soundManifest(before);
+async function backupBefore({ repository }: Tools, id: number, manifest: Manifest): Promise<Manifest | null> {
+  const before = (await repository.ids()).findLast((other) => other < id);
+  const earlier = before === undefined ? null : await repository.soundManifest(before);
   return earlier?.directories[0]!.id === manifest.directories[0]!.id ? earlier : null;
 }
 
@@ -165,14 +177,20 @@ function joined(old: SavedLog, log: SavedLog): SavedLog | null {
   if (endOfLog(old) < baseOffset) return null;
   const front = old.segments.filter((one) => one.chunks.length > 0 && endOfSegment(one) <= baseOffset);
   const segments = [...front, ...log.segments];
-  return { ...log, segments, startOffset: Math.max(old.startOffset, segments[0]!.baseOffset) };
+  const startOffset = Math.max(old.startOffset, segments[0]!.baseOffset);
+  return { ...log, segments, startOffset, remote: front.length > 0 ? old.remote : log.remote };
 }
 
-function lossesOfCut(tools: Tools, log: SavedLog, offset: number, endOffset: number): string[] {
+async function lossesOfCut(
+  tools: Tools,
+  log: SavedLog,
+  offset: number,
+  endOffset: number,
+): Promise<string[]> {
   if (offset < log.startOffset || offset > endOffset) {
     throw new UsageError(`--to-offset: for ${nameOf(log)} give one from ${log.startOffset} to ${endOffset}`);
   }
-  for (const batch of batchesOf(tools, log, offset)) {
+  for await (const batch of batchesOf(tools, log, offset)) {
     if (isCommit(batch)) return [`${nameOf(log)} loses committed transactions that other partitions keep`];
   }
   return [];

@@ -49,10 +49,10 @@ function kindOf(attributes: number): SavedBatch["kind"] {
 }
 
 /** Those that hold offsets from `from` on. */
-export function* batchesOf({ repository }: Tools, log: SavedLog, from = 0): Generator<SavedBatch> {
-  for (const chunk of batchChunksOf(log)) {
-    if (chunk.endOffset <= from) continue;
-    for (const batch of batchesOfChunk(repository.read(chunk))) if (batch.endOffset > from) yield batch;
+export async function* batchesOf({ repository }: Tools, log: SavedLog, from = 0): AsyncGenerator<SavedBatch> {
+  const chunks = batchChunksOf(log).filter(({ endOffset }) => endOffset > from);
+  for await (const bytes of repository.readEach(chunks)) {
+    for (const batch of batchesOfChunk(bytes)) if (batch.endOffset > from) yield batch;
   }
 }
 

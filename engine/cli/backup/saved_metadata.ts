@@ -13,11 +13,11 @@ import type { Tools } from "./tools.ts";
  * The metadata as it was at a time. Where the saved log does not reach back so far, the earliest that it has.
  * Throws DataDirectoryError.
  */
-export function imageAt(tools: Tools, saved: SavedMetadata, timeMs: number): MetadataImage {
-  const replay = new MetadataReplay(snapshotAt(tools, saved, timeMs));
+export async function imageAt(tools: Tools, saved: SavedMetadata, timeMs: number): Promise<MetadataImage> {
+  const replay = new MetadataReplay(await snapshotAt(tools, saved, timeMs));
   for (const chunk of batchChunksOf(saved)) {
     if (chunk.endOffset <= replay.endOffset) continue;
-    const bytes = tools.repository.read(chunk);
+    const bytes = await tools.repository.read(chunk);
     for (const batch of readRaftBatches(bytes, tools.crc32c, { from: replay.endOffset })) {
       if (batch.timestamp > timeMs) return replay.next().image;
       replay.take(batch);
@@ -26,13 +26,14 @@ export function imageAt(tools: Tools, saved: SavedMetadata, timeMs: number): Met
   return replay.next().image;
 }
 
-function snapshotAt({ crc32c, repository }: Tools, saved: SavedMetadata, timeMs: number): Snapshot {
+async function snapshotAt(tools: Tools, saved: SavedMetadata, timeMs: number): Promise<Snapshot> {
+  const { crc32c, repository } = tools;
   const logStart = saved.segments[0]?.baseOffset ?? null;
   let earliest: Snapshot | null = null;
   for (const file of saved.files.toReversed()) {
     const id = parseSnapshotName(file.name);
     if (id === null || id.endOffset < (logStart ?? 0)) continue;
-    earliest = decodeSnapshot(repository.read(file), id, crc32c);
+    earliest = decodeSnapshot(await repository.read(file), id, crc32c);
     if (earliest.image.position.timestamp <= timeMs) return earliest;
   }
   if (logStart === 0) return { image: EMPTY_IMAGE, controls: [] };

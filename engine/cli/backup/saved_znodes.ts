@@ -6,18 +6,19 @@ import type { SavedZnodes } from "./manifest.ts";
 import type { Tools } from "./tools.ts";
 
 /** The znodes at a time, or the earliest that the backup has. Throws DataDirectoryError. */
-export function znodesAt({ repository }: Tools, saved: SavedZnodes, timeMs: number): ZnodeState {
+export async function znodesAt(tools: Tools, saved: SavedZnodes, timeMs: number): Promise<ZnodeState> {
+  const { repository } = tools;
   const state = new ZnodeState();
   const logStart = saved.segments[0]?.baseOffset ?? null;
   for (const file of saved.files.toReversed()) {
     const id = parseSnapshotName(file.name)!;
     if (id.endOffset < (logStart ?? 0)) break;
-    state.prepare(repository.read(file), id)();
+    state.prepare(await repository.read(file), id)();
     if (state.position.timestamp <= timeMs) break;
   }
   const replayed = state.position.timestamp > timeMs && logStart === 0 ? new ZnodeState() : state;
   for (const chunk of batchChunksOf(saved)) {
-    if (chunk.endOffset > replayed.zxid && !replay(replayed, repository.read(chunk), timeMs)) break;
+    if (chunk.endOffset > replayed.zxid && !replay(replayed, await repository.read(chunk), timeMs)) break;
   }
   return replayed;
 }

@@ -49,14 +49,14 @@ export class SegmentCopier {
   }
 
   /** Segments of an earlier backup. `log` names the log and no other that ever was. */
-  remember(log: string, segments: readonly SavedSegment[]): void {
+  async remember(log: string, segments: readonly SavedSegment[]): Promise<void> {
     for (const segment of segments) {
-      const isThere = segment.chunks.every((chunk) => this.#repository.has(chunk));
+      const isThere = await this.#repository.hasAll(segment.chunks);
       if (isThere) this.#known.set(`${log} ${segment.identity}`, segment);
     }
   }
 
-  copy(log: string, dir: string): SavedSegment[] {
+  async copy(log: string, dir: string): Promise<SavedSegment[]> {
     const listed = listSegments(this.#disk, dir);
     if (listed.length === 0) return [];
     const changing = () => new Unsteady(`the segments of ${dir} change faster than they can be read`);
@@ -72,7 +72,7 @@ export class SegmentCopier {
       const segments: SavedSegment[] = [];
       for (const [at, { baseOffset }] of listed.entries()) {
         if (baseOffset < endOfLog({ segments })) continue; // the swap before it replaces it
-        segments.push(this.#copySegment(log, files[at]!, baseOffset, at === files.length - 1));
+        segments.push(await this.#copySegment(log, files[at]!, baseOffset, at === files.length - 1));
       }
       // A cut removes the last segment first. The earlier ones may have other batches by now.
       if (!isInPlace(files.at(-1)!)) throw changing();
@@ -82,7 +82,12 @@ export class SegmentCopier {
     }
   }
 
-  #copySegment(log: string, file: PinnedFile, baseOffset: number, isLast: boolean): SavedSegment {
+  async #copySegment(
+    log: string,
+    file: PinnedFile,
+    baseOffset: number,
+    isLast: boolean,
+  ): Promise<SavedSegment> {
     const { identity, modifiedMs } = file.facts;
     const known = this.#known.get(`${log} ${identity}`);
     const goesOn = known?.baseOffset === baseOffset && stillHas(file, known.lastBatch);
@@ -93,7 +98,7 @@ export class SegmentCopier {
     for (let run = this.#readRun(file, position); run !== null; run = this.#readRun(file, position)) {
       const { bytes, endOffset, lastBatchAt } = run;
       if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} keeps being truncated`);
-      chunks.push({ ...this.#repository.put(bytes), endOffset });
+      chunks.push({ ...await this.#repository.put(bytes), endOffset });
       const header = bytes.toString("base64", lastBatchAt, lastBatchAt + BATCH_HEADER_BYTES);
       lastBatch = { position: position + lastBatchAt, header };
       position += bytes.length;

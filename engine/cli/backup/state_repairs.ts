@@ -25,8 +25,14 @@ interface PlacedRecord extends StateRecord {
   readonly offset: number;
 }
 
+type Records = AsyncGenerator<PlacedRecord>;
+
 /** `committing`: producers whose open transaction in this log gets a commit marker. */
-export function repairsOf(context: RepairContext, log: PlannedLog, committing: number[]): StateRecord[] {
+export async function repairsOf(
+  context: RepairContext,
+  log: PlannedLog,
+  committing: number[],
+): Promise<StateRecord[]> {
   switch (log.topic) {
     case OFFSETS_TOPIC.name:
       return offsetsWithinLogs(context, committedRecords(context.tools, log, committing));
@@ -42,9 +48,9 @@ export function repairsOf(context: RepairContext, log: PlannedLog, committing: n
 }
 
 /** In the order in which they took effect. */
-function* committedRecords(tools: Tools, log: PlannedLog, committing: number[]): Generator<PlacedRecord> {
+async function* committedRecords(tools: Tools, log: PlannedLog, committing: number[]): Records {
   const open = new Map<number, PlacedRecord[]>();
-  for (const batch of batchesOf(tools, log)) {
+  for await (const batch of batchesOf(tools, log)) {
     if (batch.endOffset > log.endOffset) break;
     const records = recordsOf(tools, batch).filter(({ key }) => key !== null) as PlacedRecord[];
     const before = open.get(batch.producerId) ?? [];
@@ -56,9 +62,9 @@ function* committedRecords(tools: Tools, log: PlannedLog, committing: number[]):
 }
 
 /** A group whose offset lies beyond the end would skip the records that get those offsets next. */
-function offsetsWithinLogs({ endOf, plan }: RepairContext, records: Iterable<PlacedRecord>): StateRecord[] {
+async function offsetsWithinLogs({ endOf, plan }: RepairContext, records: Records): Promise<StateRecord[]> {
   const latest = new Map<string, { readonly at: number; readonly repair: StateRecord | null }>();
-  for (const stored of records) {
+  for await (const stored of records) {
     const record = parseGroupRecord(stored);
     if (record?.kind !== "offset") continue;
     const { key: { group, partition, topic }, value } = record;
@@ -76,9 +82,9 @@ function offsetsWithinLogs({ endOf, plan }: RepairContext, records: Iterable<Pla
 }
 
 /** The same for what share groups have acknowledged. */
-function sharesWithinLogs({ endOf, plan }: RepairContext, records: Iterable<PlacedRecord>): StateRecord[] {
+async function sharesWithinLogs({ endOf, plan }: RepairContext, records: Records): Promise<StateRecord[]> {
   const states = new Map<string, { readonly key: ShareKey; readonly state: ShareState | null }>();
-  for (const stored of records) {
+  for await (const stored of records) {
     const record = parseShareRecord(stored);
     if (record === null) continue;
     const name = shareKeyText(record.key);

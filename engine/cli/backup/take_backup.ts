@@ -3,7 +3,9 @@ import { pause } from "../../io/clock.ts";
 import { METADATA_LOG_DIRECTORY, SEAT_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { isJournalAhead } from "../../storage/journal/journal_replay.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
-import { CLEANED_SUFFIX, SWAP_SUFFIX } from "../../storage/segment/segment_names.ts";
+import {
+  CLEANED_SUFFIX, DELETED_SUFFIX, SNAPSHOT_SUFFIX, SWAP_SUFFIX, segmentPath,
+} from "../../storage/segment/segment_names.ts";
 import { BOOTSTRAP_FILE } from "../../cluster/metadata/format.ts";
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
@@ -16,12 +18,15 @@ import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup } from "./cuts.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
-import type { Manifest, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
+import type { Manifest, RemoteFront, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
 import { znodesAt } from "./saved_znodes.ts";
 import { SegmentCopier, listSegments } from "./segment_copier.ts";
 import type { Tools } from "./tools.ts";
 import { Unsteady, steadily } from "./unsteady.ts";
+import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
+import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
+import type { Offset } from "../../core/model/offsets.ts";
 
 export interface BackupOptions {
   /** Trust no earlier backup: read everything, and compare it with what is stored. */
@@ -41,25 +46,28 @@ const SETTLE_MS = 2;
 /** A follower has what its leader wrote a little later, and their clocks differ. */
 const MEMBER_SETTLE_MS = 1000;
 const PASSES_MAX = 50;
+const COPIED_LAST: readonly string[] = [TRANSACTION_STATE_TOPIC.name, REMOTE_METADATA_TOPIC];
 /** Who the node is, and its place in a cluster. A restore makes the other files beside the logs anew. */
 const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, SEAT_FILE];
 
 /** Rejects with DataDirectoryError, DiskFault, UsageError; earlier backups are as they were then. */
 export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOptions): Promise<TakenBackup> {
   const { repository } = tools;
-  const lock = repository.lock();
+  const lock = await repository.lock();
   try {
     const manifest = await new Backup(tools, node).copy(options.isFull);
     const id = await repository.commit(manifest);
-    const removed = repository.keep(options.keep);
-    repository.sweep();
+    const removed = await repository.keep(options.keep);
+    await repository.sweep();
     return { id, manifest, removed };
   } catch (error) {
     // After other failures the next run goes on with the chunks that are there.
-    if (error instanceof DiskFault && ["ENOSPC", "EDQUOT"].includes(error.systemCode)) repository.sweep();
+    if (error instanceof DiskFault && ["ENOSPC", "EDQUOT"].includes(error.systemCode)) {
+      await repository.sweep();
+    }
     throw error;
   } finally {
-    lock.release();
+    await lock.release();
   }
 }
 
@@ -86,7 +94,7 @@ class Backup {
 
   async copy(isFull: boolean): Promise<Manifest> {
     const { clusterId, nodeId } = this.#node;
-    this.#buildOnNewest(isFull);
+    await this.#buildOnNewest(isFull);
     await steadily(() => this.#survey());
     const { isMember } = await steadily(() => this.#copyMetadata());
     let before = await this.#pass(new Map());
@@ -96,10 +104,12 @@ class Backup {
       const copied = await this.#pass(before);
       const { image, metadata } = await steadily(() => this.#copyMetadata());
       const logs = [...copied.values()].filter((log) => isKnown(image, log))
-        .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }));
-      if (!logs.some((log) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs))) {
-        const directories = this.#node.directories.map((one) =>
-          ({ ...one, files: this.#copyFiles(one.path, NODE_FILES) }));
+        .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
+        .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
+      const isOvertaken = (log: SavedLog) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs);
+      if (!(await Array.fromAsync(logs, isOvertaken)).includes(true)) {
+        const directories = await Array.fromAsync(this.#node.directories, async (one) =>
+          ({ ...one, files: await this.#copyFiles(one.path, NODE_FILES) }));
         const znodes = await steadily(() => this.#copyZnodes());
         const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
         return { ...manifest, ...(znodes && { znodes }) };
@@ -109,19 +119,21 @@ class Backup {
     throw new UsageError("logs are compacted faster than they can be copied: raise min.compaction.lag.ms");
   }
 
-  #buildOnNewest(isFull: boolean): void {
+  async #buildOnNewest(isFull: boolean): Promise<void> {
     const { repository } = this.#tools;
-    for (const id of repository.ids().toReversed()) {
-      const newest = repository.soundManifest(id);
+    for (const id of (await repository.ids()).toReversed()) {
+      const newest = await repository.soundManifest(id);
       if (newest === null) continue;
       if (newest.clusterId !== this.#node.clusterId || newest.nodeId !== this.#node.nodeId) {
         const whose = `node ${newest.nodeId} of cluster ${newest.clusterId}`;
-        throw new UsageError(`${repository.dir} has the backups of ${whose}: give each node its own folder`);
+        throw new UsageError(`${repository.name} has the backups of ${whose}: give each node its own folder`);
       }
       if (isFull) return;
-      this.#copier.remember(METADATA_LOG_DIRECTORY, newest.metadata.segments);
-      this.#copier.remember(ZNODE_LOG_DIRECTORY, newest.znodes?.segments ?? []);
-      for (const log of newest.logs) this.#copier.remember(`${log.topicId} ${nameOf(log)}`, log.segments);
+      await this.#copier.remember(METADATA_LOG_DIRECTORY, newest.metadata.segments);
+      await this.#copier.remember(ZNODE_LOG_DIRECTORY, newest.znodes?.segments ?? []);
+      for (const log of newest.logs) {
+        await this.#copier.remember(`${log.topicId} ${nameOf(log)}`, log.segments);
+      }
       return;
     }
   }
@@ -136,9 +148,12 @@ class Backup {
       .reduce((sum, { path }) => sum + disk.fileSize(path), 0);
   }
 
-  /** The state of transactions comes last, so that it knows of every batch in the other logs. */
+  /**
+   * The state of transactions comes last, so that it knows of every batch in the other logs. So does the list
+   * of remote segments, so that it has every segment that they have deleted.
+   */
   async #pass(before: Logs): Promise<Logs> {
-    const isState = ({ topic }: Place) => Number(topic === TRANSACTION_STATE_TOPIC.name);
+    const isState = ({ topic }: Place) => Number(COPIED_LAST.includes(topic));
     const places = this.#node.places().sort((one, other) => isState(one) - isState(other));
     const logs = new Map<string, SavedLog>();
     let checkpoints = this.#node.checkpoints();
@@ -157,22 +172,28 @@ class Backup {
     return logs;
   }
 
-  #copyLog(place: Place, checkpoints: readonly Checkpoints[], before: SavedLog | undefined): SavedLog | null {
+  async #copyLog(
+    place: Place,
+    checkpoints: readonly Checkpoints[],
+    before: SavedLog | undefined,
+  ): Promise<SavedLog | null> {
     const found = this.#node.find(place);
     if (found === null) return null;
     const { partition, topic } = place;
     const { directory, path } = found;
     const topicId = this.#node.topicIdIn(path);
-    const segments = this.#copier.copy(`${topicId} ${nameOf(place)}`, path);
+    const segments = await this.#copier.copy(`${topicId} ${nameOf(place)}`, path);
     if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} keeps being recreated`);
     if (segments.length === 0) return null;
     const { cleaned, starts, synced } = checkpoints[directory]!;
     // The checkpoint tells how far a compaction went only when it is over.
     const isBeingCleaned = this.#node.disk.list(path)
       .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
+    const [start, { baseOffset }] = [starts.get(topic, partition) ?? 0, segments[0]!];
     const log = {
       topic, partition, topicId, directory, segments,
-      startOffset: Math.max(starts.get(topic, partition) ?? 0, segments[0]!.baseOffset),
+      startOffset: Math.max(start, baseOffset),
+      remote: start < baseOffset ? this.#remoteFront(path, start, baseOffset) : undefined,
       settledOffset: before?.topicId === topicId ? endOfLog(before) : 0,
       cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : cleaned.get(topic, partition) ?? null,
     };
@@ -181,15 +202,22 @@ class Backup {
     return log;
   }
 
+  #remoteFront(dir: string, logStartOffset: number, localStartOffset: number): RemoteFront {
+    const path = segmentPath(dir, localStartOffset as Offset, SNAPSHOT_SUFFIX);
+    // Retention may have taken the segment while it was copied.
+    const bytes = this.#node.disk.readAll(path) ?? this.#node.disk.readAll(path + DELETED_SUFFIX);
+    return { logStartOffset, localStartOffset, producers: bytes && Buffer.from(bytes).toString("base64") };
+  }
+
   /** Whether compaction may have removed records for the sake of later ones that a restore takes off. */
-  #isOvertaken(log: SavedLog, before: SavedLog | undefined, timeMs: number): boolean {
+  async #isOvertaken(log: SavedLog, before: SavedLog | undefined, timeMs: number): Promise<boolean> {
     if (log.cleanedOffset === null) return false;
     const identities = new Set(log.segments.map(({ identity }) => identity));
     if (before?.segments.every(({ identity }) => identities.has(identity)) === true) return false;
-    return endAtBackup(this.#tools, log, timeMs) < log.segments.at(-1)!.baseOffset;
+    return await endAtBackup(this.#tools, log, timeMs) < log.segments.at(-1)!.baseOffset;
   }
 
-  #copyMetadata(): { metadata: SavedMetadata; image: MetadataImage; isMember: boolean } {
+  async #copyMetadata(): Promise<{ metadata: SavedMetadata; image: MetadataImage; isMember: boolean }> {
     const { directories, disk, nodeId } = this.#node;
     const dir = `${directories[0]!.path}/${METADATA_LOG_DIRECTORY}`;
     if (this.#node.clusterId === ENSEMBLE_ID) {
@@ -197,11 +225,11 @@ class Backup {
       const isMember = hasMetadataFiles(disk, dir);
       return { metadata: { files: [], segments: [] }, image: EMPTY_IMAGE, isMember };
     }
-    const snapshots = this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
-    const segments = this.#copier.copy(METADATA_LOG_DIRECTORY, dir);
-    const metadata = { files: [...snapshots, ...this.#copyFiles(dir, [QUORUM_STATE_FILE])], segments };
+    const snapshots = await this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
+    const segments = await this.#copier.copy(METADATA_LOG_DIRECTORY, dir);
+    const metadata = { files: [...snapshots, ...await this.#copyFiles(dir, [QUORUM_STATE_FILE])], segments };
     try {
-      const image = imageAt(this.#tools, metadata, Infinity);
+      const image = await imageAt(this.#tools, metadata, Infinity);
       this.#node.requireAll(image);
       const nodes = [...image.brokers.keys(), ...image.controllers.keys()];
       return { metadata, image, isMember: !image.brokers.has(nodeId) || nodes.some((id) => id !== nodeId) };
@@ -211,15 +239,15 @@ class Backup {
     }
   }
 
-  #copyZnodes(): SavedZnodes | null {
+  async #copyZnodes(): Promise<SavedZnodes | null> {
     const { directories, disk } = this.#node;
     const dir = `${directories[0]!.path}/${ZNODE_LOG_DIRECTORY}`;
     if (!hasMetadataFiles(disk, dir)) return null;
-    const files = this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
-    const segments = this.#copier.copy(ZNODE_LOG_DIRECTORY, dir);
+    const files = await this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
+    const segments = await this.#copier.copy(ZNODE_LOG_DIRECTORY, dir);
     const saved = { files, segments, treeId: readReplica(disk, dir)?.treeId ?? null };
     try {
-      znodesAt(this.#tools, saved, Infinity); // a new snapshot may have replaced the front of the log
+      await znodesAt(this.#tools, saved, Infinity); // a new snapshot may have replaced the log's front
       return saved;
     } catch (error) {
       if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
@@ -227,11 +255,13 @@ class Backup {
     }
   }
 
-  #copyFiles(dir: string, names: readonly string[]): SavedFile[] {
-    return names.flatMap((name) => {
+  async #copyFiles(dir: string, names: readonly string[]): Promise<SavedFile[]> {
+    const files: SavedFile[] = [];
+    for (const name of names) {
       const bytes = this.#node.disk.readAll(`${dir}/${name}`);
-      return bytes === null ? [] : { name, ...this.#tools.repository.put(bytes) };
-    });
+      if (bytes !== null) files.push({ name, ...await this.#tools.repository.put(bytes) });
+    }
+    return files;
   }
 }
 

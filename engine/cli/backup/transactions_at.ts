@@ -32,9 +32,13 @@ interface Standing {
  * the next transaction. The time of the producer's last marker tells the two apart, unless the transaction
  * before ended in the millisecond of the decision: then the moment before that one is taken.
  */
-export function transactionsAt(tools: Tools, logs: readonly SavedLog[], timeMs: number): TransactionsAt {
+export async function transactionsAt(
+  tools: Tools,
+  logs: readonly SavedLog[],
+  timeMs: number,
+): Promise<TransactionsAt> {
   const states = logs.filter(({ topic }) => topic === TRANSACTION_STATE_TOPIC.name);
-  const all = states.flatMap((log) => standingsIn(tools, log, timeMs));
+  const all = (await Array.fromAsync(states, (log) => standingsIn(tools, log, timeMs))).flat();
   const decided = all.filter(({ transaction }) => transaction.state === TransactionState.PREPARE_COMMIT);
   const unclear = decided.find(({ idleMs, wentOn, writtenMs }) => wentOn && idleMs >= writtenMs);
   if (unclear !== undefined) {
@@ -58,10 +62,10 @@ export function unsettled(log: SavedLog): SavedLog {
   return { ...log, settledOffset: 0 };
 }
 
-function standingsIn(tools: Tools, log: SavedLog, timeMs: number): Standing[] {
-  const endOffset = endAtBackup(tools, log, timeMs);
+async function standingsIn(tools: Tools, log: SavedLog, timeMs: number): Promise<Standing[]> {
+  const endOffset = await endAtBackup(tools, log, timeMs);
   const standings = new Map<string, Standing>();
-  for (const batch of batchesOf(tools, log)) {
+  for await (const batch of batchesOf(tools, log)) {
     for (const { key, offset, timestamp: writtenMs, value } of recordsOf(tools, batch)) {
       const record = key === null ? null : parseTransactionRecord({ key, value });
       if (record === null) continue;

@@ -1,4 +1,5 @@
 import { pause } from "../../io/clock.ts";
+import type { Soon } from "../../io/disk.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 
 /** Files do not fit together. Their owner is in the middle of a change; if it stays so, they are damaged. */
@@ -10,10 +11,10 @@ export class Unsteady extends Error {
 const ATTEMPTS_MAX = 50;
 
 /** Reads until the files fit together. Rejects with DataDirectoryError when they never do. */
-export async function steadily<Result>(read: (isAgain: boolean) => Result): Promise<Result> {
+export async function steadily<Result>(read: (isAgain: boolean) => Soon<Result>): Promise<Result> {
   for (let attempt = 0; ; attempt++) {
     try {
-      return read(attempt > 0);
+      return await read(attempt > 0);
     } catch (error) {
       const isGone = error instanceof DiskFault && error.systemCode === "ENOENT";
       if (!isGone && !(error instanceof Unsteady)) throw error;

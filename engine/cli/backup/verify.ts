@@ -4,10 +4,10 @@ import type { Chunk } from "./manifest.ts";
 import type { Tools } from "./tools.ts";
 
 /** Reads every chunk once. Returns what is wrong with each that is not sound, by its hash. */
-export function damagedChunks({ onProgress, repository }: Tools): Map<string, string> {
+export async function damagedChunks({ onProgress, repository }: Tools): Promise<Map<string, string>> {
   const chunks = new Map<string, Chunk>();
-  for (const id of repository.ids()) {
-    const manifest = repository.soundManifest(id);
+  for (const id of await repository.ids()) {
+    const manifest = await repository.soundManifest(id);
     for (const chunk of manifest === null ? [] : chunksOf(manifest)) chunks.set(chunk.hash, chunk);
   }
   const total = bytesOf([...chunks.values()]);
@@ -15,7 +15,7 @@ export function damagedChunks({ onProgress, repository }: Tools): Map<string, st
   let done = 0;
   for (const chunk of chunks.values()) {
     try {
-      repository.read(chunk);
+      await repository.read(chunk);
     } catch (error) {
       if (!(error instanceof DataDirectoryError || error instanceof DiskFault)) throw error;
       damaged.set(chunk.hash, error.message);

@@ -35,6 +35,7 @@ import type { NodeEvents, NodeOptions } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import { DEFAULT_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
+import type * as RemoteFlag from "./remote_flag.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
 
@@ -91,6 +92,7 @@ export const serveCommand: Command = {
       value: "KEY=VALUE",
       help: "set a property; repeatable, overrides --config",
     },
+    remote: { kind: "text", value: "URL", help: "tiered storage in s3://BUCKET/PREFIX, or in a folder" },
     adopt: { kind: "switch", help: "recreate topics from partition directories missing from the metadata" },
     ...LOG_FLAGS,
     ...HTTP_FLAGS,
@@ -245,6 +247,10 @@ function loadEnvironment(): typeof EnvironmentProperties {
   return require("./environment_properties.ts") as typeof EnvironmentProperties;
 }
 
+function loadRemoteFlag(): typeof RemoteFlag {
+  return require("./remote_flag.ts") as typeof RemoteFlag;
+}
+
 function loadZooKeeperPort(): typeof ZooKeeperPort {
   return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
 }
@@ -278,6 +284,9 @@ function readConfig(
   if (!overrides.has("log.dirs")) keepDirectory(file, logger);
   const mode = flags.text("flush");
   if (mode !== undefined) overrides.set("flush.mode", mode);
+  const remote = flags.text("remote");
+  const ofRemote = remote === undefined ? [] : loadRemoteFlag().remoteProperties(remote, logger);
+  for (const [name, value] of ofRemote) overrides.set(name, value);
   const address = { host: flags.text("host"), port: flags.port("port") };
   applyListenerFlags(address, properties, overrides, logger);
   for (const [name, value] of ofCluster) overrides.set(name, value);

@@ -13,6 +13,8 @@ export interface Command {
   readonly summary: string;
   /** What stands after the flags, for example "DIR". Empty: nothing may. With DIR or FILE: local paths. */
   readonly positionals: string;
+  /** One of them may be an s3:// URL, and the command refuses that for the others. */
+  readonly takesS3?: boolean;
   readonly flags: Record<string, Flag>;
   /** Lines below the flags: examples, what the output means. */
   readonly notes?: string;

@@ -80,7 +80,8 @@ function checkPaths(command: Command, flags: Flags, positionals: readonly string
     if (path !== undefined) checkLocalPath(`--${name} `, path, warn);
   }
   if (!/\b(FILE|DIR)\b/.test(command.positionals)) return;
-  for (const path of positionals) checkLocalPath("", path, warn);
+  const isS3 = (path: string): boolean => command.takesS3 === true && /^s3:\/\/[\w.-]+(\/|$)/.test(path);
+  for (const path of positionals) if (!isS3(path)) checkLocalPath("", path, warn);
 }
 
 /** What the world did, or the user: a line is all that helps. Anything else is a mistake of ours. */

@@ -10,7 +10,7 @@ import { planFactor } from "../metadata/replication_factor.ts";
 import type { PlacedPartition } from "../metadata/replication_factor.ts";
 import { configRecord } from "../metadata/topic_configs.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { minIsrOf } from "../store/standing_back.ts";
 import type { ControllerRole } from "./controller_role.ts";
 
@@ -77,7 +77,11 @@ export class InternalCopies {
 }
 
 function internalTopics(image: MetadataImage): TopicImage[] {
-  return [...image.topics()].filter(({ name }) => isInternalTopic(name));
+  return [...image.topics()].filter(({ name }) => isOfCluster(name));
+}
+
+function isOfCluster(topic: string): boolean {
+  return isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC;
 }
 
 function isInSync({ partitions }: TopicImage, replicas: number): boolean {
@@ -98,7 +102,7 @@ export function missingCopies(image: MetadataImage): ReturnType<typeof planFacto
   const partitions = [...image.topics()].flatMap(({ name: topic, partitions: all }) =>
     all.map((each, partition) => ({ ...each, topic, partition })));
   const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
-    isInternalTopic(topic) && replicas.length < factor &&
+    isOfCluster(topic) && replicas.length < factor &&
     !isReassigning(image.topic(topic)!.partitions[partition]!);
   return planFactor(partitions, lacksCopies, brokers, factor);
 }

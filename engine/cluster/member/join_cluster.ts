@@ -242,9 +242,10 @@ class ClusterConnection {
     { placeOf }: BrokerDirectories,
   ): Promise<FollowedMetadata> {
     await source.until(({ position }) => position.offset >= controller.brokerEpoch);
-    const { clock, config: { nodeId } } = this.#options;
+    const { clock, config: { isTiering, nodeId } } = this.#options;
     const assign = (id: Uuid, replicas: readonly ReplicaPlace[]) => controller.assignDirectory(id, replicas);
-    const directories = this.#assignments = new DirectoryAssignments({ nodeId, placeOf, clock, assign });
+    const directories = new DirectoryAssignments({ nodeId, placeOf, clock, assign, isTiering });
+    this.#assignments = directories;
     const close = async () => {
       directories.stop();
       this.#repair!.stop();

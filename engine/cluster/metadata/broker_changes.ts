@@ -4,7 +4,6 @@ import { REFUSED_BROKER_CONFIGS, findBrokerConfig } from "../../core/config/brok
 import type { BrokerConfigDefinition } from "../../core/config/broker_config_definition.ts";
 import { parseConfigValue } from "../../core/config/config_definition.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { TOPIC_CONFIGS } from "../../core/config/topic_config.ts";
 import type { Outcome } from "./plan.ts";
 import { refused } from "./plan.ts";
 import { isOfOneTopic } from "./topic_configs.ts";
@@ -87,14 +86,6 @@ function valueRefusal(config: BrokerConfig, name: string, text: string): Outcome
   }
   const refusedHere = REFUSED_BROKER_CONFIGS.get(name);
   if (refusedHere !== undefined && !refusedHere.allowed.test(text.trim())) return invalid(refusedHere.reason);
-  for (const topic of TOPIC_CONFIGS.values()) {
-    if (!topic.synonyms.some((synonym) => synonym.name === name)) continue;
-    const parsed = parseConfigValue(topic, text);
-    const reason = parsed.ok ? topic.refusal?.(parsed.value) ?? null : null;
-    if (reason !== null) {
-      return refused(ErrorCode.INVALID_CONFIG, `Invalid value ${text} for configuration ${name}: ${reason}`);
-    }
-  }
   return null;
 }
 

@@ -5,7 +5,9 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { CONFIG_VALUE_LENGTH_MAX } from "../../core/model/limits.ts";
 import { TOPIC_CONFIGS, topicConfigsInvalidReason } from "../../core/config/topic_config.ts";
 import type { TopicConfigDefinition } from "../../core/config/topic_config.ts";
-import { topicNameInvalidReason } from "../../core/model/topic_name.ts";
+import {
+  REMOTE_METADATA_TOPIC, isInternalTopic, topicNameInvalidReason,
+} from "../../core/model/topic_name.ts";
 import { brokerChangesRefusal, brokerContradictionRefusal } from "./broker_changes.ts";
 import { clientMetricsRefusal } from "./client_metrics_configs.ts";
 import { brokerNameRefusal } from "./describe_configs.ts";
@@ -18,6 +20,7 @@ import { DONE, Refusal, attempt, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "./records.ts";
 import { securityChangesRefusal } from "./security_changes.ts";
 import { configRecord, isOfOneTopic, ownTopicConfigs, topicConfigRecord } from "./topic_configs.ts";
+import { tieringRefusal } from "../../core/config/tiering_config.ts";
 
 /** Operations of IncrementalAlterConfigs (KIP-339). */
 export const AlterOperation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
@@ -91,12 +94,22 @@ export function topicConfigsRefusal(
   config: BrokerConfig,
   values: Values,
   changed: Iterable<string>,
+  before: Values | null = null,
 ): string | null {
   const inherited = (definition: TopicConfigDefinition) => config.topicDefault(definition);
   const names = new Set(changed);
   // Kafka 3 may have stored configs that Kafka 4 has removed. They must not keep a topic from being altered.
   const judged = new Map([...values].filter(([name]) => TOPIC_CONFIGS.has(name) || names.has(name)));
-  return tooLong(values.values()) ?? topicConfigsInvalidReason(judged, names, inherited);
+  const reason = tooLong(values.values()) ?? topicConfigsInvalidReason(judged, names, inherited);
+  const isAboutTiering = [...names].some((name) => /^(remote\.|(local\.)?retention\.|cleanup\.)/.test(name));
+  if (reason !== null || !isAboutTiering) return reason;
+  return tieringRefusal(before && config.logConfig(before), config.logConfig(values), config.isTiering);
+}
+
+export function internalTieringRefusal(topic: string, changes: Changes): string | null {
+  const isTiered = changes.get("remote.storage.enable")?.trim().toLowerCase() === "true";
+  if (!isTiered || !(isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC)) return null;
+  return `${topic} is an internal topic, and cannot have remote.storage.enable=true.`;
 }
 
 /** The resource that a change is about, as it is now. */
@@ -234,7 +247,8 @@ function planTopicChanges(
   changes: Changes,
   after: Values,
 ): MetadataRecord[] {
-  const refusal = topicConfigsRefusal(config, after, changes.keys());
+  const refusal = topicConfigsRefusal(config, after, changes.keys(), target.values) ??
+    internalTieringRefusal(target.resourceName, changes);
   if (refusal !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, refusal);
   const topic = image.topic(target.resourceName);
   if (topic === undefined) {

@@ -10,7 +10,7 @@ import { partitionRecord } from "./image_records.ts";
 import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, Refusal, TOO_MANY_PARTITIONS, attempt, refused, separateDuplicates } from "./plan.ts";
-import { topicConfigsRefusal } from "./plan_configs.ts";
+import { internalTieringRefusal, topicConfigsRefusal } from "./plan_configs.ts";
 import type { MetadataRecord } from "./records.ts";
 import { topicConfigRecord } from "./topic_configs.ts";
 
@@ -63,7 +63,8 @@ export function planCreateTopics(context: PlanContext, topics: readonly TopicReq
 function planTopic(context: PlanContext, topic: TopicRequest, namesSoFar: ReadonlyMap<string, string>) {
   checkName(context, topic.name, namesSoFar);
   const configs = requestedConfigs(topic);
-  const refusal = topicConfigsRefusal(context.config, configs, configs.keys());
+  const refusal = topicConfigsRefusal(context.config, configs, configs.keys()) ??
+    internalTieringRefusal(topic.name, configs);
   if (refusal !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, refusal);
   const partitions = topic.assignments.length > 0
     ? assignedPartitions(context, topic)

@@ -1,16 +1,27 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { MetadataImage } from "./image.ts";
+import type { MetadataImage, TopicImage } from "./image.ts";
 import { ConfigResourceType, configKey } from "./image.ts";
 import type { ImageDelta } from "./image_delta.ts";
 
 /**
- * Whether Apache Kafka keeps old segments of the topic in remote storage. Millrace holds no replica of such a
- * topic: as the leader it would announce its first local offset as the log start, and Kafka's brokers would
- * then delete every remote segment below it.
+ * A node without tiered storage holds no replica of such a topic: as the leader it would announce its first
+ * local offset as the log start, and other brokers would then delete every remote segment below it.
  */
 export function isTiered(image: MetadataImage, topic: string): boolean {
-  const value = image.configs(ConfigResourceType.TOPIC, topic).get("remote.storage.enable");
-  return value?.trim().toLowerCase() === "true";
+  return isOn(image, topic, "remote.storage.enable");
+}
+
+/** Those that are tiered, or whose remote segments are to be deleted because they are not. */
+export function topicsWithCopies(image: MetadataImage): TopicImage[] {
+  return [...image.configResources()].flatMap(({ name, type }) => {
+    if (type !== ConfigResourceType.TOPIC) return [];
+    const hasCopies = isTiered(image, name) || isOn(image, name, "remote.log.delete.on.disable");
+    return hasCopies ? image.topic(name) ?? [] : [];
+  });
+}
+
+function isOn(image: MetadataImage, topic: string, config: string): boolean {
+  return image.configs(ConfigResourceType.TOPIC, topic).get(config)?.trim().toLowerCase() === "true";
 }
 
 /** The topics for which `delta` turned tiering on or off. */
@@ -24,6 +35,6 @@ export function changedTiering(image: MetadataImage, { base, changedConfigs }: I
 }
 
 export function tieredReason(topic: string): string {
-  return `${topic} uses tiered storage, which Millrace does not have, so its replicas here are offline and ` +
-    "their files are kept: reassign them to Apache Kafka brokers, or turn remote.storage.enable off";
+  return `${topic} uses tiered storage, which is off on this broker, so its replicas here are offline and ` +
+    "their files are kept: start it with --remote, or reassign them";
 }

@@ -1,6 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Soon } from "../../io/disk.ts";
+import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import type { FollowerLog } from "./log_cut.ts";
 
 /** What a leader's answer tells beside its records. */
@@ -38,5 +39,7 @@ export interface FollowedPartition extends FollowerLog {
   /** Where the log starts behind `offset` nothing of it is left: it goes on where the leader's starts. */
   cut(offset: Offset, leaderStart: Offset): Promise<void>;
   beginAnew(offset: Offset): Promise<void>;
+  /** Drops the log, and goes on behind a segment in remote storage. */
+  beginFromRemote(leader: TieredLeader): Promise<void>;
 }
 

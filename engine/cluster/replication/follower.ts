@@ -11,12 +11,14 @@ import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { copiedSpans, damageText, epochOfCopied, isInOrder } from "./batch_order.ts";
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
+import type { RemoteStart } from "../../storage/log/remote_start.ts";
+import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 
 /** Who cuts logs: the data directory. */
 export interface LogCutter {
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean>;
   truncateLog(log: Log, offset: Offset): Promise<Log>;
-  restartLog(log: Log, offset: Offset): Promise<Log>;
+  restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log>;
   /** After one of these was rejected: the log as it is now. Throws DiskFault. */
   reopenLog(log: Log): Log;
 }
@@ -156,7 +158,7 @@ export class Follower implements FollowedPartition {
   async cut(offset: Offset, leaderStart: Offset): Promise<void> {
     const { log } = this.#partition;
     if (offset >= log.logEndOffset) return;
-    if (offset < log.logStartOffset) return this.beginAnew(leaderStart);
+    if (offset < log.localStartOffset) return this.beginAnew(leaderStart);
     // What the leader has deleted needs no repair, and would get none.
     const { highWatermark } = this;
     this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
@@ -172,7 +174,7 @@ export class Follower implements FollowedPartition {
     const { cutter, nowMs } = this.#options;
     const needsRepair = await cutter.truncationNeedsRepair(log, offset, this.highWatermark);
     const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
-    if (!isCurrent || offset < log.logStartOffset) {
+    if (!isCurrent || offset < log.localStartOffset) {
       throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition changed before its truncation");
     }
     if (!needsRepair || nowMs() >= (this.#repairDeadlineMs ??= nowMs() + REPAIR_WAIT_MS_MAX)) return;
@@ -182,6 +184,17 @@ export class Follower implements FollowedPartition {
 
   beginAnew(offset: Offset): Promise<void> {
     return this.#replace((cutter) => cutter.restartLog(this.#partition.log, offset));
+  }
+
+  async beginFromRemote(leader: TieredLeader): Promise<void> {
+    const { log, remote } = this.#partition;
+    if (remote === null || !log.config.remoteStorageEnable) {
+      throw new KafkaError(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, "the topic is not tiered here yet");
+    }
+    const start = await remote.startBehind(leader);
+    const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
+    if (!isCurrent || !log.config.remoteStorageEnable) return;
+    return this.#replace((cutter) => cutter.restartLog(log, start.localStartOffset, start));
   }
 
   async #replace(cut: (cutter: LogCutter) => Promise<Log>): Promise<void> {

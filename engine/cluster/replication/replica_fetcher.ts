@@ -10,6 +10,9 @@ import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
+import {
+  offsetForLeaderEpochRequest, offsetForLeaderEpochResponse,
+} from "../../core/wire/api/23_offset_for_leader_epoch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
@@ -63,6 +66,7 @@ interface Followed {
 /** Before that a replica only says its id. */
 const EPOCH_SINCE = 15;
 const EARLIEST = -2;
+const EARLIEST_LOCAL = -4;
 const LATEST = -1;
 /**
  * A sync that takes longer does not hold up the other partitions: this one is asked for again when it is
@@ -327,6 +331,7 @@ export class ReplicaFetcher {
     const { partition } = followed;
     const { divergingEpoch, errorCode } = answer;
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#findRange(followed);
+    if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) return this.#beginFromRemote(followed);
     if (errorCode === ErrorCode.CORRUPT_MESSAGE) {
       this.#failed(followed, new KafkaError(errorCode, damageText(partition.logEndOffset)));
       return null;
@@ -373,6 +378,29 @@ export class ReplicaFetcher {
       case "begin anew": return partition.beginAnew(leaderStart);
       case "ask again": return this.#refused(followed, errorName(ErrorCode.OFFSET_OUT_OF_RANGE));
     }
+  }
+
+  async #beginFromRemote({ leaderEpoch, partition }: Followed): Promise<void> {
+    const logStartOffset = await this.#leaderOffset(partition, leaderEpoch, EARLIEST);
+    const localStartOffset = await this.#leaderOffset(partition, leaderEpoch, EARLIEST_LOCAL);
+    if (!partition.isFollowing(leaderEpoch)) return;
+    if (logStartOffset >= localStartOffset) return partition.beginAnew(logStartOffset);
+    const endOfEpoch = (epoch: LeaderEpoch): Promise<Offset> => this.#endOfEpoch(partition, epoch);
+    await partition.beginFromRemote({ logStartOffset, localStartOffset, endOfEpoch });
+    const fields = { topic: partition.topic, partition: partition.index, offset: partition.logEndOffset };
+    this.#options.logger.info("replica starts behind the records in remote storage", fields);
+  }
+
+  async #endOfEpoch({ index, leaderEpoch, topic }: FollowedPartition, epoch: LeaderEpoch): Promise<Offset> {
+    if (this.#client === null) throw new ConnectionLost("the leader is gone");
+    const partitions = [{ partition: index, currentLeaderEpoch: leaderEpoch, leaderEpoch: epoch }];
+    const call = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
+    const request = { replicaId: this.#options.nodeId, topics: [{ topic, partitions }] };
+    const found = (await this.#client.call(call, request)).topics[0]!.partitions[0]!;
+    if (found.errorCode !== ErrorCode.NONE) {
+      throw new KafkaError(found.errorCode as ErrorCode, `the leader returns no epochs of ${topic}-${index}`);
+    }
+    return (found.leaderEpoch === epoch ? found.endOffset : -1) as Offset;
   }
 
   async #cut(partition: FollowedPartition, offset: Offset, leaderStart: Offset): Promise<void> {

@@ -16,6 +16,8 @@ export interface ReplicaPlace {
 export interface DirectoryAssignmentsOptions {
   readonly nodeId: number;
   readonly placeOf: PlaceOf;
+  /** This node has tiered storage. */
+  readonly isTiering?: boolean;
   readonly clock: Clock;
   /** Tells the controller that they lie there. Rejects with KafkaError when it does not take it. */
   readonly assign: (directoryId: Uuid, replicas: readonly ReplicaPlace[]) => Promise<void>;
@@ -75,7 +77,8 @@ export class DirectoryAssignments {
   #look(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
     const { nodeId } = this.#options;
     // Every controller takes a replica in the lost directory out of the ISR, and never elects it.
-    const placeOf: PlaceOf = isTiered(image, name) ? () => LOST_DIRECTORY : this.#options.placeOf;
+    const isRefused = this.#options.isTiering !== true && isTiered(image, name);
+    const placeOf: PlaceOf = isRefused ? () => LOST_DIRECTORY : this.#options.placeOf;
     partitions.forEach(({ directories, replicas }, partitionIndex) => {
       const at = replicas.indexOf(nodeId);
       const key = `${topicId} ${partitionIndex}`;

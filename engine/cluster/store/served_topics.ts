@@ -13,6 +13,7 @@ import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { Partition } from "../../storage/partition/partition.ts";
+import type { RemotePart } from "../../storage/partition/remote_part.ts";
 import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
 import type { ReplicaRoles } from "./replica_roles.ts";
@@ -35,6 +36,8 @@ export interface ServedTopicsOptions {
   readonly logger: Logger;
   /** In a cluster of several brokers; null: this node leads everything. */
   readonly roles: ((node: ServedNode) => ReplicaRoles) | null;
+  /** Absent: this node has no tiered storage. */
+  readonly remotePartOf?: ((partition: Partition) => RemotePart) | undefined;
 }
 
 /** After a disk would not take what is forgotten. */
@@ -98,6 +101,10 @@ export class ServedTopics {
 
   get image(): MetadataImage {
     return this.#image;
+  }
+
+  #lacksTier(topic: string): boolean {
+    return this.#options.remotePartOf === undefined && isTiered(this.#image, topic);
   }
 
   #isHere(partition: PartitionImage): boolean {
@@ -193,7 +200,7 @@ export class ServedTopics {
   *problems(): Generator<Problem, void, undefined> {
     yield* this.#warnings.problems();
     for (const { name, type } of this.#image.configResources()) {
-      if (type !== ConfigResourceType.TOPIC || !isTiered(this.#image, name)) continue;
+      if (type !== ConfigResourceType.TOPIC || !this.#lacksTier(name)) continue;
       const isAssigned = this.#image.topic(name)?.partitions.some((each) => this.#isHere(each)) === true;
       if (isAssigned) yield { kind: "topic_not_supported", reason: tieredReason(name), topic: name };
     }
@@ -204,7 +211,7 @@ export class ServedTopics {
     const topic = this.#image.topic(topicName);
     const state = topic?.partitions[partition];
     if (topic === undefined || state === undefined || this.#roles?.isHere(state) === false) return null;
-    if (isTiered(this.#image, topicName)) return null;
+    if (this.#lacksTier(topicName)) return null;
     return { topicId: topic.id, config: this.logConfigOf(topic) };
   }
 
@@ -268,7 +275,7 @@ export class ServedTopics {
     for (const partition of this.partitions.openedOf(topic.name)) {
       if (partition.topicId !== topic.id) continue;
       const image = topic.partitions[partition.index]!;
-      if (isTiered(this.#image, topic.name)) this.#suspend(partition);
+      if (this.#lacksTier(topic.name)) this.#suspend(partition);
       else if (this.#roles === null) {
         if (image.leaderEpoch > partition.leaderEpoch) partition.becomeLeader(image.leaderEpoch);
       } else if (this.#roles.isHere(image)) {
@@ -333,11 +340,16 @@ export class ServedTopics {
     for (const partition of this.partitions.openedOf(topic.name)) {
       if (partition.topicId === topic.id) partition.log.configure(config);
     }
+    // Upkeep opens logs that have no Partition yet.
+    for (const index of topic.partitions.keys()) {
+      const log = this.#options.directory.findLog(topic.name, index);
+      if (log?.topicId === topic.id && log.config !== config) log.configure(config);
+    }
   }
 
   #openPartition(topic: TopicImage, index: number): Partition {
     const { config: { nodeId }, directory, logger } = this.#options;
-    if (isTiered(this.#image, topic.name)) throw new DataDirectoryError("FOREIGN", tieredReason(topic.name));
+    if (this.#lacksTier(topic.name)) throw new DataDirectoryError("FOREIGN", tieredReason(topic.name));
     const state = topic.partitions[index]!;
     const named = state.directories[state.replicas.indexOf(nodeId)];
     const log = directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
@@ -350,9 +362,10 @@ export class ServedTopics {
       const fields = { topic: topic.name, partition: index, truncatedBytes, deletedSegments };
       logger.warn("the torn tail of a log was truncated", fields);
     }
-    if (this.#suspended.has(log)) log.configure(this.logConfigOf(topic));
+    if (log.config !== this.logConfigOf(topic)) log.configure(this.logConfigOf(topic));
     const partition = this.#suspended.get(log) ??
       new Partition(log, state.leaderEpoch, this.partitions.traffic.of(topic.id));
+    partition.remote = this.#options.remotePartOf?.(partition) ?? null;
     this.#roles?.take(partition, state);
     return partition;
   }

@@ -16,6 +16,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { Problems } from "../../core/model/problem.ts";
+import type * as Tiers from "../tier/tier.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
 import type { Peers } from "./peers.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
@@ -65,6 +66,8 @@ export class Store implements MetadataAccess {
   /** Who answers the requests of administrators; null: this store does. */
   readonly controller: RemoteController | null;
   readonly moves: ReplicaMoves;
+  /** Null: tiered storage is off, and nothing of it is loaded. */
+  readonly tier: Tiers.Tier | null;
   /** What is wrong now. */
   readonly problems = new Problems();
   readonly #parts: StoreParts;
@@ -90,7 +93,10 @@ export class Store implements MetadataAccess {
     this.controller = parts.controller ?? null;
     const { config, roles } = parts;
     const { clock, logger } = options;
-    this.#topics = new ServedTopics({ directory, config, image: metadata.image, clock, logger, roles });
+    const tier = this.tier = config.remote && new (tiers().Tier)(this, config, logger, options.objects);
+    const remotePartOf = tier?.remotePartOf.bind(tier);
+    const { image } = metadata;
+    this.#topics = new ServedTopics({ directory, config, image, clock, logger, roles, remotePartOf });
     this.partitions = this.#topics.partitions;
     this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());
@@ -112,6 +118,8 @@ export class Store implements MetadataAccess {
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
     });
     this.#topics.openReplicas();
+    tier?.start();
+    this.problems.add(() => tier?.problems() ?? []);
     void this.moves.resume();
     options.clock.after(0, () => void directory.noteRun(metadata.epoch));
   }
@@ -254,11 +262,17 @@ export class Store implements MetadataAccess {
 
   async #closeNow(): Promise<void> {
     const { directory, metadata, vouchForStop = (epoch) => epoch } = this.#parts;
+    const tierStopped = this.tier?.stop();
     await this.moves.stop();
     this.#topics.retire();
     this.peers?.stop();
+    if (tierStopped !== undefined) await tierStopped;
     const epoch = this.image.brokers.get(this.nodeId)?.epoch;
     const isMetadataClosed = await metadata.close();
     await directory.close(vouchForStop(epoch), isMetadataClosed);
   }
+}
+
+function tiers(): typeof Tiers {
+  return require("../tier/tier.ts") as typeof Tiers;
 }

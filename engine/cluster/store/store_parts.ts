@@ -2,6 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
+import type { ObjectStore } from "../../io/object_store.ts";
 import type { Random } from "../../io/random.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
@@ -26,6 +27,8 @@ export interface StoreOptions {
   readonly others?: readonly DirectoryPlace[];
   /** Makes topics of folders that the metadata does not know. Absent: these are put aside. */
   readonly adopt?: AppendStart;
+  /** See Platform. */
+  readonly objects?: ObjectStore;
 }
 
 /** What opening has made, and a Store is built from. */

@@ -4,7 +4,7 @@ import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
 import { planCreateTopics } from "../metadata/plan_topics.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { refuseGranted } from "./store_metadata.ts";
 import type { Validation } from "./store_metadata.ts";
 import type { StoreParts } from "./store_parts.ts";
@@ -35,7 +35,7 @@ export class OnDemandTopics {
   readonly #creating = new Map<string, Promise<Outcome>>();
 
   create(name: string, create: CreateTopics): Promise<Outcome> {
-    if (isInternalTopic(name)) {
+    if (isInternalTopic(name) || name === REMOTE_METADATA_TOPIC) {
       const text = `${name} is an internal topic and is not created on demand`;
       return Promise.resolve(refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text));
     }

@@ -20,6 +20,9 @@ import type { LogConfig } from "./log_config.ts";
 import { clusterRole, isMemberConfig } from "./member_config.ts";
 import { unusableSecurity } from "./stored_security.ts";
 import type { UnusableSettings } from "./stored_security.ts";
+import type * as RemoteSettingsFile from "./remote_settings.ts";
+import type { Findings, RemoteSettings } from "./remote_settings.ts";
+import { TIERING_CONFIG, TIERING_CONFIGS, isPluginConfig } from "./tiering_config.ts";
 import type { TopicConfigDefinition } from "./topic_config.ts";
 import { toLogConfig } from "./topic_config.ts";
 import { isWithoutEffect } from "./without_effect.ts";
@@ -59,6 +62,7 @@ export function parseBrokerConfig(properties: Texts, overrides: Texts = NOTHING)
   const kept = new Map<string, string>();
   const all = new Map([...properties, ...overrides]);
   const role = clusterRole({ effectiveText: (name) => all.get(name) ?? null });
+  const isTiering = isTrue(all.get(TIERING_CONFIG));
   for (const [name, text] of all) {
     const definition = findServedConfig(name);
     const refused = REFUSED_BROKER_CONFIGS.get(name);
@@ -69,6 +73,12 @@ export function parseBrokerConfig(properties: Texts, overrides: Texts = NOTHING)
       if (isWithoutEffect(name)) withoutEffect.push(name);
     } else if (refused !== undefined) {
       if (!refused.allowed.test(text.trim())) problems.push(`${name}=${text}: ${refused.reason}`);
+    } else if (isPluginConfig(name)) {
+      if (!isTiering) withoutEffect.push(name);
+    } else if (name === TIERING_CONFIG || (isTiering && TIERING_CONFIGS.some((each) => each === name))) {
+      const parsed = parseConfigValue(findBrokerConfig(name)!, text.trim() || "false");
+      if (parsed.ok) kept.set(name, text.trim() || "false");
+      else problems.push(parsed.reason);
     } else if (isSecurityConfig(name)) {
       const parsed = parseConfigValue(findBrokerConfig(name)!, text);
       if (parsed.ok) kept.set(name, text.trim());
@@ -90,12 +100,30 @@ export function parseBrokerConfig(properties: Texts, overrides: Texts = NOTHING)
   // Where all is in the clear, keys and users are of no use, and may be anything.
   if (listeners.security.size > 0) problems.push(...misspelt);
   else withoutEffect.push(...[...all.keys()].filter(isSecurityConfig));
-  const config = new BrokerConfig({ ...NO_DYNAMIC, fixed: kept, listeners, strays });
+  const plugin = new Map([...all].filter(([name]) => isPluginConfig(name)));
+  const remote = isTiering ? remoteOf(all, role === "controller", { problems, unknown, withoutEffect }) : null;
+  const config = new BrokerConfig({ ...NO_DYNAMIC, fixed: kept, listeners, plugin, remote, strays });
   problems.push(...config.contradictions().filter(({ isHarmful }) => isHarmful).map(({ text }) => text));
   return { config: problems.length === 0 ? config : null, problems, unknown, withoutEffect };
 }
 
+function isTrue(text: string | undefined): boolean {
+  return text?.trim().toLowerCase() === "true";
+}
+
+/** A controller only has to know that brokers have a store. */
+function remoteOf(all: Texts, isOnlyController: boolean, findings: Findings): RemoteSettings | null {
+  const { BUCKET_NAME, FOLDER_ROOT, readRemoteSettings } = require("./remote_settings.ts") as typeof RemoteSettingsFile;
+  const remote = readRemoteSettings(all, findings);
+  if (remote === null && !isOnlyController) {
+    findings.problems.push(`${TIERING_CONFIG}=true needs a store: set ${BUCKET_NAME} or ${FOLDER_ROOT}`);
+  }
+  return remote;
+}
+
 interface Layers {
+  readonly plugin: Texts;
+  readonly remote: RemoteSettings | null;
   readonly fixed: Texts;
   readonly dynamicDefault: Texts;
   readonly dynamicNode: Texts;
@@ -145,6 +173,21 @@ export class BrokerConfig {
   get nodeId(): number {
     const layers = this.#layers.fixed;
     return Number(layers.get("node.id") ?? layers.get("broker.id") ?? this.number("node.id"));
+  }
+
+  /** Null: this node has no tiered storage. */
+  get remote(): RemoteSettings | null {
+    return this.#layers.remote;
+  }
+
+  /** What `remote` was read from, with its secrets. They are none of `setNames`. */
+  get pluginProperties(): Texts {
+    return this.#layers.plugin;
+  }
+
+  /** Whether topics may be tiered. */
+  get isTiering(): boolean {
+    return isTrue(this.#layers.fixed.get(TIERING_CONFIG));
   }
 
   /** Whether server.properties or the command line says it, rather than the defaults. */

@@ -1,13 +1,10 @@
 import { DEDUPE_BYTES_PER_THREAD_MIN } from "./broker_config_cleaner.ts";
 import type { ListConfigName, NumberConfigName, TextConfigName } from "./broker_config_table.ts";
-import { parseConfigValue } from "./config_definition.ts";
 import { GROUP_CONFIGS, GROUP_KINDS } from "./group_config.ts";
 import { isLoopback } from "./listener.ts";
 import type { ListenerSettings } from "./listener.ts";
 import type { LogConfig } from "./log_config.ts";
 import { isMember, memberProblems } from "./member_config.ts";
-import type { TopicConfigDefinition } from "./topic_config.ts";
-import { TOPIC_CONFIGS } from "./topic_config.ts";
 
 /** What the judge asks of a configuration: the values in force. */
 export interface JudgedConfig {
@@ -22,7 +19,6 @@ export interface JudgedConfig {
   text(name: TextConfigName): string | null;
   list(name: ListConfigName): readonly string[];
   effectiveText(name: string): string | null;
-  topicDefault(definition: TopicConfigDefinition): string | null;
   logConfig(topicConfigs: ReadonlyMap<string, string>): LogConfig;
 }
 
@@ -50,7 +46,6 @@ export function contradictionsOf(config: JudgedConfig): Contradiction[] {
     ...nodeOf(config),
     ...timesOf(config),
     ...cleanerOf(config),
-    ...topicDefaultsOf(config),
     ...connectionsOf(config),
     ...(isAboutGroups ? [...groupTimesOf(config), ...groupBoundsOf(config)] : []),
   ];
@@ -130,17 +125,6 @@ function* cleanerOf(config: JudgedConfig): Iterable<Contradiction> {
   const least = DEDUPE_BYTES_PER_THREAD_MIN;
   if (threads === 0 || bytes / threads > least) return;
   yield harmful(names, `${names[0]}=${bytes}: must be more than ${least} for each of ${threads} threads`);
-}
-
-function* topicDefaultsOf(config: JudgedConfig): Iterable<Contradiction> {
-  for (const definition of TOPIC_CONFIGS.values()) {
-    if (definition.refusal === null) continue;
-    const text = config.topicDefault(definition);
-    const parsed = text === null ? null : parseConfigValue(definition, text);
-    const reason = parsed?.ok === true ? definition.refusal(parsed.value) : null;
-    const names = definition.synonyms.map(({ name }) => name);
-    if (reason !== null) yield harmful(names, `${names[0]}=${text}: ${reason}`);
-  }
 }
 
 /** Also as a setting of one listener. */

@@ -141,7 +141,6 @@ export const REFUSED_BROKER_CONFIGS: ReadonlyMap<string, { allowed: RegExp; reas
   ["alter.config.policy.class.name", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
   ["client.quota.callback.class", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
   ["cordoned.log.dirs", { allowed: /^$/, reason: "data directories cannot be cordoned yet" }],
-  ["remote.log.storage.system.enable", { allowed: /^(false)?$/i, reason: "tiered storage is not available here" }],
 ]);
 
 let known: ReadonlyMap<string, BrokerConfigDefinition> | null = null;

@@ -22,6 +22,9 @@ export interface LogConfig {
   readonly flushMode: FlushMode;
   readonly flushMs: number;
   readonly indexIntervalBytes: number;
+  /** -2: as `retentionBytes` and `retentionMs`. */
+  readonly localRetentionBytes: number;
+  readonly localRetentionMs: number;
   readonly maxCompactionLagMs: number;
   readonly maxMessageBytes: number;
   readonly messageTimestampAfterMaxMs: number;
@@ -31,6 +34,9 @@ export interface LogConfig {
   readonly minCompactionLagMs: number;
   readonly minInsyncReplicas: number;
   readonly preallocate: boolean;
+  readonly remoteLogCopyDisable: boolean;
+  readonly remoteLogDeleteOnDisable: boolean;
+  readonly remoteStorageEnable: boolean;
   readonly retentionBytes: number;
   readonly retentionMs: number;
   readonly segmentBytes: number;
@@ -73,6 +79,8 @@ export const LOG_CONFIG_DEFAULTS: LogConfig = {
   flushMode: "commit",
   flushMs: INT64_MAX,
   indexIntervalBytes: 4096,
+  localRetentionBytes: -2,
+  localRetentionMs: -2,
   maxCompactionLagMs: INT64_MAX,
   maxMessageBytes: 1_048_588,
   messageTimestampAfterMaxMs: 60 * 60 * 1000,
@@ -82,6 +90,9 @@ export const LOG_CONFIG_DEFAULTS: LogConfig = {
   minCompactionLagMs: 0,
   minInsyncReplicas: 1,
   preallocate: false,
+  remoteLogCopyDisable: false,
+  remoteLogDeleteOnDisable: false,
+  remoteStorageEnable: false,
   retentionBytes: -1,
   retentionMs: 7 * DAY_MS,
   segmentBytes: 1_073_741_824,
@@ -93,4 +104,20 @@ export const LOG_CONFIG_DEFAULTS: LogConfig = {
 
 export function isCompacted(config: LogConfig): boolean {
   return config.cleanupPolicy.includes("compact");
+}
+
+/** Its segments are copied to remote storage, and leave the disk only after that. */
+export function isOffloaded(config: LogConfig): boolean {
+  return config.remoteStorageEnable && !config.remoteLogCopyDisable;
+}
+
+/** The config with the retention that applies to the local disk. */
+export function withLocalRetention(config: LogConfig): LogConfig {
+  if (!isOffloaded(config)) return config;
+  const { localRetentionBytes: bytes, localRetentionMs: ms } = config;
+  return {
+    ...config,
+    retentionBytes: bytes === -2 ? config.retentionBytes : bytes,
+    retentionMs: ms === -2 ? config.retentionMs : ms,
+  };
 }

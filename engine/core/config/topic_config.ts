@@ -1,5 +1,5 @@
 import { didYouMean } from "../base/spelling.ts";
-import type { ConfigDefinition, ConfigValue, ValueCheck } from "./config_definition.ts";
+import type { ConfigDefinition, ConfigValue } from "./config_definition.ts";
 import {
   LONG_MAX_TEXT,
   atLeast,
@@ -20,15 +20,12 @@ import type {
 
 /**
  * Every config that a topic of Kafka 4.3 can carry, and two that are ours. Each one is
- * honoured - `honoured` says by whom and how - or its values are refused (`refusal`): nothing is
- * merely reported back.
+ * honoured - `honoured` says by whom and how: nothing is merely reported back.
  */
 export interface TopicConfigDefinition extends ConfigDefinition {
   /** Broker configs that give the default, the first one set wins; the unit converts to ms. */
   readonly synonyms: readonly BrokerSynonym[];
   readonly honoured: string;
-  /** Why a legal value cannot be set here, or null. A directory that Kafka wrote may carry it all the same. */
-  readonly refusal: ValueCheck | null;
   /** Not described unless it is set. */
   readonly internal: boolean;
 }
@@ -46,7 +43,6 @@ export const SEGMENT_BYTES_MIN = 1_048_576;
 
 const HOUR_MS = 3_600_000;
 const MINUTE_MS = 60_000;
-const NO_REMOTE_STORAGE = "tiered storage is not available here";
 
 const NOTHING_TO_REPLICATE = "one node: there is no replication traffic to slow down";
 
@@ -55,8 +51,9 @@ const ROLL = "log segment roll";
 const RETENTION = "log retention";
 const COMPACTION = "log compaction";
 const INDEXES = "log indexes";
+const TIERING = "tiered storage";
 
-type Rest = Partial<Pick<TopicConfigDefinition, "synonyms" | "check" | "refusal" | "internal">>;
+type Rest = Partial<Pick<TopicConfigDefinition, "synonyms" | "check" | "internal">>;
 
 function define(
   name: string,
@@ -66,8 +63,8 @@ function define(
   documentation: string,
   rest: Rest = {},
 ): TopicConfigDefinition {
-  const { synonyms = [], check = null, refusal = null, internal = false } = rest;
-  return { name, type, fallback, check, documentation, synonyms, honoured, refusal, internal };
+  const { synonyms = [], check = null, internal = false } = rest;
+  return { name, type, fallback, check, documentation, synonyms, honoured, internal };
 }
 
 function broker(name: string, unitMs = 1): BrokerSynonym {
@@ -138,10 +135,10 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
   define("leader.replication.throttled.replicas", "list", "", NOTHING_TO_REPLICATE,
     "Replicas whose leaders are held to the replication quota, as partition:broker pairs or *.",
     { check: throttledReplicas }),
-  define("local.retention.bytes", "long", "-2", "means something for tiered topics only, which are refused",
+  define("local.retention.bytes", "long", "-2", TIERING,
     "Bytes of a tiered partition that stay on the local disk; -2 follows retention.bytes.",
     { check: atLeast(-2), synonyms: [broker("log.local.retention.bytes")] }),
-  define("local.retention.ms", "long", "-2", "means something for tiered topics only, which are refused",
+  define("local.retention.ms", "long", "-2", TIERING,
     "How long data of a tiered partition stays on the local disk; -2 follows retention.ms.",
     { check: atLeast(-2), synonyms: [broker("log.local.retention.ms")] }),
   define("max.compaction.lag.ms", "long", LONG_MAX_TEXT, COMPACTION,
@@ -177,13 +174,12 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
   define("preallocate", "boolean", "false", "log segment files",
     "Allocate a segment's full size when it is created.",
     { synonyms: [broker("log.preallocate")] }),
-  define("remote.log.copy.disable", "boolean", "false", "means something for tiered topics only, which are refused",
+  define("remote.log.copy.disable", "boolean", "false", TIERING,
     "Stops copying segments of a tiered topic to the remote storage."),
-  define("remote.log.delete.on.disable", "boolean", "false", "means something for tiered topics only, which are refused",
+  define("remote.log.delete.on.disable", "boolean", "false", TIERING,
     "Deletes a tiered topic's remote data when tiering is turned off."),
-  define("remote.storage.enable", "boolean", "false", "refused",
-    "Keeps old segments of the topic in a remote storage.",
-    { refusal: (value) => (value === true ? NO_REMOTE_STORAGE : null) }),
+  define("remote.storage.enable", "boolean", "false", TIERING,
+    "Keeps old segments of the topic in a remote storage."),
   define("retention.bytes", "long", "-1", RETENTION,
     "Bytes that a partition may hold before its oldest segments go; -1 for no limit.",
     { synonyms: [broker("log.retention.bytes")] }),
@@ -227,8 +223,8 @@ const MAX_LAG = "max.compaction.lag.ms";
 
 /**
  * Why these configs cannot be a topic's, or null. `values` holds all that would be set, `changed` the
- * names that the request is about: what cannot be served, and what contradicts a value that is `inherited` from
- * the broker, is refused only there, so that a topic stays alterable when Kafka configured it or the broker's
+ * names that the request is about: what contradicts a value that is `inherited` from
+ * the broker is refused only there, so that a topic stays alterable when Kafka configured it or the broker's
  * value became another one.
  */
 export function topicConfigsInvalidReason(
@@ -251,11 +247,6 @@ export function topicConfigsInvalidReason(
   const isAboutLags = names.some((name) => name === MIN_LAG || name === MAX_LAG);
   if ((isAboutLags || (parsed.has(MIN_LAG) && parsed.has(MAX_LAG))) && lag(MIN_LAG) > lag(MAX_LAG)) {
     return `conflict topic config setting ${MIN_LAG} (${lag(MIN_LAG)}) > ${MAX_LAG} (${lag(MAX_LAG)})`;
-  }
-  for (const name of names) {
-    const value = parsed.get(name);
-    const reason = value === undefined ? null : TOPIC_CONFIGS.get(name)!.refusal?.(value) ?? null;
-    if (reason !== null) return `Invalid value ${values.get(name)} for configuration ${name}: ${reason}`;
   }
   return null;
 }
@@ -293,6 +284,8 @@ export function toLogConfig(source: TopicConfigSource): LogConfig {
     flushMode: value(FLUSH_MODE_CONFIG) as FlushMode,
     flushMs: number("flush.ms"),
     indexIntervalBytes: number("index.interval.bytes"),
+    localRetentionBytes: number("local.retention.bytes"),
+    localRetentionMs: number("local.retention.ms"),
     maxCompactionLagMs: number("max.compaction.lag.ms"),
     maxMessageBytes: number("max.message.bytes"),
     messageTimestampAfterMaxMs: number("message.timestamp.after.max.ms"),
@@ -302,6 +295,9 @@ export function toLogConfig(source: TopicConfigSource): LogConfig {
     minCompactionLagMs: number("min.compaction.lag.ms"),
     minInsyncReplicas: number("min.insync.replicas"),
     preallocate: value("preallocate") as boolean,
+    remoteLogCopyDisable: value("remote.log.copy.disable") as boolean,
+    remoteLogDeleteOnDisable: value("remote.log.delete.on.disable") as boolean,
+    remoteStorageEnable: value("remote.storage.enable") as boolean,
     retentionBytes: number("retention.bytes"),
     retentionMs: number("retention.ms"),
     segmentBytes: (value("internal.segment.bytes") as number | null) ?? number("segment.bytes"),

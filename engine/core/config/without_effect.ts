@@ -6,13 +6,6 @@
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   // lz4 is compressed in one way.
   "compression.lz4.level",
-  // Tiered storage is refused.
-  "local.retention.bytes",
-  "local.retention.ms",
-  "log.local.retention.bytes",
-  "log.local.retention.ms",
-  "remote.log.copy.disable",
-  "remote.log.delete.on.disable",
   // There is one assignor of share groups, and nothing to wait for between it and the state of a partition.
   "group.share.assignors",
   "group.share.initialize.retry.interval.ms",

@@ -3,6 +3,9 @@ import { TOPIC_NAME_LENGTH_MAX } from "./limits.ts";
 /** The topic that holds the cluster's metadata; never a topic of users. */
 export const METADATA_TOPIC_NAME = "__cluster_metadata";
 
+/** Lists the segments in tiered storage. Kafka treats it as an ordinary topic. */
+export const REMOTE_METADATA_TOPIC = "__remote_log_metadata";
+
 /** Topics that only coordinators write. A client may neither produce to them nor create them by chance. */
 const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   "__consumer_offsets",

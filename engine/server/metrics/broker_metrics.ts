@@ -10,6 +10,7 @@ import { GroupMetrics } from "./group_metrics.ts";
 import { PartitionEnds } from "./partition_ends.ts";
 import { addQueues } from "./request_metrics.ts";
 import { addUpkeep } from "./storage_metrics.ts";
+import { addTier } from "./tier_metrics.ts";
 import { TopicMetrics } from "./topic_metrics.ts";
 
 /** Of topics, of partitions, of groups and so on. The totals of the broker go on to tell of all. */
@@ -42,6 +43,7 @@ export class BrokerMetrics {
     this.#addState(page);
     addQueues(page, broker.connections());
     addUpkeep(page, store.directoryFigures());
+    if (store.tier !== null) addTier(page, store.tier.figures());
     const one = () => new Allowance(this.#ofAKindMax);
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
     const ends = new PartitionEnds(store);

@@ -14,6 +14,7 @@ import type { Ask, WholeMessage } from "./browser/api.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
+import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
 
 /** This reader lives in a broker: it may take less memory than one in a process of its own. */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
@@ -36,8 +37,11 @@ export interface FetchedBatch {
   open(): Promise<Iterable<StoredRecord>>;
 }
 
-/** One fetch, which never waits. None: the log has nothing from that offset on. */
-export async function fetchBatches(visit: Visit, reading: Reading): Promise<FetchedBatch[]> {
+/** Each of them waits for remote.fetch.max.wait.ms. */
+const REMOTE_FETCHES_MAX = 20;
+
+/** Waits only for remote storage. None: the log has nothing from that offset on. */
+export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
   const { bytesMax, committed, offset, partition, topic } = reading;
   const client = await visit.cluster.broker(topic.partitions[partition].leader);
   const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }];
@@ -56,7 +60,10 @@ export async function fetchBatches(visit: Visit, reading: Reading): Promise<Fetc
   refuseError(result?.errorCode ?? answer.errorCode, `${topic.name} ${partition} at ${offset}`);
   if (result?.records == null || result.records.length === 0) {
     if (answer.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
-    return [];
+    const end = (committed ? result?.lastStableOffset : result?.highWatermark) ?? -1;
+    if (offset >= end || !isTiered(visit.broker.store.image, topic.name)) return [];
+    if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(visit, reading, attempt + 1);
+    throw new Refusal("busy", "these records are in remote storage, which does not respond: retry later");
   }
   const tools = {
     codecs: visit.broker.codecs,

@@ -238,7 +238,9 @@ export class DirectoryUpkeep {
   #noteLogStart(log: Log): void {
     if (!log.isOnDisk) return;
     const firstBase = log.sealedSegments[0]?.baseOffset ?? log.activeBaseOffset;
-    const start = log.logStartOffset > firstBase ? log.logStartOffset : null;
+    // A tiered log without an entry starts at 0.
+    const isNeeded = log.logStartOffset > firstBase || log.config.remoteStorageEnable;
+    const start = isNeeded ? log.logStartOffset : null;
     this.#options.checkpoints.setLogStart(log.topic, log.partition, start);
   }
 

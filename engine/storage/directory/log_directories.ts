@@ -17,6 +17,7 @@ import { isReservedDirectoryId } from "./meta_properties.ts";
 import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { LOG_SUFFIX } from "../segment/segment_names.ts";
+import type { RemoteStart } from "../log/remote_start.ts";
 
 /** Each directory has a disk of its own: a fault there stops this one alone. */
 export interface MemberDirectory {
@@ -290,9 +291,13 @@ export class LogDirectories {
     return this.#homeOf(log.topic, log.partition).truncateLog(log, offset);
   }
 
-  restartLog(log: Log, offset: Offset): Promise<Log> {
+  restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log> {
     if (!log.isOpen) return Promise.reject(isMoving(log));
-    return this.#homeOf(log.topic, log.partition).restartLog(log, offset);
+    return this.#homeOf(log.topic, log.partition).restartLog(log, offset, remote);
+  }
+
+  findLog(topic: string, partition: number): Log | null {
+    return this.#find(topic, partition)?.directory.findLog(topic, partition) ?? null;
   }
 
   reopenLog(log: Log): Log {

@@ -38,6 +38,8 @@ import type { ScrubFigures } from "./scrubber.ts";
 import { SpaceGuard } from "./space_guard.ts";
 import type { Syncer } from "../segment/syncer.ts";
 import { removeSegments, truncateFiles } from "../log/truncate_files.ts";
+import { writeRemoteStart } from "../log/remote_start.ts";
+import type { RemoteStart } from "../log/remote_start.ts";
 
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
 export interface DirectoryFigures {
@@ -368,16 +370,20 @@ export class LogDirectory {
    */
   truncateLog(log: Log, offset: Offset): Promise<Log> {
     assert(offset >= log.logStartOffset, "cut off more than there is", offset, log.logStartOffset);
-    return this.#replaceLog(log, log.logStartOffset, offset, (dir) =>
-      truncateFiles(this.#disk, this.#environment.scanner, dir, offset));
+    return this.#replaceLog(log, log.logStartOffset, offset, async (dir) => {
+      if (log.isOnDisk) await truncateFiles(this.#disk, this.#environment.scanner, dir, offset);
+    });
   }
 
   /**
    * Empties a log, which goes on at `offset`: its leader has nothing any more of where it ends. As
    * `truncateLog`.
    */
-  restartLog(log: Log, offset: Offset): Promise<Log> {
-    return this.#replaceLog(log, offset, offset, (dir) => removeSegments(this.#disk, dir));
+  restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log> {
+    return this.#replaceLog(log, remote?.logStartOffset ?? offset, offset, async (dir) => {
+      if (log.isOnDisk) await removeSegments(this.#disk, dir);
+      if (remote !== undefined) await writeRemoteStart(this.#disk, dir, log.topicId, remote);
+    });
   }
 
   /**
@@ -417,7 +423,7 @@ export class LogDirectory {
       if (entry.log === log) {
         await this.#checkpoints.persistCut(topic, partition, endOffset, startsAnew);
       }
-      if (entry.log === log && log.isOnDisk) await cut(log.dir);
+      if (entry.log === log) await cut(log.dir);
     } finally {
       if (entry.log === log) markForRecovery(entry);
     }

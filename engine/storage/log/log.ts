@@ -5,7 +5,7 @@ import { durabilityOf } from "../../core/config/durability.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
-import { isCompacted } from "../../core/config/log_config.ts";
+import { isCompacted, isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -32,7 +32,7 @@ import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts
 import type { EndTransactionMarker, TransactionEnd } from "../segment/control_record.ts";
 import { planCopy } from "./copy_plan.ts";
 import { EpochFile } from "./epoch_file.ts";
-import type { EpochHistory } from "./epoch_history.ts";
+import type { EpochEntry, EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
 import { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
@@ -109,6 +109,7 @@ export interface LogOptions {
  *  L4  after a failed write the log is as if what was not written had never been appended
  *  L5  the recovery point never passes the synced offset, whatever the mode
  *  L6  segments follow each other: each starts where the one before ends
+ *  L7  a tiered log may start before its first segment, and deletes none that remote storage lacks
  *
  * Owner: one per partition and process. Concurrency: decisions are synchronous; the files follow in the same
  * order, through the queue. Errors: appends are refused with a code; DiskFault and KafkaError from reading
@@ -123,6 +124,8 @@ export class Log {
   readonly recovery: RecoveryReport;
   /** What the scrub has found, which sets it. No read returns these ranges. */
   damage: readonly SegmentDamage[] = [];
+  /** Remote storage has all records from the local start up to here. Tiered storage sets it. */
+  copiedUpTo = 0 as Offset;
 
   readonly #environment: LogEnvironment;
   #config: LogConfig;
@@ -210,7 +213,8 @@ export class Log {
     const settings = segmentSettings(options.config);
     const compacted = isCompacted(options.config) || options.wasCompacted === true;
     const isRemembered = options.isRemembered === true;
-    return new Log(options, recoverLog({ ...options, settings, isCompacted: compacted, isRemembered }));
+    const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable };
+    return new Log(options, recoverLog({ ...options, ...kind, settings, isRemembered }));
   }
 
   // State
@@ -229,6 +233,12 @@ export class Log {
 
   get logStartOffset(): Offset {
     return this.#logStartOffset;
+  }
+
+  /** Records below it are only in remote storage. */
+  get localStartOffset(): Offset {
+    if (!this.#config.remoteStorageEnable) return this.#logStartOffset;
+    return Math.max(this.#logStartOffset, this.#segments.all[0]?.baseOffset ?? 0) as Offset;
   }
 
   /** The next offset to hand out. */
@@ -305,6 +315,10 @@ export class Log {
   }
 
   configure(config: LogConfig): void {
+    if (!config.remoteStorageEnable) {
+      this.copiedUpTo = 0 as Offset;
+      this.#moveStart(this.localStartOffset);
+    }
     this.#config = config;
     this.#segments.configure(config);
     this.#tail.configure(config);
@@ -676,7 +690,7 @@ export class Log {
     minOneBatch: boolean,
     mayWait = true,
   ): ReadPlan | OutOfRange {
-    if (from < this.#logStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
+    if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
     if (from >= bound) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
     const segments = this.damage.length === 0 ? this.#segments.all : this.#intactFrom(from);
@@ -736,7 +750,7 @@ export class Log {
     timestamp: TimestampMs | "largest",
   ): TimestampHit | null | Promise<TimestampHit | null> {
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
-    const from = this.#logStartOffset;
+    const from = this.localStartOffset;
     return recordByTime(this.#environment, this.#segments, from, bound, timestamp);
   }
 
@@ -773,18 +787,42 @@ export class Log {
       segments.resumeSwap().catch(ignore);
       return 0; // the next look comes soon enough
     }
-    const due = yield* segments.countExpired(() => {
-      const { config, logEndOffset, logStartOffset } = this;
-      return { config, logEndOffset, logStartOffset, highWatermark, nowMs };
+    const { config } = this;
+    const expired = yield* segments.countExpired(() => {
+      const { logEndOffset, logStartOffset } = this;
+      return { config: withLocalRetention(this.#config), logEndOffset, logStartOffset, highWatermark, nowMs };
     });
-    if (due === 0 || !this.isOpen) return 0;
+    if (expired === 0 || !this.isOpen) return 0;
+    const due = isOffloaded(this.#config) ? yield* this.#countCopied(expired) : expired;
+    if (due === 0 || !this.isOpen || isOffloaded(config) !== isOffloaded(this.#config)) return 0;
     const count = Math.min(due, countMax);
     if (count === segments.all.length) yield* waitFor(this.#rollTo(this.logEndOffset));
     if (count > segments.sealed.length) return 0;
     this.#changes++;
-    const onDeleted = () => this.#moveStart(segments.all[0]!.baseOffset);
+    const onDeleted = (): void => {
+      if (!isOffloaded(config) || !isOffloaded(this.#config)) this.#moveStart(segments.all[0]!.baseOffset);
+    };
     yield* segments.deleteOldest(count, this.#config.fileDeleteDelayMs, onDeleted);
     return due;
+  }
+
+  /** L7: how many of the expired segments may go. An expired active one is rolled, so that it gets copied. */
+  *#countCopied(expired: number): Steps<number> {
+    const { all, sealed } = this.#segments;
+    const safeUpTo = Math.max(this.copiedUpTo, this.#logStartOffset);
+    const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
+    if (expired === all.length && copied === sealed.length) yield* waitFor(this.#rollTo(this.logEndOffset));
+    return Math.min(expired, copied);
+  }
+
+  /** For a tiered log whose epoch file was lost: these were in force before all that it knows of. */
+  extendEpochs(earlier: readonly EpochEntry[]): void {
+    for (const { epoch, startOffset } of earlier.toReversed()) {
+      if (this.#epochs.entries.length === 0) this.#epochs.assign(epoch, startOffset);
+      else this.#epochs.reachBack(epoch, startOffset);
+    }
+    this.#epochs.truncateFromStart(this.#logStartOffset);
+    this.#epochFile.lags = true;
   }
 
   /** While it runs, a segment's files may have lost their names. */

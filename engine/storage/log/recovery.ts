@@ -35,6 +35,8 @@ export interface RecoveryOptions {
   readonly settings: SegmentSettings;
   /** Compaction leaves gaps between offsets; elsewhere a gap is a loss. */
   readonly isCompacted: boolean;
+  /** The log may start before its first segment. */
+  readonly isTiered?: boolean;
   /** See LogOptions. */
   readonly compactedBelow?: number;
   /** The data directory was closed cleanly, so that nothing needs scanning. */
@@ -162,8 +164,9 @@ class LogRecovery {
     this.#settleProducers(logStartOffset, logEndOffset);
     this.#epochs.truncateFromEnd(logEndOffset);
     this.#epochs.truncateFromStart(logStartOffset);
-    if (this.#epochs.entries.length > 0) this.#reachBack(logStartOffset);
-    else if (this.#storedEpochs.length > 0) this.#readEpochs(logStartOffset);
+    const localStart = Math.max(logStartOffset, this.#firstBase) as Offset;
+    if (this.#epochs.entries.length > 0) this.#reachBack(localStart);
+    else if (this.#storedEpochs.length > 0) this.#readEpochs(localStart);
     return {
       sealed: this.#sealed,
       active: this.#active,
@@ -494,7 +497,8 @@ class LogRecovery {
   }
 
   #startOffset(): Offset {
-    return Math.max(this.#options.logStartOffset, this.#firstBase) as Offset;
+    const { isTiered = false, logStartOffset } = this.#options;
+    return isTiered ? logStartOffset : Math.max(logStartOffset, this.#firstBase) as Offset;
   }
 
   /** A log that ends below its start holds nothing that may be read: it starts over, empty. */

@@ -1,3 +1,4 @@
+import { isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -9,16 +10,18 @@ export function enforceAndTell(
   logger: Logger,
   ...bounds: Parameters<Log["enforceRetentionSoon"]>
 ): Soon<boolean> {
-  const { config: { retentionBytes, retentionMs }, logStartOffset: startBefore, readableSegments } = log;
+  const { config, localStartOffset: startBefore, readableSegments } = log;
+  const { retentionBytes, retentionMs } = withLocalRetention(config);
+  const kind = isOffloaded(config) ? "local.retention" : "retention";
   return andThen(log.enforceRetentionSoon(...bounds), (due) => {
     const firstBase = log.readableSegments[0]?.baseOffset ?? 0;
     const deleted = readableSegments.filter(({ baseOffset }) => baseOffset < firstBase);
     if (deleted.length === 0) return false;
     const { logStartOffset, partition, sizeBytes, topic } = log;
     const limit = retentionBytes >= 0 && sizeBytes >= retentionBytes
-      ? `retention.bytes is ${retentionBytes}`
-      : `retention.ms is ${retentionMs}`;
-    const reason = logStartOffset === startBefore ? "their records were deleted" : limit;
+      ? `${kind}.bytes is ${retentionBytes}`
+      : `${kind}.ms is ${retentionMs}`;
+    const reason = log.localStartOffset === startBefore ? "their records were deleted" : limit;
     const bytes = deleted.reduce((sum, { readableBytes }) => sum + readableBytes, 0);
     logger.info("old segments deleted", { topic, partition, reason, bytes, logStartOffset });
     const [, , countMax = Infinity] = bounds;

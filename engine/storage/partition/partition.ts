@@ -21,6 +21,7 @@ import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.
 import { CommitWaiters } from "./commit_waiters.ts";
 import { Leadership } from "./leadership.ts";
 import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
+import type { RemotePart, RemoteRead } from "./remote_part.ts";
 import { Traffic } from "./traffic.ts";
 
 /** What readers see: "written" is for followers, who need what is not committed yet. */
@@ -48,6 +49,8 @@ export interface FetchPlan {
   readonly logStartOffset: Offset;
   /** Null unless isolation is "committed". */
   readonly abortedTransactions: readonly AbortedProducer[] | null;
+  /** The records are on their way from remote storage. Waiters are woken when this is settled. */
+  readonly download?: Promise<void>;
 }
 
 export interface AbortedProducer {
@@ -86,6 +89,8 @@ export class Partition {
   readonly topic: string;
   readonly topicId: Uuid;
   readonly index: number;
+  /** Set by the store of a node that has tiered storage. */
+  remote: RemotePart | null = null;
   #log: Log;
   #leaderEpoch: LeaderEpoch;
   /** Null: this replica is the only one, and everything takes the short way; or another one leads. */
@@ -466,6 +471,11 @@ export class Partition {
     const { highWatermark, lastStableOffset, log } = this;
     const upTo = this.#bound(isolation);
     try {
+      if (from < log.localStartOffset && from >= log.logStartOffset) {
+        if (isolation === "written") return this.#refusedPlan(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE);
+        const isCommitted = isolation === "committed";
+        return this.#planRemote({ from, upTo, maxBytes, minOneBatch, isCommitted });
+      }
       const plan = log.planRead(from, upTo, maxBytes, minOneBatch, mayWait);
       if (isOutOfRange(plan)) return this.#refusedPlan(ErrorCode.OFFSET_OUT_OF_RANGE);
       return {
@@ -489,6 +499,20 @@ export class Partition {
     }
   }
 
+  #planRemote(read: RemoteRead): FetchPlan {
+    const abortedTransactions = read.isCommitted ? [] : null;
+    const nothing = { ...this.#refusedPlan(ErrorCode.NONE), abortedTransactions };
+    if (read.from >= read.upTo || (read.maxBytes === 0 && !read.minOneBatch)) return nothing;
+    const plan = this.remote!.planRead(read);
+    if (plan instanceof Promise) {
+      const wake = (): void => this.#wake();
+      void plan.then(wake, wake);
+      return { ...nothing, download: plan };
+    }
+    const { aborted, byteCount, ranges } = plan;
+    return { ...nothing, ranges, byteCount, abortedTransactions: read.isCommitted ? aborted : null };
+  }
+
   /**
    * Where `epoch` ends. The current one counts even before anything was written under it: it ends the log,
    * and begins where all others end. A replica with records of an epoch in between could not know otherwise
@@ -509,11 +533,17 @@ export class Partition {
     timestamp: TimestampMs,
     isolation: Isolation,
   ): TimestampHit | null | Promise<TimestampHit | null> {
+    if (this.#hasRemoteRecords) return this.remote!.recordByTime(timestamp, this.#bound(isolation));
     return this.log.offsetForTimestamp(timestamp, this.#bound(isolation));
   }
 
   offsetOfMaxTimestamp(isolation: Isolation): TimestampHit | null | Promise<TimestampHit | null> {
+    if (this.#hasRemoteRecords) return this.remote!.recordByTime("largest", this.#bound(isolation));
     return this.log.offsetOfMaxTimestamp(this.#bound(isolation));
+  }
+
+  get #hasRemoteRecords(): boolean {
+    return this.#log.logStartOffset < this.#log.localStartOffset;
   }
 
   /** Offset -1 stands for the high watermark. Null: beyond it. Else the new log start offset. */

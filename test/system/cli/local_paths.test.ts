@@ -21,7 +21,7 @@ async function expectRefusal(args: readonly string[], reason: string): Promise<v
 }
 
 test.each([
-  ["s3://bucket/x", "is a URL"],
+  ["gs://bucket/x", "is a URL"],
   ["file:///mnt/my%20backups", "write /mnt/my backups"],
   ["backup@nas.example:backups", "another machine"],
   ["nas:/backups", "another machine"],
@@ -37,6 +37,7 @@ test("restore refuses such names on both sides, and in log.dirs", async () => {
   await expectRefusal(["restore", backups, "~/data"], "~ was not expanded");
   await expectRefusal(["restore", backups, "--config", config], "~ was not expanded");
   await expectRefusal(["restore", "gs://bucket/x", "data"], "is a URL");
+  await expectRefusal(["restore", backups, "s3://bucket/x"], "is a URL");
 });
 
 test("flags that name a file refuse them", async () => {
@@ -46,10 +47,10 @@ test("flags that name a file refuse them", async () => {
 
 test("a folder that has such a name can be used", async () => {
   const cwd = newFolder();
-  for (const target of ["./s3:/bucket", "backup-12:30", "old~"]) {
+  for (const target of ["./gs:/bucket", "backup-12:30", "old~"]) {
     expect(await runIn(cwd, ["backup", world.dataDir, target])).toEqual({ code: 0, error: "" });
   }
-  expect((await runIn(cwd, ["backup", "--verify", "s3://bucket"])).error).toContain("./s3:/bucket");
+  expect((await runIn(cwd, ["backup", "--verify", "gs://bucket"])).error).toContain("./gs:/bucket");
   mkdirSync(join(cwd, "~/backups"), { recursive: true });
   const { code, error } = await runIn(cwd, ["backup", world.dataDir, "~/backups"]);
   expect(code).toBe(0);

@@ -13,6 +13,8 @@
  *     C  there are minBytes
  *   and else is parked (storage/partition/fetch_wait.ts) until B or C holds, or
  *     D  maxWaitMs have passed, the peer ended its side, or the broker stops: then with what there is.
+ * - A partition whose records are on their way from remote storage gives none. A fetch that has no others
+ *   waits for them, for at least remote.fetch.max.wait.ms.
  * - Sessions (KIP-227) from version 7: an incremental answer leaves out partitions without news. Topic
  *   ids instead of names from version 13.
  * - read_committed ends at the last stable offset and names aborted transactions.
@@ -109,8 +111,9 @@ class FetchCall implements Reply {
   readonly #rack: string;
   #isParked = false;
   readonly #maxBytes: number;
-  readonly #minBytes: number;
-  readonly #maxWaitMs: number;
+  #minBytes: number;
+  #maxWaitMs: number;
+  #isDownloading = false;
   #planned: readonly Planned[] = [];
   /** What was found when a partition of a parked fetch moved: the answer follows at once, mostly. */
   #looked: Planned | null = null;
@@ -196,8 +199,20 @@ class FetchCall implements Reply {
     const mayWait = this.#maxWaitMs > 0 && !this.#isHurried;
     const isDue = this.#context.errorCode !== ErrorCode.NONE || this.#plan();
     if (this.#cold.length > 0) this.#warm();
+    else if (this.#isDownloading && this.#hasNothingToSay) this.#parkForDownload();
     else if (isDue || !mayWait) this.#finish();
     else this.#park();
+  }
+
+  get #hasNothingToSay(): boolean {
+    return !this.#isHurried && !this.#planned.some(hasOutcome);
+  }
+
+  #parkForDownload(): void {
+    const waitMs = Number(this.#call.services.store.config.effectiveText("remote.fetch.max.wait.ms"));
+    this.#minBytes = Math.max(1, this.#minBytes);
+    this.#maxWaitMs = Math.max(waitMs, this.#maxWaitMs);
+    this.#park();
   }
 
   /** Reads in the headers that are on the disk alone, off the loop, and looks again. */
@@ -307,7 +322,12 @@ class FetchCall implements Reply {
     const plan = end === "same" && preferred === null && !this.#isHeldBack(partition)
       ? this.#read(partition, asked.fetchOffset as Offset, limit, isFirst)
       : this.#readNothing(partition);
-    if (plan.errorCode !== ErrorCode.NONE) return failed(fetched, errorOf(plan, partition), partition);
+    if (plan.download !== undefined) this.#isDownloading = true;
+    if (plan.errorCode !== ErrorCode.NONE) {
+      const refused = failed(fetched, errorOf(plan, partition), partition);
+      // Kafka's followers take the log start offset from this response.
+      return plan.errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE ? { ...refused, plan } : refused;
+    }
     const diverging = end === "same" ? null : end;
     if (diverging === null && this.#replicaId >= 0 && !this.#isParked) this.#noteFollower(partition, fetched);
     return { fetched, errorCode: ErrorCode.NONE, plan, partition, diverging, preferred };
@@ -499,6 +519,10 @@ function errorOf({ errorCode }: FetchPlan, { isFollowing }: Partition): ErrorCod
 /** What a client is told at once. */
 function isUrgent({ diverging, errorCode, preferred }: Planned): boolean {
   return errorCode !== ErrorCode.NONE || diverging !== null || preferred !== null;
+}
+
+function hasOutcome(planned: Planned): boolean {
+  return isUrgent(planned) || planned.plan!.byteCount > 0;
 }
 
 function hasNews(planned: Planned): boolean {

@@ -2,17 +2,17 @@
  * ListOffsets (2), versions 1-11: the offset of a time, or of one of the marks that stand for one.
  *
  * - -1 latest is the high watermark, or the last stable offset for read_committed: never what is not
- *   yet visible. -2 earliest and -4 earliest-local are the log start offset; -3 the record with the
- *   largest timestamp; -5 and -6 belong to tiered storage and answer offset -1. For a follower the end is
- *   that of the log. A new leader answers OFFSET_NOT_AVAILABLE until it knows how far its predecessor has
- *   shown the log.
+ *   yet visible. -2 earliest is the log start offset, and -4 the first offset on this disk; -3 the record
+ *   with the largest timestamp; -5 the last offset in remote storage, and -6 the first that is not there yet.
+ *   For a follower the end is that of the log. A new leader answers OFFSET_NOT_AVAILABLE until it knows how
+ *   far its predecessor has shown the log.
  * - A mark that is newer than the request's version, and any other negative time, is
  *   UNSUPPORTED_VERSION. A time later than every record answers offset -1 without an error.
  * - A partition named twice is INVALID_REQUEST both times.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { describeError } from "../../../core/model/errors.ts";
-import type { LeaderEpoch, TimestampMs } from "../../../core/model/offsets.ts";
+import { KafkaError, describeError } from "../../../core/model/errors.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
 import { findApi } from "../../../core/wire/apis.ts";
@@ -101,14 +101,28 @@ function answerOne(
     }
     case EARLIEST:
     case EARLIEST_LOCAL: {
-      const start = partition.log.logStartOffset;
+      const start = timestamp === EARLIEST ? partition.log.logStartOffset : partition.log.localStartOffset;
       return found(asked, -1, start, partition.log.epochs.epochAt(start), call);
     }
     case LATEST_TIERED:
     case EARLIEST_PENDING_UPLOAD:
-      return found(asked, -1, -1, -1, call);
+      if (!partition.log.config.remoteStorageEnable) return found(asked, -1, -1, -1, call);
+      return findCopyEnd(asked, partition, call);
     default:
       return searchByTime(asked, partition, isCommitted, call);
+  }
+}
+
+async function findCopyEnd(asked: Asked, partition: Partition, call: Call): Promise<Answer> {
+  try {
+    const end = await partition.remote!.copiedUpTo();
+    const offset = (asked.timestamp === LATEST_TIERED ? end - 1 : end) as Offset;
+    const { epochs, logStartOffset } = partition.log;
+    if (offset < logStartOffset) return found(asked, -1, -1, -1, call);
+    return found(asked, -1, offset, epochs.epochAt(offset), call);
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return failed(asked, notAvailable(call));
   }
 }
 

@@ -2,6 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { FolderPlace } from "../../../../engine/cli/backup/folder_place.ts";
 import { LiveNode } from "../../../../engine/cli/backup/live_node.ts";
 import { Repository } from "../../../../engine/cli/backup/repository.ts";
 import { restore } from "../../../../engine/cli/backup/restore.ts";
@@ -93,12 +94,12 @@ test("a source that is damaged, or has records only in its journal, gives no bac
   expect(told.join("\n")).toMatch(/damaged at byte 0.*\n.*lacks records from offset 1 .*\n.*only in its journal/);
 });
 
-test("segments that are torn, cut, swapped or deleted while they are read", () => {
+test("segments that are torn, cut, swapped or deleted while they are read", async () => {
   const dir = path();
   mkdirSync(dir);
   const disk = systemDisk({ readOnly: false });
-  const repository = new Repository(disk, path());
-  repository.lock().release();
+  const repository = new Repository(new FolderPlace(disk, path()));
+  await (await repository.lock()).release();
   const batches = (epoch: number, ...offsets: number[]) => Buffer.concat(offsets.map((offset) => {
     const bytes = batchOf([{ value: Buffer.from("x"), timestamp: 1 }]);
     stampBatch(bytes, 0, offset as Offset, epoch as LeaderEpoch);
@@ -110,19 +111,19 @@ test("segments that are torn, cut, swapped or deleted while they are read", () =
     meanwhile?.();
     meanwhile = null;
   });
-  const copy = () => Buffer.concat(copier.copy("log", dir).flatMap(({ chunks }) => chunks.map((chunk) => repository.read(chunk))));
+  const copy = async () => Buffer.concat(await Array.fromAsync(repository.readEach((await copier.copy("log", dir)).flatMap(({ chunks }) => chunks))));
   writeFileSync(file(0), batches(0, 0, 1, 2).subarray(0, -3));
   appendFileSync(file(0), Buffer.alloc(500));
-  expect(copy()).toEqual(batches(0, 0, 1));
+  expect(await copy()).toEqual(batches(0, 0, 1));
   meanwhile = () => writeFileSync(file(0), batches(1, 0, 1, 2));
-  expect(copy).toThrow("keeps being truncated");
-  expect(copy()).toEqual(batches(1, 0, 1, 2));
+  expect(await refusal(copy())).toContain("keeps being truncated");
+  expect(await copy()).toEqual(batches(1, 0, 1, 2));
   for (const base of [3, 4, 5]) writeFileSync(file(base), batches(1, base));
   writeFileSync(`${file(0)}.swap`, batches(1, 1, 3));
   meanwhile = () => rmSync(file(4));
-  expect(copy()).toEqual(batches(1, 1, 3, 4, 5));
+  expect(await copy()).toEqual(batches(1, 1, 3, 4, 5));
   meanwhile = () => rmSync(file(5));
-  expect(copy).toThrow("change faster");
+  expect(await refusal(copy())).toContain("change faster");
 });
 
 /** Full from write number `count` on, of which it takes a half. `then` sees what a kill would leave. */
@@ -154,9 +155,9 @@ test("a full disk or a kill at any write costs no backup, and the same command t
   const before = chunksIn(backups);
   await withBackups(backups, "write", SILENT, async (tools) => {
     let count = 0;
-    for (; tools.repository.ids().length === 1; count++) {
+    for (; (await tools.repository.ids()).length === 1; count++) {
       const killed = path();
-      const repository = new Repository(fullDisk(count, () => cpSync(backups, killed, { recursive: true })), backups);
+      const repository = new Repository(new FolderPlace(fullDisk(count, () => cpSync(backups, killed, { recursive: true })), backups));
       const source = new LiveNode(systemDisk({ readOnly: true }), [node.dir]);
       if (await refusal(takeBackup({ ...tools, repository }, source, { isFull: false, keep: 1 })) === "no refusal") break;
       expect(chunksIn(backups)).toEqual(before);
@@ -164,7 +165,7 @@ test("a full disk or a kill at any write costs no backup, and the same command t
       expect(await command("backup", "--verify", killed)).toMatch(/^1 .* sound\n2 .* sound$/m);
     }
     expect(count).toBeGreaterThan(2);
-    const plan = planRestore(tools, { backup: null, timeMs: null, offsets: new Map(), isStandalone: false });
+    const plan = await planRestore(tools, { backup: null, timeMs: null, offsets: new Map(), isStandalone: false });
     for (count = 0; ; count++) {
       const [dir, killed] = [path(), path()];
       const disk = fullDisk(count, () => cpSync(dir, killed, { recursive: true }));

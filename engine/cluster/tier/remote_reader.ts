@@ -1,0 +1,248 @@
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { planRead } from "../../storage/log/read_planner.ts";
+import type { RemoteStart } from "../../storage/log/remote_start.ts";
+import { findTimestamp } from "../../storage/log/timestamp_lookup.ts";
+import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
+import type {
+  RemotePart,
+  RemotePlan,
+  RemoteRead,
+  TieredLeader,
+} from "../../storage/partition/remote_part.ts";
+import { ColdRead } from "../../storage/segment/cold_read.ts";
+import { isOutOfRange } from "../../storage/segment/read_plan.ts";
+import { TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "../../storage/segment/time_index.ts";
+import { collectAborted } from "../../storage/segment/txn_index.ts";
+import type { AbortedTransaction } from "../../storage/segment/txn_index.ts";
+import type { CachedChunk } from "./cached_chunk.ts";
+import { NotYet } from "./downloads.ts";
+import type { Downloads } from "./downloads.ts";
+import { findRemoteStart } from "./follower_start.ts";
+import { countWhile } from "./remote_segment.ts";
+import type { AgreedSegment } from "./segment_list.ts";
+import type { SegmentOutline } from "./segment_outline.ts";
+import type { TierContext } from "./tier_context.ts";
+import type { TieredReplica } from "./tiered_replica.ts";
+import { Turn } from "../../io/turn.ts";
+
+const NO_POSITION = { offset: -1 as Offset, file: null, position: 0 };
+
+/**
+ * RemoteReader: serves one partition's records below its local start.
+ *
+ *   offset -> segment of this lineage -> outline -> chunk in the cache -> file ranges
+ *
+ * Each step that is not at hand throws NotYet, and the read begins anew after the download.
+ */
+export class RemoteReader implements RemotePart {
+  readonly #context: TierContext;
+  readonly #downloads: Downloads;
+  readonly #replica: TieredReplica;
+
+  constructor(context: TierContext, downloads: Downloads, replica: TieredReplica) {
+    this.#context = context;
+    this.#downloads = downloads;
+    this.#replica = replica;
+  }
+
+  planRead(read: RemoteRead): RemotePlan | Promise<void> {
+    try {
+      return this.#plan(read);
+    } catch (error) {
+      if (error instanceof ColdRead) return error.warm();
+      if (error instanceof NotYet) return error.download;
+      throw error;
+    }
+  }
+
+  async copiedUpTo(): Promise<Offset> {
+    await this.#replica.refresh();
+    return this.#replica.log.copiedUpTo;
+  }
+
+  async startBehind(leader: TieredLeader): Promise<RemoteStart> {
+    const list = await this.#replica.refresh();
+    return findRemoteStart(this.#context, this.#downloads, list, leader);
+  }
+
+  /** Compaction before the topic was tiered may have left the end of a segment without records. */
+  #plan(read: RemoteRead): RemotePlan {
+    const { id, log } = this.#replica;
+    for (let { from } = read; ;) {
+      if (from >= log.localStartOffset || from >= read.upTo) return this.#planLocal({ ...read, from });
+      const found = this.#segmentAt(from);
+      const outline = this.#downloads.outline(id, found.segment);
+      const chunks = this.#chunksFrom(outline, found, from);
+      if (chunks.length === 0 || chunks[0]!.baseOffset >= found.end) {
+        from = found.end;
+        continue;
+      }
+      const upTo = Math.min(read.upTo, found.end) as Offset;
+      const request = { ...read, from, upTo, known: NO_POSITION, mayWait: false };
+      const plan = planRead(chunks, this.#context.host.environment.scanner, request);
+      const isFiltered = read.isCommitted && plan.byteCount > 0;
+      return { ...plan, aborted: isFiltered ? this.#abortedIn(found, plan.startOffset, plan.endOffset) : [] };
+    }
+  }
+
+  #planLocal({ from, isCommitted, maxBytes, minOneBatch, upTo }: RemoteRead): RemotePlan {
+    const { log } = this.#replica;
+    const plan = log.planRead(from, upTo, maxBytes, minOneBatch, false);
+    if (isOutOfRange(plan)) return { ranges: [], byteCount: 0, aborted: [] };
+    return { ...plan, aborted: isCommitted ? log.abortedTransactions(plan.startOffset, plan.endOffset) : [] };
+  }
+
+  #segmentAt(offset: Offset): AgreedSegment {
+    const replica = this.#replica;
+    const found = replica.find(offset);
+    if (found !== null) return found;
+    const look = async (): Promise<void> => {
+      await replica.refresh();
+      const { localStartOffset, logStartOffset } = replica.log;
+      if (offset < logStartOffset || offset >= localStartOffset || replica.find(offset) !== null) return;
+      throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `no remote segment is known for offset ${offset}`);
+    };
+    throw new NotYet(
+      this.#downloads.once(replica.id, `${replica.id.topicId} ${replica.id.index} ${offset}`, look),
+    );
+  }
+
+  /** The chunk with the first record from `offset` on, and the next one if that is cached. */
+  #chunksFrom(outline: SegmentOutline, found: AgreedSegment, offset: Offset): CachedChunk[] {
+    const [downloads, { id }] = [this.#downloads, this.#replica];
+    for (let at = firstChunkFor(outline, offset); at < outline.chunks.length; at++) {
+      let chunk: CachedChunk;
+      try {
+        chunk = downloads.chunk(id, outline, at);
+      } finally {
+        this.#readAhead(found, at + 1);
+      }
+      if (chunk.readableEnd <= offset) continue;
+      return downloads.hasChunk(outline, at + 1) ? [chunk, downloads.chunk(id, outline, at + 1)] : [chunk];
+    }
+    return [];
+  }
+
+  #readAhead(first: AgreedSegment, firstChunk: number): void {
+    const { id, log } = this.#replica;
+    let left = this.#context.settings.readAheadBytes;
+    try {
+      for (
+        let [found, at]: [AgreedSegment | null, number] = [first, firstChunk];
+        found !== null && left > 0;
+        at = 0
+      ) {
+        const outline = this.#downloads.outline(id, found.segment);
+        for (; at < outline.chunks.length && left > 0; left -= outline.chunks[at++]!.length) {
+          if (!this.#downloads.readAhead(id, outline, at)) return;
+        }
+        found = found.end < log.localStartOffset ? this.#replica.find(found.end) : null;
+      }
+    } catch (error) {
+      if (!(error instanceof NotYet)) throw error; // the next read goes on from here
+    }
+  }
+
+  /** A transaction's abort marker may lie in any later segment, remote or local, while it is still open. */
+  #abortedIn(first: AgreedSegment, from: Offset, upTo: Offset): AbortedTransaction[] {
+    const { id, log } = this.#replica;
+    const byMarker = new Map<Offset, AbortedTransaction>();
+    for (let { end, segment } = first; ; { end, segment } = this.#segmentAt(end)) {
+      const { aborted, openSince } = this.#downloads.outline(id, segment);
+      const entries: AbortedTransaction[] = [];
+      collectAborted(aborted, from, upTo, entries);
+      for (const entry of entries) if (entry.lastOffset < end) byMarker.set(entry.lastOffset, entry);
+      if (end === segment.nextOffset && openSince >= upTo) return [...byMarker.values()];
+      if (end < log.localStartOffset) continue;
+      for (const entry of log.abortedTransactions(from, upTo)) byMarker.set(entry.lastOffset, entry);
+      return [...byMarker.values()];
+    }
+  }
+
+  // Lookups by time
+
+  async recordByTime(timestamp: TimestampMs | "largest", upTo: Offset): Promise<TimestampHit | null> {
+    const { clock } = this.#context;
+    const late = Promise.withResolvers<never>();
+    const cancel = clock.after(this.#context.number("remote.list.offsets.request.timeout.ms"), () =>
+      late.reject(
+        new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "remote storage is too slow for a lookup by time"),
+      ),
+    );
+    const search = timestamp === "largest" ? this.#largest(upTo) : this.#search(timestamp, upTo);
+    return Promise.race([search, late.promise]).finally(cancel);
+  }
+
+  async #largest(upTo: Offset): Promise<TimestampHit | null> {
+    const replica = this.#replica;
+    const list = await replica.refresh();
+    const { localStartOffset, logStartOffset } = replica.log;
+    let remote = -1 as TimestampMs;
+    for (const { end, segment } of list.from(logStartOffset, replica.view)) {
+      remote = Math.max(remote, segment.maxTimestamp) as TimestampMs;
+      if (end >= localStartOffset) break;
+    }
+    const local = await replica.log.offsetOfMaxTimestamp(upTo);
+    if (remote < (local?.timestamp ?? 0)) return local;
+    return (await this.#search(remote, upTo)) ?? local;
+  }
+
+  async #search(timestamp: TimestampMs, upTo: Offset): Promise<TimestampHit | null> {
+    const replica = this.#replica;
+    const turn = new Turn(this.#context.clock);
+    for (let from = replica.log.logStartOffset; from < upTo;) {
+      if (turn.isOver) await turn.next();
+      const found = await whenThere(() => {
+        from = Math.max(from, replica.log.logStartOffset) as Offset;
+        return from < replica.log.localStartOffset ? this.#segmentAt(from) : null;
+      });
+      // Retention may have moved the local start during the await.
+      if (found === null && from < replica.log.localStartOffset) continue;
+      if (found === null) return replica.log.offsetForTimestamp(timestamp, upTo);
+      const bounds = { timestamp, from, upTo: Math.min(upTo, found.end) as Offset };
+      const hit = found.segment.maxTimestamp < timestamp ? null : await this.#searchSegment(found, bounds);
+      if (hit !== null) return hit;
+      from = found.end;
+    }
+    return null;
+  }
+
+  async #searchSegment(
+    { segment }: AgreedSegment,
+    bounds: { readonly timestamp: TimestampMs; readonly from: Offset; readonly upTo: Offset },
+  ): Promise<TimestampHit | null> {
+    const [downloads, { id }] = [this.#downloads, this.#replica];
+    const outline = await whenThere(() => downloads.outline(id, segment));
+    const index = await downloads.get(outline.keys.indexes, outline.places.timestamp);
+    const entry = findTimeEntry(index, Math.floor(index.length / TIME_ENTRY_BYTES), bounds.timestamp);
+    // An entry names the last offset of a batch, whose first record may be the one that is wanted.
+    const near =
+      entry < 0 ? bounds.from : Math.max(bounds.from, timeEntryOffset(index, entry, segment.baseOffset));
+    const { codecs, scanner } = this.#context.host.environment;
+    for (let at = firstChunkFor(outline, near); at < outline.chunks.length; at++) {
+      if (outline.chunks[at]!.from >= bounds.upTo) break;
+      const chunk = await whenThere(() => downloads.chunk(id, outline, at));
+      const hit = await findTimestamp({ ...bounds, segments: () => [chunk], scanner, codecs });
+      if (hit !== null) return hit;
+    }
+    return null;
+  }
+}
+
+/** That chunk has the offset, or the first batch of the next one has. */
+function firstChunkFor({ chunks }: SegmentOutline, offset: number): number {
+  return Math.max(0, countWhile(chunks, ({ indexedOffset }) => indexedOffset <= offset) - 1);
+}
+
+async function whenThere<Result>(lookUp: () => Result): Promise<Result> {
+  for (;;) {
+    try {
+      return lookUp();
+    } catch (error) {
+      if (!(error instanceof NotYet)) throw error;
+      await error.download;
+    }
+  }
+}

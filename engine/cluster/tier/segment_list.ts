@@ -1,0 +1,105 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { SegmentEvent } from "./metadata_records.ts";
+import { SegmentState, agreedEnd, countWhile } from "./remote_segment.ts";
+import type { Lineage, PartitionId, RemoteSegment } from "./remote_segment.ts";
+
+/** A segment with the offset up to which it is of a lineage. */
+export interface AgreedSegment {
+  readonly segment: RemoteSegment;
+  readonly end: Offset;
+}
+
+/**
+ * SegmentList: the remote segments of one partition, as its metadata records have them. They may overlap,
+ * because replicas roll at different offsets.
+ *
+ *   copying -> finished -> deleting -> gone      copying -> deleting      any other step is ignored
+ */
+export class SegmentList {
+  readonly partition: PartitionId;
+  /** By base offset. */
+  readonly finished: RemoteSegment[] = [];
+  readonly copying = new Map<Uuid, RemoteSegment>();
+  readonly deleting = new Map<Uuid, RemoteSegment>();
+  /** No segment has had more offsets. */
+  #longest = 0;
+
+  constructor(partition: PartitionId) {
+    this.partition = partition;
+  }
+
+  get all(): RemoteSegment[] {
+    return [...this.deleting.values(), ...this.finished, ...this.copying.values()];
+  }
+
+  apply(event: SegmentEvent): void {
+    if (event.kind === "added") {
+      // Kafka's producer may repeat a record.
+      if (!this.isFinished(event.segment)) this.copying.set(event.segment.id, event.segment);
+      return;
+    }
+    const { id, state } = event;
+    const copied = this.copying.get(id);
+    if (state === SegmentState.COPY_FINISHED && copied !== undefined) this.#finish(copied);
+    if (state === SegmentState.DELETE_FINISHED) this.deleting.delete(id);
+    if (state !== SegmentState.DELETE_STARTED || this.deleting.has(id)) return;
+    const segment = copied ?? this.#takeFinished(id);
+    this.copying.delete(id);
+    if (segment !== undefined) this.deleting.set(id, segment);
+  }
+
+  isFinished({ baseOffset, id }: RemoteSegment): boolean {
+    return this.covering(baseOffset).some((each) => each.id === id);
+  }
+
+  #finish(segment: RemoteSegment): void {
+    this.copying.delete(segment.id);
+    this.#longest = Math.max(this.#longest, segment.nextOffset - segment.baseOffset);
+    this.finished.splice(this.#countUpTo(segment.baseOffset), 0, segment);
+  }
+
+  /** Mostly it is the oldest. */
+  #takeFinished(id: Uuid): RemoteSegment | undefined {
+    const at = this.finished.findIndex((segment) => segment.id === id);
+    return at <= 0 ? (at === 0 ? this.finished.shift() : undefined) : this.finished.splice(at, 1)[0];
+  }
+
+  #countUpTo(offset: number): number {
+    return countWhile(this.finished, ({ baseOffset }) => baseOffset <= offset);
+  }
+
+  /** Finished ones, of any lineage. */
+  covering(offset: number): RemoteSegment[] {
+    const near = this.finished.slice(this.#countUpTo(offset - this.#longest), this.#countUpTo(offset));
+    return near.filter(({ nextOffset }) => nextOffset > offset);
+  }
+
+  /** Of those that have this replica's record at `offset`, the one that reaches furthest. */
+  find(offset: number, lineage: Lineage): AgreedSegment | null {
+    let best: AgreedSegment | null = null;
+    for (const segment of this.covering(offset)) {
+      const end = agreedEnd(segment, lineage);
+      if (end > (best?.end ?? offset)) best = { segment, end };
+    }
+    return best;
+  }
+
+  /** One after the other from `offset` on, up to the first gap. */
+  *from(offset: number, lineage: Lineage): Generator<AgreedSegment> {
+    for (let next = this.find(offset, lineage); next !== null; next = this.find(next.end, lineage))
+      yield next;
+  }
+
+  /**
+   * The first offset from `offset` on that still has to be copied. A segment that agrees only in part does
+   * not count: no follower could start behind it.
+   */
+  copiedUpTo(offset: Offset, lineage: Lineage): Offset {
+    for (let reached = offset; ;) {
+      const whole = this.covering(reached).filter((each) => agreedEnd(each, lineage) === each.nextOffset);
+      if (whole.length === 0) return reached;
+      reached = Math.max(...whole.map(({ nextOffset }) => nextOffset)) as Offset;
+    }
+  }
+}

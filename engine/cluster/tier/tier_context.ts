@@ -1,0 +1,131 @@
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { RemoteSettings } from "../../core/config/remote_settings.ts";
+import type { TieringConfigName } from "../../core/config/tiering_config.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { ObjectStore } from "../../io/object_store.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
+import type { Call } from "../client/client.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import type { Outcome } from "../metadata/plan.ts";
+import type { TopicRequest } from "../metadata/plan_topics.ts";
+
+/** What tiered storage needs of its Store. */
+export interface TierHost {
+  readonly nodeId: number;
+  readonly dir: string;
+  readonly environment: LogEnvironment;
+  readonly image: MetadataImage;
+  readonly config: BrokerConfig;
+  readonly partitions: { find(topic: string, index: number): Partition | undefined };
+  /** Null: this node is alone. */
+  readonly peers: OtherBrokers | null;
+  createTopics(
+    requests: readonly TopicRequest[],
+    how: { validateOnly: boolean },
+  ): Promise<readonly Outcome[]>;
+  persistLogStarts(): Promise<void>;
+}
+
+export interface OtherBrokers {
+  call<Q extends Fields, S extends Fields>(
+    brokerId: number,
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+    lane: string,
+  ): Promise<ValueOfFields<S>>;
+}
+
+/** Since the start. */
+export interface TierCounts {
+  copiedBytes: number;
+  downloadedBytes: number;
+  copyErrors: number;
+  readErrors: number;
+}
+
+/** TierContext: what all parts of one node's tiered storage share, and the waits that its stop ends. */
+export class TierContext {
+  readonly host: TierHost;
+  readonly settings: RemoteSettings;
+  readonly objects: ObjectStore;
+  readonly logger: Logger;
+  readonly counts: TierCounts = { copiedBytes: 0, downloadedBytes: 0, copyErrors: 0, readErrors: 0 };
+  readonly #sleepers = new Set<() => void>();
+  readonly #tasks = new Set<Promise<unknown>>();
+  readonly #dueAtMs = { upload: -Infinity, download: -Infinity };
+  #isStopped = false;
+
+  constructor(host: TierHost, settings: RemoteSettings, objects: ObjectStore, logger: Logger) {
+    this.host = host;
+    this.settings = settings;
+    this.objects = objects;
+    this.logger = logger;
+  }
+
+  get clock(): Clock {
+    return this.host.environment.clock;
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  number(name: TieringConfigName): number {
+    return Number(this.host.config.effectiveText(name));
+  }
+
+  requireRunning(): void {
+    if (this.#isStopped) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker is stopping");
+  }
+
+  /** Rejects with KafkaError at a stop. */
+  async sleep(ms: number): Promise<void> {
+    this.requireRunning();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = this.clock.after(ms, resolve);
+    this.#sleepers.add(resolve);
+    await promise;
+    this.#sleepers.delete(resolve);
+    cancel();
+    this.requireRunning();
+  }
+
+  /** Resolves when so many more bytes are within the configured rate. */
+  async pace(way: "upload" | "download", bytes: number): Promise<void> {
+    const rate =
+      way === "upload"
+        ? Math.min(
+            this.settings.uploadBytesPerSecond,
+            this.number("remote.log.manager.copy.max.bytes.per.second"),
+          )
+        : this.number("remote.log.manager.fetch.max.bytes.per.second");
+    const nowMs = this.clock.monotonicMs();
+    const waitMs = Math.max(0, this.#dueAtMs[way] - nowMs);
+    this.#dueAtMs[way] = nowMs + waitMs + (1000 * bytes) / rate;
+    if (waitMs >= 1) await this.sleep(waitMs);
+  }
+
+  /** `stop` waits for it. A KafkaError is for whoever awaits the task; any other ends the process. */
+  track<Result>(task: Promise<Result>): Promise<Result> {
+    const ended = task.catch(onlyKafkaErrors).finally(() => this.#tasks.delete(ended));
+    this.#tasks.add(ended);
+    return task;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.objects.close();
+    for (const wake of this.#sleepers) wake();
+    while (this.#tasks.size > 0) await Promise.all(this.#tasks);
+  }
+}
+
+export function onlyKafkaErrors(error: unknown): KafkaError {
+  if (error instanceof KafkaError) return error;
+  throw error;
+}

@@ -1,0 +1,117 @@
+import * as fs from "node:fs/promises";
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { ObjectStoreError, rangesOf } from "../object_store.ts";
+import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
+import type { Random } from "../random.ts";
+
+const WRITE_BYTES = 4 * 1024 * 1024;
+const UNFINISHED = ".unfinished-";
+
+/** A file for each object, as the plugin's FileSystemStorage has it. No call blocks the event loop. */
+export class FolderStore implements ObjectStore {
+  readonly name: string;
+  readonly #random: Random;
+  #isClosed = false;
+
+  constructor(root: string, random: Random) {
+    this.name = resolve(root);
+    this.#random = random;
+  }
+
+  put(key: string, source: ByteSource): Promise<void> {
+    return this.#at(key, async (path) => {
+      const temporary = path + UNFINISHED + this.#random.uuid();
+      await fs.mkdir(dirname(path), { recursive: true });
+      const file = await fs.open(temporary, "wx");
+      try {
+        for (const range of rangesOf(source.sizeBytes, WRITE_BYTES))
+          await file.writeFile(await source.read(range));
+        await file.sync();
+        await fs.rename(temporary, path);
+      } catch (error) {
+        await fs.rm(temporary, { force: true });
+        throw error;
+      } finally {
+        await file.close();
+      }
+      // Another call may have made the folders, and not have synced them yet.
+      for (let dir = dirname(path); dir.startsWith(this.name) && dir !== "/"; dir = dirname(dir))
+        await syncFolder(dir);
+      await syncFolder(dirname(this.name));
+    });
+  }
+
+  get(key: string, range?: ByteRange): Promise<Uint8Array> {
+    return this.#at(key, async (path) => {
+      if (range === undefined) return fs.readFile(path);
+      const [file, bytes] = [await fs.open(path), new Uint8Array(range.length)];
+      const { bytesRead } = await file
+        .read(bytes, 0, range.length, range.position)
+        .finally(() => file.close());
+      if (bytesRead < range.length) throw new ObjectStoreError(`${path} is shorter than it should be`);
+      return bytes;
+    });
+  }
+
+  remove(key: string): Promise<void> {
+    return this.#at(key, async (path) => {
+      await fs.rm(path, { force: true });
+      // An `rmdir` fails for a folder that is in use, which ends the climb.
+      for (let dir = dirname(path); dir !== this.name; dir = dirname(dir)) {
+        if (
+          !(await fs.rmdir(dir).then(
+            () => true,
+            () => false,
+          ))
+        )
+          return;
+      }
+    });
+  }
+
+  removeUnfinished(key: string): Promise<void> {
+    return this.#at(key, async (path) => {
+      const names = await fs.readdir(dirname(path)).catch(noneIfMissing);
+      for (const name of names.filter((each) => each.startsWith(basename(path) + UNFINISHED))) {
+        await fs.rm(join(dirname(path), name), { force: true });
+      }
+    });
+  }
+
+  async *list(folder: string): AsyncGenerator<ListedObject> {
+    const read = (path: string) =>
+      fs.readdir(path, { recursive: true, withFileTypes: true }).catch(noneIfMissing);
+    for (const entry of await this.#at(folder, read)) {
+      if (!entry.isFile() || entry.name.includes(UNFINISHED)) continue;
+      const key = relative(this.name, join(entry.parentPath, entry.name));
+      yield { key, sizeBytes: (await this.#at(key, (path) => fs.stat(path))).size };
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #at<Result>(key: string, work: (path: string) => Promise<Result>): Promise<Result> {
+    const path = join(this.name, key);
+    if (this.#isClosed) throw new ObjectStoreError(`${this.name} is closed`);
+    if (key.split("/").includes("..")) throw new ObjectStoreError(`${key} is outside of ${this.name}`);
+    try {
+      return await work(path);
+    } catch (error) {
+      const { code, syscall } = error as NodeJS.ErrnoException;
+      if (syscall === undefined) throw error;
+      throw new ObjectStoreError(`${syscall} ${path}: ${code}`, code === "ENOENT");
+    }
+  }
+}
+
+async function syncFolder(path: string): Promise<void> {
+  const folder = await fs.open(path);
+  await folder.sync().finally(() => folder.close());
+}
+
+function noneIfMissing(error: NodeJS.ErrnoException): never[] {
+  if (error.code === "ENOENT") return [];
+  throw error;
+}

@@ -1,0 +1,39 @@
+import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
+import type { RemoteStart } from "../log/remote_start.ts";
+import type { TimestampHit } from "../log/timestamp_lookup.ts";
+import type { FileRange } from "../segment/read_plan.ts";
+import type { AbortedTransaction } from "../segment/txn_index.ts";
+
+/** The records of a partition below its local start. Promises reject with KafkaError. */
+export interface RemotePart {
+  /** Never waits. A promise: something has to be downloaded first, so ask again when it is settled. */
+  planRead(read: RemoteRead): RemotePlan | Promise<void>;
+  /** Searches the local records, too. */
+  recordByTime(timestamp: TimestampMs | "largest", upTo: Offset): Promise<TimestampHit | null>;
+  /** The offset behind the last copied record, as of now. */
+  copiedUpTo(): Promise<Offset>;
+  /** For a follower that has asked for what its leader has only in remote storage. */
+  startBehind(leader: TieredLeader): Promise<RemoteStart>;
+}
+
+export interface RemoteRead {
+  readonly from: Offset;
+  readonly upTo: Offset;
+  readonly maxBytes: number;
+  readonly minOneBatch: boolean;
+  readonly isCommitted: boolean;
+}
+
+export interface RemotePlan {
+  readonly ranges: readonly FileRange[];
+  readonly byteCount: number;
+  /** Empty unless the read `isCommitted`. */
+  readonly aborted: readonly AbortedTransaction[];
+}
+
+export interface TieredLeader {
+  readonly logStartOffset: Offset;
+  readonly localStartOffset: Offset;
+  /** Where this epoch ends in the leader's log; -1: it has no records of it. */
+  endOfEpoch(epoch: LeaderEpoch): Promise<Offset>;
+}

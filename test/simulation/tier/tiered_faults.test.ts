@@ -1,0 +1,70 @@
+/** Whatever dies, and whenever: every acknowledged record stays readable, and no object outlives its topic. */
+import { expect, test } from "bun:test";
+import { Chance } from "../../support/chance.ts";
+import { TierHarness } from "./tier_harness.ts";
+
+const SEEDS = Number(process.env["MILLRACE_ROUNDS"] ?? 12);
+const TIMEOUT_MS = 300_000;
+
+function revive(harness: TierHarness): void {
+  for (const node of harness.cluster.nodes) node.powerOn();
+  harness.world.wait(Promise.all(harness.cluster.nodes.map((node) => node.start())));
+  harness.untilIsr("t", [1, 2, 3]);
+}
+
+function expectWhole(harness: TierHarness, start: number): void {
+  harness.untilOffloaded([1, 2, 3]);
+  harness.until(() => [1, 2, 3].every((id) => harness.node(id).store!.partitions.find("t", 0)!.highWatermark === harness.written.length));
+  for (const at of [1, 2, 3]) expect(harness.read(start, { at })).toEqual(harness.written.slice(start));
+  // What is left of a failed copy goes while the topic lives.
+  harness.until(() => harness.bucket.unfinished.size === 0 && harness.bucket.objects.size === 3 * harness.storedSegments().length);
+  harness.deleteTopic("t");
+  harness.untilBucketEmpty();
+}
+
+// A copy has nine steps at the store. The next one is hit too, after the first has been published and deleted locally.
+test.each(Array.from({ length: 11 }, (_, step) => step))("the leader loses power at step %d of a copy", (step) => {
+  const harness = new TierHarness(100 + step, [1, 2, 3], { "remote.log.copy.disable": "true", "local.retention.bytes": "-2" });
+  harness.write(40);
+  let left = step;
+  harness.bucket.onStep = () => (left-- === 0 && harness.world.time.after(0, () => harness.node(1).powerOff(new Chance(step))), 1);
+  harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
+  harness.until(() => !harness.node(1).isUp);
+  revive(harness);
+  expectWhole(harness, 0);
+}, TIMEOUT_MS);
+
+test.each(Array.from({ length: 6 }, (_, step) => step))("the leader is killed at step %d of a deletion", (step) => {
+  const harness = new TierHarness(200 + step, [1, 2, 3]);
+  harness.write(40);
+  harness.untilOffloaded([1, 2, 3]);
+  let left = step;
+  harness.bucket.onStep = () => (left-- === 0 && harness.world.time.after(0, () => harness.node(1).kill()), 1);
+  harness.node(1).store!.partitions.find("t", 0)!.deleteRecordsBefore(12 as never);
+  harness.until(() => !harness.node(1).isUp);
+  revive(harness);
+  harness.until(() => harness.storedSegments()[0] !== 0);
+  expectWhole(harness, 12);
+}, TIMEOUT_MS);
+
+test.each(Array.from({ length: SEEDS }, (_, seed) => seed))("faults of the store and of nodes, seed %d", (seed) => {
+  const harness = new TierHarness(seed, [1, 2, 3], { "min.insync.replicas": "2" }, {}, { syncMsMax: 5 });
+  const [chance, { time }] = [new Chance(seed), harness.world];
+  harness.bucket.onStep = () => (chance.is(0.04) ? "fail" : chance.one([1, 1, 1, 20, 20, 300]));
+  for (let round = 0; round < 8; round++) {
+    harness.write(chance.one([5, 15, 30]));
+    time.advance(chance.one([0, 100, 300, 1000]) + chance.one([0, 3, 7, 11, 40]));
+    const node = harness.node(chance.is(0.6) ? harness.leader : chance.one([1, 2, 3]));
+    const fault = chance.one(["kill", "power", "freeze", "stop", "disk", "all"]);
+    if (fault === "freeze") node.freeze(3_000);
+    else if (fault === "stop") harness.world.wait(node.stop());
+    else if (fault === "power") node.powerOff(chance);
+    else for (const each of fault === "all" ? harness.cluster.nodes : [node]) each.kill();
+    if (fault === "disk") node.disk.removeTree("/data/t-0");
+    time.advance(3_500);
+    if (fault !== "all" && chance.is(0.5)) harness.write(25);
+    revive(harness);
+    time.advance(1_000);
+  }
+  expectWhole(harness, 0);
+}, TIMEOUT_MS);
