@@ -63,7 +63,7 @@ describe("creating topics", () => {
     ["an unknown config", { name: "n", configs: [{ name: "no.such", value: "1" }] }, ErrorCode.INVALID_CONFIG, "Unknown topic config name: no.such"],
     ["a bad value", { name: "n", configs: [{ name: "retention.ms", value: "x" }] }, ErrorCode.INVALID_CONFIG, "Invalid value x for configuration retention.ms: Not a number of type LONG"],
     ["a null value", { name: "n", configs: [{ name: "retention.ms", value: null }] }, ErrorCode.INVALID_CONFIG, "Null value not supported for topic configs: retention.ms"],
-    ["tiered storage", { name: "n", configs: [{ name: "remote.storage.enable", value: "true" }] }, ErrorCode.INVALID_CONFIG, "Invalid value true for configuration remote.storage.enable: tiered storage is not available here"],
+    ["tiered storage", { name: "n", configs: [{ name: "remote.storage.enable", value: "true" }] }, ErrorCode.INVALID_CONFIG, "Invalid value true for configuration remote.storage.enable: tiered storage is off: start every node with --remote, or with remote.log.storage.system.enable=true"],
     ["an assignment with a count", { name: "n", numPartitions: 1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds: [1] }] }, ErrorCode.INVALID_REQUEST, "A manual partition assignment was specified, but numPartitions was not set to -1."],
     ["an assignment with a factor", { name: "n", numPartitions: -1, replicationFactor: 1, assignments: [{ partitionIndex: 0, brokerIds: [1] }] }, ErrorCode.INVALID_REQUEST, "A manual partition assignment was specified, but replication factor was not set to -1."],
   ];
@@ -244,13 +244,14 @@ describe("altering configs", () => {
     expect(own(replayed(image, plan.records))).toEqual({ "segment.ms": "8" });
   });
 
-  test("keeps a topic that Kafka gave unserved configs alterable", () => {
+  test("keeps a tiered topic alterable while tiering is off", () => {
     const image = replayed(some, [{
       kind: "config", version: 0,
       value: { resourceType: TOPIC, resourceName: "a", name: "remote.storage.enable", value: "true" },
     }]);
     expect(alter(image, TOPIC, "a", ["retention.ms", "SET", "5"]).result.errorCode).toBe(0);
-    expect(alter(image, TOPIC, "a", ["remote.storage.enable", "SET", "TRUE"]).result.errorCode).toBe(ErrorCode.INVALID_CONFIG);
+    expect(alter(image, TOPIC, "a", ["remote.storage.enable", "SET", "FALSE"]).result.errorCode).toBe(ErrorCode.INVALID_CONFIG);
+    expect(alter(some, TOPIC, "a", ["remote.storage.enable", "SET", "TRUE"]).result.errorCode).toBe(ErrorCode.INVALID_CONFIG);
   });
 
   test("watches over min.insync.replicas while eligible leaders are on (KIP-966)", () => {

@@ -78,12 +78,6 @@ describe("topic configs", () => {
     }
   });
 
-  test("refuse what is not served, but only where the request sets it", () => {
-    const values = new Map([["remote.storage.enable", "true"], ["retention.ms", "5"]]);
-    expect(topicConfigsInvalidReason(values, ["retention.ms"])).toBeNull();
-    expect(topicConfigsInvalidReason(values, values.keys())).toContain("tiered storage");
-  });
-
   test("refuse unknown names and contradictions in Kafka's words", () => {
     expect(topicConfigsInvalidReason(new Map([["a.b", "1"]]), [])).toBe("Unknown topic config name: a.b");
     const lags = new Map([["min.compaction.lag.ms", "9"], ["max.compaction.lag.ms", "8"]]);
