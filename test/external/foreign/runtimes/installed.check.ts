@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { certificatePath } from "../../../support/certificates.ts";
 import { blocksOf, readPage } from "../../../support/docs/pages.ts";
+import { Seaweed, whyNoSeaweed } from "../../../support/objects/seaweed.ts";
 import { Load } from "../../../support/programs/load.ts";
 import { problemsIn } from "../../../support/programs/millrace.ts";
 import { Program, mustRun, run } from "../../../support/programs/process.ts";
@@ -117,6 +118,13 @@ describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, r
       for (const path of libraries) renameSync(`${path}.away`, path);
     }
   });
+});
+
+test.skipIf(whyNoSeaweed() !== null)("each runtime keeps a tiered log on S3", async () => {
+  await using s3 = await new Seaweed().start();
+  for (const runtime of ALL) {
+    expect(await program(runtime, ["tiered.mjs", newDir()], s3.env), runtime.name).toMatchObject({ stdout: "4000\n", stderr: "" });
+  }
 });
 
 describe("Deno", () => {

@@ -1,0 +1,99 @@
+/** Every kind of reader on a tiered topic whose store is a folder. */
+import { afterEach, expect, test } from "bun:test";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
+import { openLog } from "../../../engine/embed/index.ts";
+import { command, newPaths } from "../../support/backup/world.ts";
+import { printed } from "../../support/cli/harness.ts";
+import { eventually } from "../../support/node/nodes.ts";
+import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
+import { startSite } from "../../support/page/site.ts";
+import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
+import { Program, freePort } from "../../support/programs/process.ts";
+import { scrape } from "../../support/scrape.ts";
+import { ACCEPT, ShareMemberClient } from "../../support/share/wire_shares.ts";
+
+const path = newPaths();
+const LINES = linesOf(0, 4000);
+afterEach(() => Program.killAll());
+
+async function offloaded(address: string): Promise<TieredTopic> {
+  const topic = await new TieredTopic({ address }).create();
+  await topic.produce(LINES);
+  await topic.untilLocalFrom(2000);
+  return topic;
+}
+
+test("the web UI and a share group read remote offsets", async () => {
+  const few = ["offsets.topic", "share.coordinator.state.topic"].flatMap((name) => ["--set", `${name}.num.partitions=1`]);
+  const { site } = await startSite(path(), ["--port", "0", "--page-port", "0", "--remote", path(), ...SOON, ...few]);
+  await offloaded(site.broker);
+  expect((await site.walk("t", { start: "oldest", text: "1234 " })).map(({ offset }) => offset)).toEqual([1234]);
+
+  await printed(["configs", "-b", site.broker, "--entity-type", "groups", "--entity-name", "g", "--alter", "--add-config", "share.auto.offset.reset=earliest"]);
+  const port = Number(site.broker.split(":")[1]);
+  const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
+  const { topicId } = (await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [{ name: "t" }] })).topics[0]!;
+  const member = new ShareMemberClient(client, "g", "m");
+  await eventually(() => member.join("t"));
+  const values: string[] = [];
+  let last: number[] = [];
+  await eventually(async () => {
+    const [got] = await member.fetch(topicId, { 0: last.length === 0 ? [] : [[last[0]!, last.at(-1)!, ACCEPT]] }, { maxWaitMs: 500 });
+    last = got?.offsets ?? [];
+    return values.push(...got?.values ?? []);
+  }, (count) => count >= LINES.length);
+  client.close();
+  expect(values).toEqual(LINES);
+});
+
+test("an embedded log offloads its segments, and reads them by offset and by time after a restart", async () => {
+  const [dir, root] = [path(), path()];
+  const open = () => openLog({
+    dir, topic: "t",
+    config: { "remote.storage.enable": true, "segment.bytes": 1 << 20, "local.retention.bytes": 1, "retention.ms": -1 },
+    properties: { "remote.log.storage.system.enable": true, "rsm.config.storage.root": root, "remote.log.manager.task.interval.ms": 200 },
+  });
+  {
+    await using log = await open();
+    for (let at = 0; at < LINES.length; at += 100) await log.append(LINES.slice(at, at + 100).map((value) => ({ value, timestamp: at + 1 })));
+    await eventually(async () => (await Array.fromAsync(new Bun.Glob("t-0/*.log").scan(dir))).length, (count) => count === 1);
+  }
+  await using log = await open();
+  expect(await log.offsetForTimestamp(1150)).toBe(1200);
+  expect(await Array.fromAsync(log.read(), ({ value }) => Buffer.from(value!).toString())).toEqual(LINES);
+});
+
+test("a store that is away shows in the metrics and in /health until it is back", async () => {
+  const [remote, port] = [path(), freePort()];
+  const broker = await Millrace.start({ dataDir: path(), args: ["--remote", remote, "--health-port", String(port), ...SOON] });
+  const topic = await offloaded(broker.address);
+  const health = async () => (await fetch(`http://127.0.0.1:${port}/health`)).text();
+  const lag = async () => (await scrape(port)).get('millrace_remote_copy_lag_bytes{topic="t"}')!;
+  renameSync(remote, `${remote}.away`);
+  writeFileSync(remote, "no folder");
+  await topic.produce(linesOf(4000, 3000));
+  await eventually(health, (text) => text.includes("remote_copy_failed"));
+  expect(await lag()).toBeGreaterThan(2e6);
+  expect(await topic.offset("earliest-local")).toBeLessThanOrEqual(4000);
+  rmSync(remote);
+  renameSync(`${remote}.away`, remote);
+  await eventually(health, (text) => !text.includes("remote_"));
+  await eventually(lag, (bytes) => bytes === 0);
+  expect(await topic.consume()).toEqual(linesOf(0, 7000));
+});
+
+test("a backup holds the local part, and the restored node reads the rest from the store", async () => {
+  const [args, backups, restored] = [["--remote", path(), ...SOON], path(), path()];
+  const broker = await Millrace.start({ dataDir: path(), args });
+  await offloaded(broker.address);
+  expect(JSON.parse(await command("backup", broker.dataDir, backups, "--json")).addedBytes).toBeLessThan(2.5e6);
+  await broker.kill();
+  await command("restore", backups, restored);
+  expect(await problemsIn(restored)).toBe("");
+  const topic = new TieredTopic(await Millrace.start({ dataDir: restored, args }));
+  await topic.produce(linesOf(4000, 3000));
+  await topic.untilLocalFrom(5000);
+  expect(await topic.consume()).toEqual(linesOf(0, 7000));
+});
