@@ -6,6 +6,7 @@ import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api
 import { openLog } from "../../../engine/embed/index.ts";
 import { command, newPaths } from "../../support/backup/world.ts";
 import { printed } from "../../support/cli/harness.ts";
+import { findGroup } from "../../support/group/wire_groups.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
 import { startSite } from "../../support/page/site.ts";
@@ -36,7 +37,7 @@ test("the web UI and a share group read remote offsets", async () => {
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
   const { topicId } = (await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [{ name: "t" }] })).topics[0]!;
   const member = new ShareMemberClient(client, "g", "m");
-  await eventually(() => member.join("t"));
+  await eventually(() => findGroup(client, "g").then(() => member.join("t")));
   const values: string[] = [];
   let last: number[] = [];
   await eventually(async () => {
