@@ -1,5 +1,6 @@
 import type * as Zlib from "node:zlib";
 import type * as Lz4 from "lz4-napi";
+import type * as Aws4fetch from "aws4fetch";
 import type * as Re2js from "re2js";
 import type * as Snappy from "snappy";
 
@@ -9,12 +10,17 @@ import type * as Snappy from "snappy";
  */
 
 let lz4Package: typeof Lz4 | null = null;
+let aws4fetchPackage: typeof Aws4fetch | null = null;
 let re2jsPackage: typeof Re2js | null = null;
 let snappyPackage: typeof Snappy | null = null;
 let zlibModule: typeof Zlib | null = null;
 
 export function lz4(): typeof Lz4 {
   return (lz4Package ??= require("lz4-napi") as typeof Lz4);
+}
+
+export function aws4fetch(): typeof Aws4fetch {
+  return (aws4fetchPackage ??= require("aws4fetch") as typeof Aws4fetch);
 }
 
 export function re2js(): typeof Re2js {

@@ -75,6 +75,8 @@ export function agreedEnd(segment: RemoteSegment, { epochs, logEndOffset }: Line
   if (own === undefined) return end; // messages of the formats without epochs
   const from = Math.max(own.startOffset, epochs[0]?.startOffset ?? Infinity) as Offset;
   if (from >= end) return segment.baseOffset;
+  const isOfOneEpoch = segment.epochs.length === 1 && epochAt(epochs, from) === own.epoch;
+  if (isOfOneEpoch && epochAt(epochs, end - 1) === own.epoch) return end;
   const differsAt = [...epochsWithin(segment.epochs, from, end), ...epochsWithin(epochs, from, end)]
     .map(({ startOffset }) => startOffset)
     .filter((offset) => epochAt(segment.epochs, offset) !== epochAt(epochs, offset));

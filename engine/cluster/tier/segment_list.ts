@@ -22,8 +22,8 @@ export class SegmentList {
   readonly finished: RemoteSegment[] = [];
   readonly copying = new Map<Uuid, RemoteSegment>();
   readonly deleting = new Map<Uuid, RemoteSegment>();
-  /** No segment has had more offsets. */
-  #longest = 0;
+  /** For each of `finished`: neither it nor one before it ends later. */
+  readonly #reach: number[] = [];
 
   constructor(partition: PartitionId) {
     this.partition = partition;
@@ -55,14 +55,18 @@ export class SegmentList {
 
   #finish(segment: RemoteSegment): void {
     this.copying.delete(segment.id);
-    this.#longest = Math.max(this.#longest, segment.nextOffset - segment.baseOffset);
-    this.finished.splice(this.#countUpTo(segment.baseOffset), 0, segment);
+    const [at, reach] = [this.#countUpTo(segment.baseOffset), this.#reach];
+    this.finished.splice(at, 0, segment);
+    reach.splice(at, 0, reach[at - 1] ?? 0);
+    for (let next = at; reach[next] < segment.nextOffset; next++) reach[next] = segment.nextOffset;
   }
 
   /** Mostly it is the oldest. */
   #takeFinished(id: Uuid): RemoteSegment | undefined {
     const at = this.finished.findIndex((segment) => segment.id === id);
-    return at <= 0 ? (at === 0 ? this.finished.shift() : undefined) : this.finished.splice(at, 1)[0];
+    if (at < 0) return undefined;
+    takeAt(this.#reach, at);
+    return takeAt(this.finished, at);
   }
 
   #countUpTo(offset: number): number {
@@ -71,7 +75,8 @@ export class SegmentList {
 
   /** Finished ones, of any lineage. */
   covering(offset: number): RemoteSegment[] {
-    const near = this.finished.slice(this.#countUpTo(offset - this.#longest), this.#countUpTo(offset));
+    const first = countWhile(this.#reach, (reach) => reach <= offset);
+    const near = this.finished.slice(first, this.#countUpTo(offset));
     return near.filter(({ nextOffset }) => nextOffset > offset);
   }
 
@@ -102,4 +107,9 @@ export class SegmentList {
       reached = Math.max(...whole.map(({ nextOffset }) => nextOffset)) as Offset;
     }
   }
+}
+
+/** Unlike `splice`, `shift` does not move the other items. */
+function takeAt<Item>(items: Item[], at: number): Item {
+  return at === 0 ? items.shift()! : items.splice(at, 1)[0]!;
 }

@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
-import { AwsV4Signer } from "aws4fetch";
+import type { AwsV4Signer } from "aws4fetch";
 import type { Bucket, Credentials } from "../../core/config/remote_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Clock } from "../clock.ts";
+import { aws4fetch } from "../late_packages.ts";
 import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { Random } from "../random.ts";
 import { endOfTick } from "../turn.ts";
@@ -125,7 +126,7 @@ export class S3Requests {
     const { accessKeyId, secretAccessKey, sessionToken } = this.#credentials;
     const search = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
     const path = key.split("/").map(encodeURIComponent).join("/");
-    return new AwsV4Signer({
+    return new (aws4fetch().AwsV4Signer)({
       method,
       headers,
       accessKeyId,
