@@ -62,7 +62,7 @@ test("an embedded log offloads its segments, and reads them by offset and by tim
     await eventually(async () => (await Array.fromAsync(new Bun.Glob("t-0/*.log").scan(dir))).length, (count) => count === 1);
   }
   await using log = await open();
-  expect(await log.offsetForTimestamp(1150)).toBe(1200);
+  expect<unknown>(await log.offsetForTimestamp(1150)).toBe(1200);
   expect(await Array.fromAsync(log.read(), ({ value }) => Buffer.from(value!).toString())).toEqual(LINES);
 });
 
