@@ -91,6 +91,8 @@ async function* plainTraffic(s3: Seaweed, limitMib: number): AsyncGenerator<numb
 export async function* latency(s3: Seaweed, count: number): Figures {
   let broker = await startTiered(s3, SMALL_CACHE, `${s3.root}/data`);
   const end = await offloadHistory(broker);
+  // A real store has processors of its own.
+  Bun.spawnSync(["chrt", "--all-tasks", "--idle", "--pid", "0", String(s3.program!.pid)]);
   await createTopic(broker.port, { name: "live", partitions: 1, configs: {} });
   for (const limitMib of [LIMITED_MIB, Infinity]) {
     await broker.stop();

@@ -32,8 +32,11 @@ export interface ByteRange {
 
 export interface ByteSource {
   readonly sizeBytes: number;
-  /** Called for one range after the other. Its rejection is that of `put`. */
-  read(range: ByteRange): Promise<Uint8Array>;
+  /**
+   * Called for one range after the other. Its rejection is that of `put`. It may overwrite and return `spare`,
+   * an earlier result of its own: a new array for each range would keep the garbage collector busy.
+   */
+  read(range: ByteRange, spare?: Uint8Array): Promise<Uint8Array>;
 }
 
 export interface ListedObject {

@@ -1,5 +1,7 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { rangesOf } from "../../io/object_store.ts";
+import { endOfTick } from "../../io/turn.ts";
 import { REMOTE_INDEX_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { CachedChunk } from "./cached_chunk.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
@@ -15,6 +17,8 @@ interface Entry {
 const UNREAD_MS = 5_000;
 /** For a response that names the file to be sent. */
 const READ_MS = 250;
+/** The event loop may do a write itself, and producers wait meanwhile. */
+const WRITE_BYTES = 512 * 1024;
 const ROOM_LOOK_MS = 50;
 const ROOM_WAIT_MS_MAX = 30_000;
 
@@ -92,7 +96,10 @@ export class ChunkCache {
       const bytes = await download(chunk);
       await (this.#made ??= this.#makeFolder());
       await chunk.file.createSoon();
-      await chunk.file.writeSoon([bytes], 0);
+      for (const { length, position } of rangesOf(sizeBytes, WRITE_BYTES)) {
+        await endOfTick(clock);
+        await chunk.file.writeSoon([bytes.subarray(position, position + length)], position);
+      }
       this.#entries.set(key, { chunk, keptUntilMs: clock.monotonicMs() + UNREAD_MS });
     } catch (error) {
       this.#drop(chunk);

@@ -11,8 +11,9 @@ const STEP_BYTES = 512 * 1024;
 export function fileSource(file: DiskFile, sizeBytes: number, clock: Clock): ByteSource {
   return {
     sizeBytes,
-    async read({ length, position }) {
-      const bytes = Buffer.allocUnsafeSlow(length);
+    async read({ length, position }, spare) {
+      const isReused = spare !== undefined && spare.length >= length;
+      const bytes = isReused ? spare.subarray(0, length) : Buffer.allocUnsafeSlow(length);
       for (const step of rangesOf(length, STEP_BYTES)) {
         const at = position + step.position;
         if (step.position > 0) await endOfTick(clock);

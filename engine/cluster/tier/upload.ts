@@ -66,7 +66,7 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
 async function verifiedSource(context: TierContext, upload: Upload): Promise<ByteSource> {
   const { local, log, nextOffset, requireLeading } = upload;
   const file = fileSource(local.file, local.readableBytes, context.clock);
-  const read: ByteSource["read"] = (range) => (requireLeading(), file.read(range));
+  const read: ByteSource["read"] = (range, spare) => (requireLeading(), file.read(range, spare));
   const expected = { name: local.file.path, from: local.baseOffset, upTo: nextOffset, accept: () => true };
   try {
     await verifyBatches({ ...file, read }, expected, context.clock);
@@ -75,7 +75,10 @@ async function verifiedSource(context: TierContext, upload: Upload): Promise<Byt
       log.suspect(local.baseOffset);
     throw error;
   }
-  return { ...file, read: (range) => context.pace("upload", range.length).then(() => read(range)) };
+  return {
+    ...file,
+    read: (range, spare) => context.pace("upload", range.length).then(() => read(range, spare)),
+  };
 }
 
 async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<Uint8Array>> {

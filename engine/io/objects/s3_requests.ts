@@ -37,7 +37,9 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const ATTEMPTS_MAX = 6;
 const BACKOFF_MS_FIRST = 100;
 /** About half a millisecond of MD5. */
-const HASHED_BYTES = 256 * 1024;
+const SLICE_BYTES = 256 * 1024;
+/** Deno sends a stream in chunked encoding, which S3 refuses. */
+const STREAMS_KEEP_LENGTH = !("Deno" in globalThis);
 const PASSING = /^(RequestTimeout|SlowDown|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
 const MISSING = /^NoSuch(Key|Upload)$/;
 
@@ -89,7 +91,7 @@ export class S3Requests {
 
   async #md5(bytes: Uint8Array): Promise<string> {
     const hash = createHash("md5");
-    for (const { length, position } of rangesOf(bytes.length, HASHED_BYTES)) {
+    for (const { length, position } of rangesOf(bytes.length, SLICE_BYTES)) {
       if (position > 0) await endOfTick(this.#clock);
       hash.update(bytes.subarray(position, position + length));
     }
@@ -103,14 +105,16 @@ export class S3Requests {
     const { attemptMsMax } = this.#bucket;
     const end = this.#abortAfter(attemptMsMax, () => control.abort());
     try {
-      const body = (request.body ?? null) as Uint8Array<ArrayBuffer> | null;
-      const sent = await fetch(url, { method, headers, body, signal: control.signal, redirect: "manual" });
+      const body = this.#bodyOf(request, headers);
+      const sent = await fetch(url, { method, headers, ...body, signal: control.signal, redirect: "manual" });
       const response = {
         status: sent.status,
         headers: sent.headers,
         body: new Uint8Array(await sent.arrayBuffer()),
       };
-      return failureOf(request, response) ?? response;
+      const failure = failureOf(request, response);
+      if (failure !== null) control.abort(); // a server may refuse a body that is still being sent
+      return failure ?? response;
     } catch (error) {
       const { cause, code, message } = error as NodeJS.ErrnoException & { cause?: NodeJS.ErrnoException };
       const why = control.signal.aborted
@@ -120,6 +124,20 @@ export class S3Requests {
     } finally {
       end(false);
     }
+  }
+
+  /** `fetch` copies an array at once, which holds the event loop for a millisecond per MiB. */
+  #bodyOf({ body }: S3Request, headers: Headers): RequestInit & { duplex?: "half" } {
+    if (body === undefined) return {};
+    if (body.length <= SLICE_BYTES || !STREAMS_KEEP_LENGTH) return { body: body as Uint8Array<ArrayBuffer> };
+    headers.set("content-length", String(body.length));
+    let sent = 0;
+    const pull = async (stream: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      await endOfTick(this.#clock);
+      stream.enqueue(body.subarray(sent, (sent += SLICE_BYTES)));
+      if (sent >= body.length) stream.close();
+    };
+    return { body: new ReadableStream({ pull }), duplex: "half" };
   }
 
   #signed({ headers = {}, key, method, query = {} }: S3Request): ReturnType<AwsV4Signer["sign"]> {

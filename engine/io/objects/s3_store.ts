@@ -44,11 +44,14 @@ export class S3Store implements ObjectStore {
   /** Resolves to their ETags. */
   async #putParts(key: string, uploadId: string, source: ByteSource): Promise<string[]> {
     const parts: Promise<string>[] = [];
+    const bodies: Uint8Array[] = [];
     try {
       for (const range of rangesOf(source.sizeBytes, this.#partBytes)) {
         await parts[parts.length - PARTS_AT_ONCE];
         const query = { partNumber: String(parts.length + 1), uploadId };
-        const sent = this.#requests.send({ method: "PUT", key, query, body: await source.read(range) });
+        const slot = parts.length % PARTS_AT_ONCE;
+        const body = (bodies[slot] = await source.read(range, bodies[slot]));
+        const sent = this.#requests.send({ method: "PUT", key, query, body });
         parts.push(sent.then(({ headers }) => headers.get("etag") ?? ""));
         parts.at(-1)!.catch(ignore); // it is awaited in its turn
       }

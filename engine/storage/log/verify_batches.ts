@@ -41,10 +41,11 @@ export async function verifyBatches(
     new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${expected.name} is damaged at byte ${at}`);
   const turn = new Turn(clock, TURN_MS);
   let [position, length, least] = [0, STEP_BYTES, expected.from];
+  let bytes: Uint8Array | undefined;
   while (position < source.sizeBytes) {
     if (turn.isOver) await turn.next();
     const left = source.sizeBytes - position;
-    const bytes = await source.read({ position, length: Math.min(length, left) });
+    bytes = await source.read({ position, length: Math.min(length, left) }, bytes);
     const scan = (sharedScan ??= new RunScan());
     const result = scanStored(scans(), bytes, bytes.length, scan);
     const isLarger = result === SCAN_PARTIAL && scan.neededBytes > length && scan.neededBytes <= left;

@@ -19,6 +19,14 @@ export function objectContract(open: () => ObjectStore): void {
     expect(await failureOf(store.get(key, { position, length: size + 1 }))).toMatchObject({ isMissing: false });
   }, 120_000);
 
+  test("hands a source only arrays that are sent, to overwrite", async () => {
+    const [store, bytes] = [open(), randomBytes(41 * 1024 * 1024)];
+    const read: ByteSource["read"] = async ({ length, position }, spare = new Uint8Array(length)) =>
+      spare.subarray(0, bytes.copy(spare, 0, position, position + length));
+    await store.put("reused", { sizeBytes: bytes.length, read });
+    expect(bytes.equals(await store.get("reused"))).toBe(true);
+  }, 120_000);
+
   test("lists and removes keys with any characters", async () => {
     const [store, keys] = [open(), ["names/a b+c&d<e>.log", "names/deep/ü%2F=-_(1)", "names-beside/x"]];
     for (const key of keys) await store.put(key, bytesSource(Buffer.from("four")));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { defaultBucket } from "../../../engine/core/config/remote_settings.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { bytesSource } from "../../../engine/io/object_store.ts";
@@ -80,6 +80,24 @@ describe("an S3 server that misbehaves", () => {
     using s3 = scripted([page(entry("p/a") + entry("p/&#x62;"), "t+1"), page("", "t2"), page(entry("p/c"))]);
     expect((await Array.fromAsync(s3.store.list("p/"))).map(({ key }) => key)).toEqual(["p/a", "p/b", "p/c"]);
     expect(s3.asked[1]).toBe("GET /b/?list-type=2&prefix=p%2F&continuation-token=t%2B1");
+  });
+
+  test("may refuse a large body before it has read it, and then gets all of it with its length", async () => {
+    const [body, lengths] = [randomBytes(6 << 20), [] as unknown[]];
+    let stored = Buffer.alloc(0);
+    using server = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      async fetch(request) {
+        if (lengths.push(request.headers.get("content-length")) === 1) return refusal(503, "SlowDown");
+        stored = Buffer.from(await request.arrayBuffer());
+        return new Response("");
+      },
+    });
+    const bucket = { ...defaultBucket("b"), endpoint: `http://127.0.0.1:${server.port}`, credentials };
+    await new S3Store(bucket, new S3Requests(bucket, {}, new SystemClock(), new SystemRandom())).put("k", bytesSource(body));
+    expect(new Set(lengths)).toEqual(new Set([String(body.length)]));
+    expect(stored.equals(body)).toBe(true);
   });
 
   test("may ignore a range", async () => {
