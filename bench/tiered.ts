@@ -23,7 +23,8 @@ console.log(flags.json === true ? JSON.stringify(machineFacts()) : machineLine(m
 try {
   for (const [row, measure] of Object.entries(ROWS)) {
     if (names.length > 0 && !names.includes(row)) continue;
-    await using s3 = await new Seaweed().start();
+    // A real store does not share the disk on which the producer waits for fsyncs.
+    await using s3 = await new Seaweed(measure === latency ? "/dev/shm" : undefined).start();
     for await (const [label, value] of measure(s3, Number(flags.rounds))) {
       const text = `${row.padEnd(9)}${label.padEnd(72)}${shortNumber(value).padStart(9)}`;
       console.log(flags.json === true ? JSON.stringify({ row, label, value }) : text);

@@ -3,6 +3,7 @@ import { rangesOf } from "../../engine/io/object_store.ts";
 import type { Seaweed } from "../../test/support/objects/seaweed.ts";
 import { createTopic, deleteTopic } from "../load/admin.ts";
 import { generatorCommand, measureWith } from "../load/generator.ts";
+import { newDir } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
 import { MIB, SPECIAL, configure, consume, fill, medianOf, offsetOf, secondsOf, startTiered, tell, until } from "./tools.ts";
 import type { Figures } from "./tools.ts";
@@ -89,7 +90,7 @@ async function* plainTraffic(s3: Seaweed, limitMib: number): AsyncGenerator<numb
 }
 
 export async function* latency(s3: Seaweed, count: number): Figures {
-  let broker = await startTiered(s3, SMALL_CACHE, `${s3.root}/data`);
+  let broker = await startTiered(s3, SMALL_CACHE, newDir(null, "data"));
   const end = await offloadHistory(broker);
   // A real store has processors of its own.
   Bun.spawnSync(["chrt", "--all-tasks", "--idle", "--pid", "0", String(s3.program!.pid)]);

@@ -29,7 +29,7 @@ async function secondsToJoin(trio: Trio, name: string, configs: Texts): Promise<
   await until(async () => (await partition()).replicaNodes.length === 1);
   tell(`replica: writing ${SIZE_MIB} MiB to ${name}`);
   await fill(port, name, SIZE_MIB);
-  const localFrom = await offsetOf(port, name, SPECIAL.latest) * (1 - (LOCAL_MIB + SEGMENT_MIB) / SIZE_MIB);
+  const localFrom = await offsetOf(port, name, SPECIAL.latest) * (1 - (LOCAL_MIB + 1.5 * SEGMENT_MIB) / SIZE_MIB);
   if ("remote.storage.enable" in configs) await until(async () => await offsetOf(port, name, SPECIAL.earliestLocal) >= localFrom);
   Bun.spawnSync(["sync"]);
   const seconds = await secondsOf(async () => {

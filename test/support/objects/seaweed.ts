@@ -22,7 +22,7 @@ export function whyNoSeaweed(): string | null {
 }
 
 export class Seaweed {
-  readonly root = mkdtempSync(join(tmpdir(), "millrace-seaweed-"));
+  readonly root: string;
   readonly #ports = freePorts(PORTS.length);
   readonly endpoint = `http://127.0.0.1:${this.#ports.at(-1)}`;
   readonly bucket: Bucket = { ...defaultBucket("logs"), endpoint: this.endpoint, credentials: CREDENTIALS };
@@ -33,6 +33,10 @@ export class Seaweed {
     AWS_SESSION_TOKEN: "",
   };
   program: Program | null = null;
+
+  constructor(parent = tmpdir()) {
+    this.root = mkdtempSync(join(parent, "millrace-seaweed-"));
+  }
 
   /** Resolves when the bucket "logs" takes objects. */
   async start(): Promise<this> {
