@@ -33,7 +33,7 @@ export interface ByteRange {
 export interface ByteSource {
   readonly sizeBytes: number;
   /**
-   * Called for one range after the other. Its rejection is that of `put`. It may overwrite and return `spare`,
+   * Called for one range after the other. Its rejection is that of `put`. It may fill and return `spare`,
    * an earlier result of its own: a new array for each range would keep the garbage collector busy.
    */
   read(range: ByteRange, spare?: Uint8Array): Promise<Uint8Array>;
