@@ -110,11 +110,13 @@ export class JoinTarget {
       } catch (error) {
         if (!mayPass(error)) throw error;
         const text = `--join ${this.name}: ${error.message}`;
-        closings = error.message.endsWith("is closed") ? closings + 1 : 0;
-        if (closings === CLOSINGS_MAX) {
+        // A connection that is closed during its TLS handshake looks like a refusal.
+        const isOfTls = isRefusedByTls(error);
+        closings = isOfTls || error.message.endsWith("is closed") ? closings + 1 : 0;
+        if (closings === CLOSINGS_MAX && !isOfTls) {
           throw new UsageError(`${text}: it may require TLS or SASL: give a --config like that node's`);
         }
-        const isFinal = error instanceof HostUnknown || isRefusedByTls(error);
+        const isFinal = error instanceof HostUnknown || closings === CLOSINGS_MAX;
         if (isFinal || clock.monotonicMs() > untilMs) throw new UsageError(text, { cause: error });
         if (turn === 0) logger.info("waiting for the cluster", { address: this.name, reason: error.message });
         await pause(ASK_AGAIN_MS);

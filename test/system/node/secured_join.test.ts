@@ -1,6 +1,8 @@
 /** A node made by `millrace secure` takes in only nodes whose user may be one, and opens no port to strangers. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
+import { createServer } from "node:net";
+import type { AddressInfo } from "node:net";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
@@ -42,4 +44,15 @@ test("joining needs a login and rights on both sides", async () => {
   for (const port of [first.port, first.port + 1, second.port, second.port + 1]) {
     await expect(Client.connect({ host: "127.0.0.1", port, clientId: "test" })).rejects.toThrow("is closed");
   }
+}, TIMEOUT_MS);
+
+test("a connection that closes during the TLS handshake is tried again, but not for long", async () => {
+  const [joining, keys] = [machine(), `${first.dir}-closing`];
+  await printed(["secure", keys, "--host", "localhost"]);
+  let connections = 0;
+  await using server = createServer((socket) => socket.once("data", () => (connections++, socket.destroy())));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await joining.refusal("--config", `${keys}/server.properties`, "--join", address)).toMatch(/^1: .*TLS/);
+  expect(connections).toBe(5);
 }, TIMEOUT_MS);
