@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { LineLogger } from "../../io/logger.ts";
 import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Listener } from "../../io/net.ts";
@@ -76,7 +77,8 @@ async function serveZooKeeper(
   terminal.out(`millrace zookeeper ready on ${addresses.join(" and ")}, data in ${node.dir}\n`);
   const end = await Promise.race([signals.first, node.failed.catch((error: Error) => error)]);
   logger.info("stopping", { signal: typeof end === "string" ? end : end.message });
-  const isWhole = await node.stop();
+  // Without its listeners, nothing else holds the process while it writes its last snapshot.
+  const isWhole = await node.stop().finally(keepProcessAlive());
   status?.stop();
   if (typeof end !== "string") throw end;
   return isWhole ? 0 : 1;

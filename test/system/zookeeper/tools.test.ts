@@ -50,6 +50,7 @@ test("dump prints the tree of a running server, and the records of its files wit
   expect(records).toContain('{"kind":"create","op":1,"path":"/text/bytes"');
   expect(records).toContain(`{"session":${session},"timeoutMs":30000}`);
   expect(records).not.toContain("password");
+  expect(records).not.toContain("invalid bytes");
 });
 
 test("a restore has the tree of its time, no session, and a zxid that old clients accept, each time", async () => {
