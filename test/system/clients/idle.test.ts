@@ -28,8 +28,11 @@ test("an idle KafkaJS logs no error when its connection is closed, and connects 
   const admin = kafka.admin();
   await admin.connect();
   await admin.listTopics();
-  clock.leap(IDLE_MS + 1000);
-  await until(() => hasHeard, "the client hears that its idle connection is closed");
+  await until(() => {
+    // At each look: the client may have its response before a network thread has reported it as sent.
+    if (!hasHeard) clock.leap(IDLE_MS + 1000);
+    return hasHeard;
+  }, "the client hears that its idle connection is closed");
   expect(await admin.listTopics()).toEqual([]);
   await admin.disconnect();
   expect(complaints).toEqual([]);
