@@ -46,6 +46,7 @@ const ENTRIES = [
   "engine/cli/package/compile.ts",
   "engine/cli/package/nodejs_bundle.ts",
   "engine/cli/package/prepare.mjs",
+  "engine/cluster/tier/transfer_main.ts",
   "engine/embed/testing/bundle_entry.ts",
   "native/bun/lock_program.ts",
   "native/prebuild.mjs",

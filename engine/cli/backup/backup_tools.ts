@@ -61,7 +61,8 @@ export async function withBackups<Result>(
 function openPlace(folder: string, access: "read" | "write", clock: SystemClock): BackupPlace {
   const [url, random] = [parseS3Url(folder), new SystemRandom()];
   if (url !== null) {
-    return new BucketPlace(openObjects(defaultBucket(url.bucket), clock, random), url.prefix, clock, random);
+    const objects = openObjects(defaultBucket(url.bucket), process.env, clock, random);
+    return new BucketPlace(objects, url.prefix, clock, random);
   }
   if (access === "write") requireWritable(resolve(folder));
   return new FolderPlace(systemDisk({ readOnly: access === "read" }), resolve(folder));

@@ -8,6 +8,7 @@
  *   serve.js   serve_main.ts: what every broker needs; hands other commands over to
  *   all.js     main.ts: every command
  *   later.js   what a broker's sources `require` when a request first asks for it (later_part.ts)
+ *   thread.js  the transfer thread of tiered storage (transfer_entry.ts)
  *
  * Packages stay outside (they carry native libraries), and every source keeps knowing its own folder:
  * native/ reads C sources that lie beside it.
@@ -18,6 +19,7 @@ import { pathToFileURL } from "node:url";
 import type { BuildOutput } from "bun";
 import { LaterPart } from "./later_part.ts";
 import type { PartRules } from "./later_part.ts";
+import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 /** Its sources are imported as texts. */
@@ -34,6 +36,7 @@ async function bundle(folder: string): Promise<void> {
   await build(laterEntry, work, "later.js", later.sharing);
   await build(entry, work, "serve.js", later.lending);
   await build(join(import.meta.dir, "../main.ts"), work, "all.js", {});
+  await build(TRANSFER_ENTRY, work, "thread.js", {});
   rmSync(laterEntry);
   writeFileSync(join(work, "main.js"), MAIN);
   try {
@@ -75,7 +78,7 @@ async function build(source: string, folder: string, name: string, rules: PartRu
 
 /** `import.meta` of a bundle is the bundle's: puts in what the source would have seen. */
 function keepSourcePaths(path: string, text: string): string {
-  return text
+  return withTransferEntryAt(text, 'require.resolve(String("./thread.js"))')
     .replaceAll(/\bimport\.meta\.(dir|dirname)\b/g, JSON.stringify(dirname(path)))
     .replaceAll(/\bimport\.meta\.url\b/g, JSON.stringify(pathToFileURL(path).href))
     // Packages are looked for from here, too: where somebody has another version, ours lies deeper.

@@ -6,9 +6,11 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { prebuiltPath } from "../../../native/shim_build.ts";
+import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const ENTRY = join(import.meta.dir, "millrace.ts");
+const THREAD = join(import.meta.dir, "thread.ts");
 
 const outfile = resolve(process.argv[2] ?? join(ROOT, "build/millrace"));
 const prebuild = [process.execPath, join(ROOT, "native/prebuild.mjs"), "--own"];
@@ -19,8 +21,20 @@ const library = prebuiltPath();
 const embedding = `import path from ${JSON.stringify(library)} with { type: "file" }; export { path };`;
 
 await Bun.build({
-  entrypoints: [ENTRY],
-  files: { [ENTRY]: `${existsSync(library) ? embedding : ""} import "../main.ts";` },
+  entrypoints: [ENTRY, THREAD],
+  files: {
+    [ENTRY]: `${existsSync(library) ? embedding : ""} import "../main.ts";`,
+    [THREAD]: `import ${JSON.stringify(TRANSFER_ENTRY)};`,
+  },
+  plugins: [{
+    name: "thread",
+    setup(building) {
+      building.onLoad({ filter: /\/transfer_thread\.ts$/ }, async ({ path }) => ({
+        contents: withTransferEntryAt(await Bun.file(path).text(), '"/$bunfs/root/thread.js"'),
+        loader: "ts",
+      }));
+    },
+  }],
   naming: { asset: "[name].[ext]" },
   // The settings and .env files of whatever folder it is started in are not ours.
   compile: { outfile, autoloadBunfig: false, autoloadDotenv: false },

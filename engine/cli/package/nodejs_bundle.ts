@@ -5,8 +5,10 @@
 import { renameSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
+import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
+const THREAD_FILE = "thread.cjs";
 
 /**
  * The engine keeps the runtime's own timers, whatever a test has faked by then. Deno's global ones have no
@@ -53,7 +55,7 @@ function twins(outFolder: string): BunPlugin {
       building.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         const place = (target: string) =>
           `require("node:path").join(dirOfBundle, ${JSON.stringify(relative(outFolder, target))})`;
-        const contents = (await Bun.file(path).text())
+        const contents = withTransferEntryAt(await Bun.file(path).text(), place(join(outFolder, THREAD_FILE)))
           .replaceAll(/\bimport\.meta\.dir\b/g, place(dirname(path)))
           .replaceAll(/\bimport\.meta\.path\b/g, place(path));
         return { contents, loader: "ts" };
@@ -64,5 +66,6 @@ function twins(outFolder: string): BunPlugin {
 
 if (import.meta.main) {
   const entry = join(ROOT, "engine/embed/testing/bundle_entry.ts");
+  await bundleForNodejs({ entry: TRANSFER_ENTRY, outFile: join(ROOT, "prebuilt", THREAD_FILE) });
   await bundleForNodejs({ entry, outFile: join(ROOT, "prebuilt/engine.cjs") });
 }

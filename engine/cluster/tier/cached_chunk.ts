@@ -7,36 +7,50 @@ import { countWhile } from "./remote_segment.ts";
 
 const MARK_BYTES = 4096;
 
+export interface ChunkIndex {
+  /** The base offsets and positions of the first batch and of one every MARK_BYTES. */
+  readonly offsets: Offset[];
+  readonly positions: number[];
+  nextOffset: Offset;
+  largest: TimestampOffset;
+}
+
+export function newChunkIndex(): ChunkIndex {
+  const largest = { timestamp: NO_TIMESTAMP, offset: 0 as Offset };
+  return { offsets: [], positions: [], nextOffset: 0 as Offset, largest };
+}
+
+/** For each batch, in order. */
+export function noteBatch(index: ChunkIndex, batch: VerifiedBatch): void {
+  const { baseOffset, lastOffset, maxTimestamp, position } = batch;
+  if (position === 0 || position - index.positions.at(-1)! >= MARK_BYTES) {
+    index.offsets.push(baseOffset as Offset);
+    index.positions.push(position);
+  }
+  index.nextOffset = (lastOffset + 1) as Offset;
+  if (maxTimestamp <= index.largest.timestamp) return;
+  index.largest = { timestamp: maxTimestamp as TimestampMs, offset: lastOffset as Offset };
+}
+
 /** Whole batches of a remote segment in a local file. Readers take it for a small segment of its own. */
 export class CachedChunk implements ReadableSegment {
   readonly file: DiskFile;
   readonly readableBytes: number;
-  baseOffset = 0 as Offset;
-  readableEnd = 0 as Offset;
-  /** A sparse index. */
-  readonly #offsets: Offset[] = [];
-  readonly #positions: number[] = [];
-  #largest: TimestampOffset = { timestamp: NO_TIMESTAMP, offset: 0 as Offset };
+  readonly baseOffset: Offset;
+  readonly readableEnd: Offset;
+  readonly #index: ChunkIndex;
 
-  constructor(file: DiskFile, sizeBytes: number) {
+  constructor(file: DiskFile, sizeBytes: number, index: ChunkIndex) {
     this.file = file;
     this.readableBytes = sizeBytes;
-  }
-
-  /** Each batch, in order, before anybody reads. */
-  note({ baseOffset, lastOffset, maxTimestamp, position }: VerifiedBatch): void {
-    if (position === 0) this.baseOffset = baseOffset as Offset;
-    if (position === 0 || position - this.#positions.at(-1)! >= MARK_BYTES) {
-      this.#offsets.push(baseOffset as Offset);
-      this.#positions.push(position);
-    }
-    this.readableEnd = (lastOffset + 1) as Offset;
-    if (maxTimestamp <= this.#largest.timestamp) return;
-    this.#largest = { timestamp: maxTimestamp as TimestampMs, offset: lastOffset as Offset };
+    this.baseOffset = index.offsets[0]!;
+    this.readableEnd = index.nextOffset;
+    this.#index = index;
   }
 
   positionBefore(offset: Offset): number {
-    return this.#positions[countWhile(this.#offsets, (each) => each <= offset) - 1] ?? 0;
+    const { offsets, positions } = this.#index;
+    return positions[countWhile(offsets, (each) => each <= offset) - 1] ?? 0;
   }
 
   likelyPosition(): number {
@@ -44,7 +58,8 @@ export class CachedChunk implements ReadableSegment {
   }
 
   offsetBeyond(position: number): Offset {
-    return this.#offsets[countWhile(this.#positions, (each) => each < position)] ?? this.readableEnd;
+    const { offsets, positions } = this.#index;
+    return offsets[countWhile(positions, (each) => each < position)] ?? this.readableEnd;
   }
 
   offsetBefore(): Offset {
@@ -52,7 +67,7 @@ export class CachedChunk implements ReadableSegment {
   }
 
   largestTimestamp(): TimestampOffset {
-    return this.#largest;
+    return this.#index.largest;
   }
 
   /** They are in the segment's outline. */

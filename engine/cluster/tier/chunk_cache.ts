@@ -1,9 +1,8 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { rangesOf } from "../../io/object_store.ts";
-import { endOfTick } from "../../io/turn.ts";
 import { REMOTE_INDEX_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { CachedChunk } from "./cached_chunk.ts";
+import type { ChunkIndex } from "./cached_chunk.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
 
@@ -17,8 +16,6 @@ interface Entry {
 const UNREAD_MS = 5_000;
 /** For a response that names the file to be sent. */
 const READ_MS = 250;
-/** The event loop may do a write itself, and producers wait meanwhile. */
-const WRITE_BYTES = 512 * 1024;
 const ROOM_LOOK_MS = 50;
 const ROOM_WAIT_MS_MAX = 30_000;
 
@@ -81,28 +78,16 @@ export class ChunkCache {
     }
   }
 
-  /** `download` verifies the bytes, and tells the chunk of their batches. Rejects with KafkaError. */
-  async fill(
-    key: string,
-    sizeBytes: number,
-    download: (chunk: CachedChunk) => Promise<Uint8Array>,
-  ): Promise<void> {
+  /** `download` creates the file. Rejects with KafkaError. */
+  async fill(key: string, sizeBytes: number, download: (path: string) => Promise<ChunkIndex>): Promise<void> {
     const { clock, host } = this.#context;
-    const chunk = new CachedChunk(
-      host.environment.disk.file(`${this.#dir}/${this.#fileCount++}.tmp`),
-      sizeBytes,
-    );
+    const file = host.environment.disk.file(`${this.#dir}/${this.#fileCount++}.tmp`);
     try {
-      const bytes = await download(chunk);
       await (this.#made ??= this.#makeFolder());
-      await chunk.file.createSoon();
-      for (const { length, position } of rangesOf(sizeBytes, WRITE_BYTES)) {
-        await endOfTick(clock);
-        await chunk.file.writeSoon([bytes.subarray(position, position + length)], position);
-      }
+      const chunk = new CachedChunk(file, sizeBytes, await download(file.path));
       this.#entries.set(key, { chunk, keptUntilMs: clock.monotonicMs() + UNREAD_MS });
     } catch (error) {
-      this.#drop(chunk);
+      this.#drop({ file, readableBytes: sizeBytes });
       throw error;
     }
   }
@@ -124,7 +109,7 @@ export class ChunkCache {
     }
   }
 
-  #drop({ file, readableBytes }: CachedChunk): void {
+  #drop({ file, readableBytes }: Pick<CachedChunk, "file" | "readableBytes">): void {
     this.usedBytes -= readableBytes;
     void this.#context.track(file.removeLater());
   }

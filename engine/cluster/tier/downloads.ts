@@ -1,12 +1,8 @@
-import { bytesSource } from "../../io/object_store.ts";
 import type { ByteRange } from "../../io/object_store.ts";
-import { verifyBatches } from "../../storage/log/verify_batches.ts";
-import type { VerifiedBatch } from "../../storage/log/verify_batches.ts";
 import type { Places } from "../../storage/segment/places.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
 import { ChunkCache } from "./chunk_cache.ts";
 import { keysOf, parseManifest } from "./object_layout.ts";
-import { epochAt } from "./remote_segment.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
 import { outlineOf } from "./segment_outline.ts";
 import type { SegmentOutline } from "./segment_outline.ts";
@@ -90,15 +86,10 @@ export class Downloads {
   /** Rejects with KafkaError. */
   async get(key: string, range?: ByteRange): Promise<Uint8Array> {
     if (range?.length === 0) return new Uint8Array(0);
-    await this.#places.take();
-    try {
-      await this.#context.pace("download", range?.length ?? 0);
-      const bytes = await this.#context.objects.get(key, range);
-      this.#context.counts.downloadedBytes += bytes.length;
-      return bytes;
-    } finally {
-      this.#places.leave();
-    }
+    const { counts, transfers } = this.#context;
+    const bytes = await this.#inTurn(range?.length ?? 0, () => transfers.get(key, range));
+    counts.downloadedBytes += bytes.length;
+    return bytes;
   }
 
   /** Begins `load`, unless one of that key is under way. */
@@ -140,18 +131,24 @@ export class Downloads {
   #loadChunk(outline: SegmentOutline, at: number): Promise<void> {
     const { chunks, keys, segment } = outline;
     const place = chunks[at]!;
-    return this.cache.fill(chunkKey(outline, at), place.length, async (chunk) => {
-      const bytes = await this.get(keys.log, place);
-      const accept = (batch: VerifiedBatch): boolean => {
-        chunk.note(batch);
-        // No checksum covers a batch's leader epoch.
-        const epoch = epochAt(segment.epochs, batch.baseOffset);
-        return epoch < 0 || batch.leaderEpoch < 0 || batch.leaderEpoch === epoch;
-      };
-      const name = `${keys.log}, from byte ${place.position} on,`;
-      await verifyBatches(bytesSource(bytes), { ...place, name, accept }, this.#context.clock);
-      return bytes;
+    const { counts, transfers } = this.#context;
+    return this.cache.fill(chunkKey(outline, at), place.length, async (path) => {
+      const order = { key: keys.log, place, epochs: segment.epochs, path };
+      const index = await this.#inTurn(place.length, () => transfers.getChunk(order));
+      counts.downloadedBytes += place.length;
+      return index;
     });
+  }
+
+  /** Keeps to the limits on concurrent downloads and on their rate. */
+  async #inTurn<Result>(bytes: number, download: () => Promise<Result>): Promise<Result> {
+    await this.#places.take();
+    try {
+      await this.#context.pace("download", bytes);
+      return await download();
+    } finally {
+      this.#places.leave();
+    }
   }
 }
 

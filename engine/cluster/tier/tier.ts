@@ -18,6 +18,8 @@ import { RemoteReader } from "./remote_reader.ts";
 import { TierContext, onlyKafkaErrors } from "./tier_context.ts";
 import type { TierCounts, TierHost } from "./tier_context.ts";
 import { TieredReplica } from "./tiered_replica.ts";
+import { TransferThread } from "./transfer_thread.ts";
+import { DirectTransfers } from "./transfers.ts";
 
 export interface TierFigures extends TierCounts {
   readonly cacheBytes: number;
@@ -68,9 +70,13 @@ export class Tier {
   constructor(host: TierHost, config: BrokerConfig, logger: Logger, objects?: ObjectStore) {
     const settings = config.remote!;
     const places = (name: TieringConfigName): Places => new Places(Number(config.effectiveText(name)));
-    const { clock, random } = host.environment;
-    const store = objects ?? openObjects(settings.address, clock, random);
-    const context = (this.#context = new TierContext(host, settings, store, logger));
+    const { clock, disk, random } = host.environment;
+    const setup = { address: settings.address, env: { ...process.env } };
+    const store = objects ?? openObjects(setup.address, setup.env, clock, random);
+    const parts = { setup, disk, logger, fallback: new DirectTransfers(store, disk, clock) };
+    // No other thread can reach a store that the platform has given.
+    const transfers = objects === undefined ? new TransferThread(parts) : parts.fallback;
+    const context = (this.#context = new TierContext(host, settings, transfers, logger));
     this.#catalog = new Catalog(context);
     this.#downloads = new Downloads(context, places("remote.log.reader.threads"));
     this.#passes = places("remote.log.manager.copier.thread.pool.size");

@@ -6,13 +6,13 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
-import type { ObjectStore } from "../../io/object_store.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { Call } from "../client/client.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { Outcome } from "../metadata/plan.ts";
 import type { TopicRequest } from "../metadata/plan_topics.ts";
+import type { Transfers } from "./transfers.ts";
 
 /** What tiered storage needs of its Store. */
 export interface TierHost {
@@ -52,7 +52,7 @@ export interface TierCounts {
 export class TierContext {
   readonly host: TierHost;
   readonly settings: RemoteSettings;
-  readonly objects: ObjectStore;
+  readonly transfers: Transfers;
   readonly logger: Logger;
   readonly counts: TierCounts = { copiedBytes: 0, downloadedBytes: 0, copyErrors: 0, readErrors: 0 };
   readonly #sleepers = new Set<() => void>();
@@ -60,10 +60,10 @@ export class TierContext {
   readonly #dueAtMs = { upload: -Infinity, download: -Infinity };
   #isStopped = false;
 
-  constructor(host: TierHost, settings: RemoteSettings, objects: ObjectStore, logger: Logger) {
+  constructor(host: TierHost, settings: RemoteSettings, transfers: Transfers, logger: Logger) {
     this.host = host;
     this.settings = settings;
-    this.objects = objects;
+    this.transfers = transfers;
     this.logger = logger;
   }
 
@@ -119,7 +119,7 @@ export class TierContext {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.objects.close();
+    void this.track(this.transfers.close());
     for (const wake of this.#sleepers) wake();
     while (this.#tasks.size > 0) await Promise.all(this.#tasks);
   }

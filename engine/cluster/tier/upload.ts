@@ -3,12 +3,9 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { DiskFile } from "../../io/disk.ts";
-import { bytesSource } from "../../io/object_store.ts";
-import type { ByteSource } from "../../io/object_store.ts";
 import { scans } from "../../io/scans.ts";
 import { formatEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
 import type { Log } from "../../storage/log/log.ts";
-import { verifyBatches } from "../../storage/log/verify_batches.ts";
 import { replayProducers } from "../../storage/producers/producer_replay.ts";
 import { encodeProducerSnapshot, parseProducerSnapshot } from "../../storage/producers/producer_snapshot.ts";
 import { ProducerState } from "../../storage/producers/producer_state.ts";
@@ -21,6 +18,7 @@ import type { Indexes } from "./object_layout.ts";
 import { SegmentState, epochsWithin } from "./remote_segment.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
 import type { TierContext } from "./tier_context.ts";
+import type { SegmentFile } from "./transfers.ts";
 
 export interface Upload {
   readonly partition: PartitionId;
@@ -38,17 +36,17 @@ const REMOVED_AT_ONCE = 10;
 
 /** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
 export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<void> {
-  const { clock, counts, objects, settings } = context;
+  const { clock, counts, settings, transfers } = context;
   const { partition, requireLeading } = upload;
-  const [source, indexes] = [await verifiedSource(context, upload), await indexesOf(context, upload)];
+  const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
   const segment = describe(context, upload, indexes);
   const keys = keysOf(settings.keyPrefix, partition, segment);
   const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: clock.wallMs() });
   try {
     await catalog.publish(partition, [{ kind: "added", segment }]);
-    await objects.put(keys.log, source);
-    await objects.put(keys.indexes, bytesSource(joinIndexes(indexes)));
-    await objects.put(keys.manifest, bytesSource(manifest));
+    await transfers.putSegment(keys.log, file, (bytes) => context.pace("upload", bytes).then(requireLeading));
+    await transfers.put(keys.indexes, joinIndexes(indexes));
+    await transfers.put(keys.manifest, manifest);
     requireLeading();
   } catch (error) {
     upload.abandon(segment);
@@ -63,22 +61,18 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
 }
 
 /** A damaged segment is not copied: its other replicas can still repair it. */
-async function verifiedSource(context: TierContext, upload: Upload): Promise<ByteSource> {
-  const { local, log, nextOffset, requireLeading } = upload;
-  const file = fileSource(local.file, local.readableBytes, context.clock);
-  const read: ByteSource["read"] = (range, spare) => (requireLeading(), file.read(range, spare));
-  const expected = { name: local.file.path, from: local.baseOffset, upTo: nextOffset, accept: () => true };
+async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise<SegmentFile> {
+  const { local, log, nextOffset: upTo, requireLeading } = upload;
+  const file = { path: local.file.path, sizeBytes: local.readableBytes, from: local.baseOffset, upTo };
   try {
-    await verifyBatches({ ...file, read }, expected, context.clock);
+    await transfers.verifySegment(file);
   } catch (error) {
+    requireLeading(); // else the path may have named another file
     if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE)
       log.suspect(local.baseOffset);
     throw error;
   }
-  return {
-    ...file,
-    read: (range, spare) => context.pace("upload", range.length).then(() => read(range, spare)),
-  };
+  return file;
 }
 
 async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<Uint8Array>> {
@@ -142,7 +136,7 @@ export async function deleteSegments(
   partition: PartitionId,
   segments: readonly RemoteSegment[],
 ): Promise<void> {
-  const { objects, settings } = context;
+  const { settings, transfers } = context;
   const known = catalog.listOf(partition);
   const tell = async (some: readonly RemoteSegment[], state: SegmentState): Promise<void> => {
     if (some.length > 0)
@@ -160,8 +154,8 @@ export async function deleteSegments(
     const remove = async (segment: RemoteSegment): Promise<void> => {
       const { indexes, log, manifest } = keysOf(settings.keyPrefix, partition, segment);
       for (const key of [manifest, indexes, log]) {
-        if (unfinished.has(segment)) await objects.removeUnfinished(key);
-        await objects.remove(key);
+        if (unfinished.has(segment)) await transfers.removeUnfinished(key);
+        await transfers.remove(key);
       }
     };
     for (const some of groupsOf(group, REMOVED_AT_ONCE)) {

@@ -4,9 +4,8 @@ import type { Bucket, Credentials } from "../../core/config/remote_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Clock } from "../clock.ts";
 import { aws4fetch } from "../late_packages.ts";
-import { ObjectStoreError, rangesOf } from "../object_store.ts";
+import { ObjectStoreError } from "../object_store.ts";
 import type { Random } from "../random.ts";
-import { endOfTick } from "../turn.ts";
 import { textOf } from "./s3_xml.ts";
 
 export interface S3Request {
@@ -32,14 +31,10 @@ interface Failure {
   readonly mayPass: boolean;
 }
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 const ATTEMPTS_MAX = 6;
 const BACKOFF_MS_FIRST = 100;
-/** About half a millisecond of MD5. */
-const SLICE_BYTES = 256 * 1024;
-/** Deno sends a stream in chunked encoding, which S3 refuses. */
-const STREAMS_KEEP_LENGTH = !("Deno" in globalThis);
 const PASSING = /^(RequestTimeout|SlowDown|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
 const MISSING = /^NoSuch(Key|Upload)$/;
 
@@ -69,7 +64,7 @@ export class S3Requests {
 
   /** Rejects with ObjectStoreError. */
   async send(request: S3Request): Promise<S3Response> {
-    const digest = request.body === undefined ? {} : { "content-md5": await this.#md5(request.body) };
+    const digest = request.body === undefined ? {} : { "content-md5": md5Of(request.body) };
     const whole = { ...request, headers: { ...request.headers, ...digest } };
     for (let attempt = 1; ; attempt++) {
       const outcome = await this.#attempt(whole);
@@ -89,15 +84,6 @@ export class S3Requests {
     for (const abort of [...this.#aborts]) abort();
   }
 
-  async #md5(bytes: Uint8Array): Promise<string> {
-    const hash = createHash("md5");
-    for (const { length, position } of rangesOf(bytes.length, SLICE_BYTES)) {
-      if (position > 0) await endOfTick(this.#clock);
-      hash.update(bytes.subarray(position, position + length));
-    }
-    return hash.digest("base64");
-  }
-
   async #attempt(request: S3Request): Promise<S3Response | Failure> {
     const { headers, method, url } = await this.#signed(request);
     if (this.#isClosed) return { text: "the store is closed", code: "", mayPass: false };
@@ -105,8 +91,8 @@ export class S3Requests {
     const { attemptMsMax } = this.#bucket;
     const end = this.#abortAfter(attemptMsMax, () => control.abort());
     try {
-      const body = this.#bodyOf(request, headers);
-      const sent = await fetch(url, { method, headers, ...body, signal: control.signal, redirect: "manual" });
+      const body = (request.body ?? null) as Uint8Array<ArrayBuffer> | null;
+      const sent = await fetch(url, { method, headers, body, signal: control.signal, redirect: "manual" });
       const response = {
         status: sent.status,
         headers: sent.headers,
@@ -124,20 +110,6 @@ export class S3Requests {
     } finally {
       end(false);
     }
-  }
-
-  /** `fetch` copies an array at once, which holds the event loop for a millisecond per MiB. */
-  #bodyOf({ body }: S3Request, headers: Headers): RequestInit & { duplex?: "half" } {
-    if (body === undefined) return {};
-    if (body.length <= SLICE_BYTES || !STREAMS_KEEP_LENGTH) return { body: body as Uint8Array<ArrayBuffer> };
-    headers.set("content-length", String(body.length));
-    let sent = 0;
-    const pull = async (stream: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-      await endOfTick(this.#clock);
-      stream.enqueue(body.subarray(sent, (sent += SLICE_BYTES)));
-      if (sent >= body.length) stream.close();
-    };
-    return { body: new ReadableStream({ pull }), duplex: "half" };
   }
 
   #signed({ headers = {}, key, method, query = {} }: S3Request): ReturnType<AwsV4Signer["sign"]> {
@@ -168,6 +140,10 @@ export class S3Requests {
     this.#aborts.add(end);
     return end;
   }
+}
+
+function md5Of(bytes: Uint8Array): string {
+  return createHash("md5").update(bytes).digest("base64");
 }
 
 /** An error's other elements may repeat the request, with its key id and session token. */

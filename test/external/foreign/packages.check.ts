@@ -7,6 +7,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../../support/node/nodes.ts";
+import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
 import { Site } from "../../support/page/site.ts";
 import { scrape } from "../../support/scrape.ts";
 import { Program, freePort, freePorts, hasProgram, mustRun, run } from "../../support/programs/process.ts";
@@ -84,6 +85,17 @@ test("one file: every codec, in and out and packed anew by the broker; metrics; 
   expect(await node.stop()).toBe(0);
   await millrace("check --strict one");
   expect(await millrace("--help")).toContain("serve"); // loads every command
+});
+
+test("one file: tiered storage has its thread", async () => {
+  const port = freePort();
+  const node = await serve("--dir", "tiered", "--port", port, "--remote", join(root, "remote"), ...SOON);
+  const topic = await new TieredTopic({ address: `127.0.0.1:${port}` }).create();
+  await topic.produce(linesOf(0, 4000));
+  await topic.untilLocalFrom(2000);
+  expect(await topic.consume()).toEqual(linesOf(0, 4000));
+  expect(await node.stop()).toBe(0);
+  expect(node.output).not.toContain("Worker");
 });
 
 test("one file: the page", async () => {

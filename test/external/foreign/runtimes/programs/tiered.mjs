@@ -7,6 +7,7 @@ const [dir] = process.argv.slice(2);
 const log = await openLog({
   dir,
   topic: "t",
+  logger: { debug() {}, info() {}, warn: console.error, error: console.error },
   config: { "remote.storage.enable": true, "segment.bytes": 1 << 20, "local.retention.bytes": 1 },
   properties: {
     "remote.log.storage.system.enable": true,

@@ -1,0 +1,40 @@
+/** What the event loop and the transfer thread send each other. */
+import type { StoreAddress } from "../../core/config/remote_settings.ts";
+import type { ErrorCode } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import type { Environment } from "../../io/objects/s3_requests.ts";
+import { onlyKafkaErrors } from "./tier_context.ts";
+import type { Transfers } from "./transfers.ts";
+
+export interface ThreadSetup {
+  readonly address: StoreAddress;
+  readonly env: Environment;
+}
+
+export type ToThread =
+  | { readonly kind: "call"; readonly id: number; readonly name: keyof Transfers; readonly args: unknown[] }
+  | { readonly kind: "permit"; readonly id: number; readonly refusal: SentError | null };
+
+export type FromThread =
+  | { readonly kind: "ask"; readonly id: number; readonly bytes: number }
+  | { readonly kind: "done"; readonly id: number; readonly result: unknown }
+  | { readonly kind: "failed"; readonly id: number; readonly error: SentError };
+
+/** A structured clone keeps neither an error's class nor its fields. */
+export type SentError =
+  | Pick<DiskFault, "path" | "stage" | "systemCode">
+  | { readonly errorCode: ErrorCode; readonly message: string };
+
+/** Throws any error but a KafkaError on. */
+export function sentError(error: unknown): SentError {
+  if (error instanceof DiskFault) {
+    return { path: error.path, stage: error.stage, systemCode: error.systemCode };
+  }
+  const { errorCode, message } = onlyKafkaErrors(error);
+  return { errorCode, message };
+}
+
+export function receivedError(sent: SentError): KafkaError {
+  if ("systemCode" in sent) return new DiskFault(sent.stage, sent.path, sent.systemCode);
+  return new KafkaError(sent.errorCode, sent.message);
+}

@@ -1,0 +1,126 @@
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { ByteRange } from "../../io/object_store.ts";
+import { startWorker } from "../../io/system/worker.ts";
+import type { RunningWorker } from "../../io/system/worker.ts";
+import type { ChunkIndex } from "./cached_chunk.ts";
+import { receivedError, sentError } from "./transfer_messages.ts";
+import type { FromThread, SentError, ThreadSetup, ToThread } from "./transfer_messages.ts";
+import type { ChunkOrder, Permit, SegmentFile, Transfers } from "./transfers.ts";
+
+export interface ThreadParts {
+  readonly setup: ThreadSetup;
+  /** Does the work where no Worker starts, as in an application's own bundle. */
+  readonly fallback: Transfers;
+  /** The data directory's. It latches the faults that the thread meets. */
+  readonly disk: Pick<Disk, "report">;
+  readonly logger: Logger;
+}
+
+type Worker = RunningWorker<ToThread>;
+
+interface Call extends PromiseWithResolvers<unknown> {
+  readonly permit: Permit | undefined;
+}
+
+/**
+ * TransferThread: runs the transfers in a Worker, so that producers wait neither for their checksums and
+ * copies nor for their garbage collection. The first call starts it.
+ *
+ * Errors: what is no KafkaError is a bug on either thread, and ends the process.
+ */
+export class TransferThread implements Transfers {
+  readonly #parts: ThreadParts;
+  readonly #calls = new Map<number, Call>();
+  /** Resolves to null if the fallback does the work. */
+  #worker: Promise<Worker | null> | null = null;
+  #nextId = 0;
+
+  constructor(parts: ThreadParts) {
+    this.#parts = parts;
+  }
+
+  put(key: string, bytes: Uint8Array): Promise<void> {
+    return this.#call("put", [key, bytes]);
+  }
+
+  get(key: string, range?: ByteRange): Promise<Uint8Array> {
+    return this.#call("get", [key, range]);
+  }
+
+  remove(key: string): Promise<void> {
+    return this.#call("remove", [key]);
+  }
+
+  removeUnfinished(key: string): Promise<void> {
+    return this.#call("removeUnfinished", [key]);
+  }
+
+  verifySegment(segment: SegmentFile): Promise<void> {
+    return this.#call("verifySegment", [segment]);
+  }
+
+  putSegment(key: string, segment: SegmentFile, permit: Permit): Promise<void> {
+    return this.#call("putSegment", [key, segment], permit);
+  }
+
+  getChunk(order: ChunkOrder): Promise<ChunkIndex> {
+    return this.#call("getChunk", [order]);
+  }
+
+  /** The thread ends after its last call, because a terminated one would leave its files open. */
+  async close(): Promise<void> {
+    const started = this.#worker;
+    this.#worker = Promise.resolve(null);
+    await this.#parts.fallback.close();
+    const worker = await started;
+    if (worker === null) return;
+    await this.#send(worker, "close", []);
+    await Promise.allSettled([...this.#calls.values()].map(({ promise }) => promise));
+    await worker.terminate();
+  }
+
+  async #call<Result>(name: keyof Transfers, args: unknown[], permit?: Permit): Promise<Result> {
+    const { fallback } = this.#parts;
+    const worker = await (this.#worker ??= this.#start());
+    if (worker === null) return Reflect.apply(fallback[name], fallback, [...args, permit]) as Promise<Result>;
+    return this.#send(worker, name, args, permit) as Promise<Result>;
+  }
+
+  async #start(): Promise<Worker | null> {
+    try {
+      const path = require.resolve("./transfer_main.ts");
+      const receive = (message: FromThread): void => this.#receive(worker, message);
+      const worker: Worker = await startWorker(path, this.#parts.setup, receive);
+      return worker;
+    } catch (error) {
+      const text = "cannot start a Worker: tiered storage runs on the event loop, which raises tail latency";
+      this.#parts.logger.warn(text, { reason: (error as Error).message });
+      return null;
+    }
+  }
+
+  #send(worker: Worker, name: keyof Transfers, args: unknown[], permit?: Permit): Promise<unknown> {
+    const [id, call] = [this.#nextId++, { ...Promise.withResolvers<unknown>(), permit }];
+    this.#calls.set(id, call);
+    worker.hold(true);
+    worker.send({ kind: "call", id, name, args });
+    return call.promise;
+  }
+
+  #receive(worker: Worker, message: FromThread): void {
+    const { id } = message;
+    const { permit, reject, resolve } = this.#calls.get(id)!;
+    if (message.kind === "ask") {
+      const answer = (refusal: SentError | null): void => worker.send({ kind: "permit", id, refusal });
+      return void permit!(message.bytes).then(() => null, sentError).then(answer);
+    }
+    this.#calls.delete(id);
+    if (this.#calls.size === 0) worker.hold(false);
+    if (message.kind === "done") return resolve(message.result);
+    const error = receivedError(message.error);
+    if (error instanceof DiskFault) this.#parts.disk.report(error);
+    reject(error);
+  }
+}

@@ -1,0 +1,110 @@
+/** The transfer thread of tiered storage, with a folder as its store. */
+import { afterEach, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TransferThread } from "../../../engine/cluster/tier/transfer_thread.ts";
+import { DirectTransfers } from "../../../engine/cluster/tier/transfers.ts";
+import { defaultBucket } from "../../../engine/core/config/remote_settings.ts";
+import type { StoreAddress } from "../../../engine/core/config/remote_settings.ts";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../../engine/core/model/errors.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { SystemClock } from "../../../engine/io/clock.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { FolderStore } from "../../../engine/io/objects/folder_store.ts";
+import { SystemRandom } from "../../../engine/io/random.ts";
+import { systemDisk } from "../../../engine/io/system/disk_system.ts";
+import { batchOfSize } from "../../support/log_harness.ts";
+
+const BATCH = batchOfSize(1 << 20);
+const BATCH_BYTES = BATCH.length;
+const BATCHES = 9;
+const allow = () => Promise.resolve();
+const failureOf = (call: Promise<unknown>) => call.then(() => null, (error: unknown) => error);
+const cleanups: (() => Promise<void>)[] = [];
+afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
+
+function world(address?: StoreAddress) {
+  const dir = mkdtempSync(join(tmpdir(), "millrace-transfers-"));
+  const [root, warnings, faults] = [join(dir, "store"), [] as string[], [] as DiskFault[]];
+  mkdirSync(root);
+  const transfers = new TransferThread({
+    setup: { address: address ?? { kind: "folder", root }, env: {} },
+    fallback: new DirectTransfers(new FolderStore(root, new SystemRandom()), systemDisk({ readOnly: false }), new SystemClock()),
+    disk: { report: (fault) => void faults.push(fault) },
+    logger: { ...SILENT_LOGGER, warn: (text) => void warnings.push(text) },
+  });
+  cleanups.push(() => transfers.close().then(() => rmSync(dir, { recursive: true })));
+  const bytes = Buffer.concat(Array.from({ length: BATCHES }, () => BATCH));
+  for (let at = 0; at < BATCHES; at++) bytes.writeBigInt64BE(BigInt(at), at * BATCH_BYTES);
+  const segment = { path: join(dir, "0.log"), sizeBytes: bytes.length, from: 0, upTo: BATCHES };
+  writeFileSync(segment.path, bytes);
+  const [from, upTo] = [2 as Offset, 4 as Offset];
+  const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo, indexedOffset: from };
+  return { bytes, dir, faults, root, segment, transfers, warnings, order: { key: "a/0.log", place, epochs: [], path: join(dir, "chunk") } };
+}
+
+function filesOpenBelow(dir: string): string[] {
+  const targetOf = (fd: string) => (existsSync(`/proc/self/fd/${fd}`) ? readlinkSync(`/proc/self/fd/${fd}`) : "");
+  return readdirSync("/proc/self/fd").map(targetOf).filter((path) => path.startsWith(dir));
+}
+
+// A bucket without credentials ends the thread while it starts.
+test.each([["in the thread", undefined, 0], ["on the event loop, with one warning, if no thread starts", defaultBucket("none"), 1]] as const)(
+  "a segment is uploaded, and a chunk of it downloaded %s",
+  async (_, address, warningCount) => {
+    const { bytes, order, segment, transfers, warnings } = world(address);
+    let permitted = 0;
+    await transfers.verifySegment(segment);
+    await transfers.putSegment(order.key, segment, (count) => (permitted += count, allow()));
+    expect(permitted).toBe(bytes.length);
+    expect(await transfers.getChunk(order)).toMatchObject({ offsets: [2, 3], positions: [0, BATCH_BYTES], nextOffset: 4 });
+    expect(readFileSync(order.path).equals(bytes.subarray(2 * BATCH_BYTES, 4 * BATCH_BYTES))).toBe(true);
+    expect(warnings).toHaveLength(warningCount);
+  },
+);
+
+test("damage keeps its error code, and no file is made of it", async () => {
+  const { bytes, order, segment, transfers } = world();
+  bytes[3 * BATCH_BYTES + 1000]! ^= 1;
+  writeFileSync(segment.path, bytes);
+  await transfers.put(order.key, bytes);
+  for (const error of [await failureOf(transfers.verifySegment(segment)), await failureOf(transfers.getChunk(order))]) {
+    expect(error).toBeInstanceOf(KafkaError);
+    expect(error).toMatchObject({ code: "CORRUPT_MESSAGE" });
+  }
+  expect(existsSync(order.path)).toBe(false);
+});
+
+test("a refused permit ends the upload with its error, and leaves no object", async () => {
+  const { root, segment, transfers } = world();
+  let asked = 0;
+  const permit = () => (asked++ === 0 ? allow() : Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "deposed")));
+  expect(await failureOf(transfers.putSegment("0.log", segment, permit))).toMatchObject({ code: "NOT_LEADER_OR_FOLLOWER", message: "deposed" });
+  expect(readdirSync(root)).toEqual([]);
+});
+
+test("the data directory's disk hears of a fault that the thread meets", async () => {
+  const { faults, segment, transfers } = world();
+  rmSync(segment.path);
+  const error = await failureOf(transfers.verifySegment(segment));
+  expect(error).toBeInstanceOf(DiskFault);
+  expect(faults).toEqual([error as DiskFault]);
+  expect(error).toMatchObject({ path: segment.path, systemCode: "ENOENT" });
+});
+
+test.skipIf(process.platform !== "linux")("close waits for an upload to end, leaves no file open, and refuses later calls", async () => {
+  const { dir, segment, transfers } = world();
+  const [waiting, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let asked = 0;
+  const upload = failureOf(transfers.putSegment("0.log", segment, () => (asked++ === 0 ? allow() : (waiting.resolve(), answer.promise))));
+  await waiting.promise;
+  expect(filesOpenBelow(dir)).toContain(segment.path);
+  const closed = transfers.close();
+  expect(await failureOf(transfers.get("0.log"))).toMatchObject({ message: expect.stringContaining("is closed") });
+  answer.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "stopping"));
+  await closed;
+  expect(await upload).toMatchObject({ message: "stopping" });
+  expect(filesOpenBelow(dir)).toEqual([]);
+});
