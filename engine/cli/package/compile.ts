@@ -35,7 +35,7 @@ await Bun.build({
       }));
     },
   }],
-  naming: { asset: "[name].[ext]" },
+  naming: { entry: "[name].[ext]", asset: "[name].[ext]" },
   // The settings and .env files of whatever folder it is started in are not ours.
   compile: { outfile, autoloadBunfig: false, autoloadDotenv: false },
   minify: { whitespace: true, syntax: true },
