@@ -39,15 +39,16 @@ type Where = "linked" | "platform" | "other-libc" | "nowhere";
 function makeTree(where: Where, mainText = "console.log(JSON.stringify(process.argv.slice(2)));\n"): string {
   const root = mkdtempSync(join(tmpdir(), "millrace-launcher-"));
   trees.push(root);
-  for (const folder of ["engine/cli/package", "engine/cli/serve", "engine/cli/shell", "engine/io", "native", "test", "bin", "node_modules/bun/bin"]) {
+  for (const folder of ["engine/cli/package", "engine/cli/serve", "engine/cli/shell", "engine/cluster/tier", "engine/io", "native", "test", "bin", "node_modules/bun/bin"]) {
     mkdirSync(join(root, folder), { recursive: true });
   }
-  const sources = ["launcher.mjs", "package/bundle.ts", "package/later_part.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
+  const sources = ["launcher.mjs", "package/bundle.ts", "package/later_part.ts", "package/transfer_entry.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
   for (const name of [...sources, "engine/io/clock.ts", "test/run.ts", "bunfig.toml"]) {
     copyFileSync(join(ROOT, name), join(root, name));
   }
   writeJson(join(root, "package.json"), { version: "0.0.1", type: "module", dependencies: { bun: BUN_VERSION } });
   writeFileSync(join(root, "engine/cli/main.ts"), mainText);
+  writeFileSync(join(root, "engine/cluster/tier/transfer_main.ts"), "console.log('a thread');\n");
   // `serve` does the same here, though the bundle has a part of its own for it.
   writeFileSync(join(root, "engine/cli/shell/process.ts"), "export const runProcess = () => import('../main.ts');\n");
   writeFileSync(join(root, "engine/cli/serve/serve.ts"), "export const serveCommand = { name: 'a broker' };\n");
