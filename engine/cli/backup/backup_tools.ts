@@ -14,7 +14,7 @@ import { namedDirectories } from "../data/data_directories.ts";
 import { Progress } from "../shell/progress.ts";
 import { checkLocalPath } from "../shell/local_path.ts";
 import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
-import { openObjects } from "../../io/objects/open_objects.ts";
+import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import type { BackupPlace } from "./backup_place.ts";
 import { BucketPlace } from "./bucket_place.ts";
 import { FolderPlace } from "./folder_place.ts";
@@ -61,7 +61,7 @@ export async function withBackups<Result>(
 function openPlace(folder: string, access: "read" | "write", clock: SystemClock): BackupPlace {
   const [url, random] = [parseS3Url(folder), new SystemRandom()];
   if (url !== null) {
-    const objects = openObjects(defaultBucket(url.bucket), process.env, clock, random);
+    const objects = openObjects(storeSetup(defaultBucket(url.bucket)), clock, random);
     return new BucketPlace(objects, url.prefix, clock, random);
   }
   if (access === "write") requireWritable(resolve(folder));

@@ -131,10 +131,11 @@ export class Downloads {
   #loadChunk(outline: SegmentOutline, at: number): Promise<void> {
     const { chunks, keys, segment } = outline;
     const place = chunks[at]!;
-    const { counts, transfers } = this.#context;
+    const { counts, host, transfers } = this.#context;
+    const local = { disk: host.environment.disk };
     return this.cache.fill(chunkKey(outline, at), place.length, async (path) => {
       const order = { key: keys.log, place, epochs: segment.epochs, path };
-      const index = await this.#inTurn(place.length, () => transfers.getChunk(order));
+      const index = await this.#inTurn(place.length, () => transfers.getChunk(order, local));
       counts.downloadedBytes += place.length;
       return index;
     });

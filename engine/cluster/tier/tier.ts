@@ -5,7 +5,7 @@ import type { Problem } from "../../core/model/problem.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ObjectStore } from "../../io/object_store.ts";
-import { openObjects } from "../../io/objects/open_objects.ts";
+import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { RemotePart } from "../../storage/partition/remote_part.ts";
 import { Places } from "../../storage/segment/places.ts";
@@ -70,12 +70,11 @@ export class Tier {
   constructor(host: TierHost, config: BrokerConfig, logger: Logger, objects?: ObjectStore) {
     const settings = config.remote!;
     const places = (name: TieringConfigName): Places => new Places(Number(config.effectiveText(name)));
-    const { clock, disk, random } = host.environment;
-    const setup = { address: settings.address, env: { ...process.env } };
-    const store = objects ?? openObjects(setup.address, setup.env, clock, random);
-    const parts = { setup, disk, logger, fallback: new DirectTransfers(store, disk, clock) };
+    const { clock, random } = host.environment;
+    const setup = storeSetup(settings.address);
+    const direct = new DirectTransfers(objects ?? openObjects(setup, clock, random), clock);
     // No other thread can reach a store that the platform has given.
-    const transfers = objects === undefined ? new TransferThread(parts) : parts.fallback;
+    const transfers = objects ? direct : new TransferThread({ setup, logger, fallback: direct });
     const context = (this.#context = new TierContext(host, settings, transfers, logger));
     this.#catalog = new Catalog(context);
     this.#downloads = new Downloads(context, places("remote.log.reader.threads"));

@@ -1,15 +1,8 @@
 /** What the event loop and the transfer thread send each other. */
-import type { StoreAddress } from "../../core/config/remote_settings.ts";
 import type { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
-import type { Environment } from "../../io/objects/s3_requests.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { Transfers } from "./transfers.ts";
-
-export interface ThreadSetup {
-  readonly address: StoreAddress;
-  readonly env: Environment;
-}
 
 export type ToThread =
   | { readonly kind: "call"; readonly id: number; readonly name: keyof Transfers; readonly args: unknown[] }

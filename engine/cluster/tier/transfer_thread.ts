@@ -1,27 +1,25 @@
 import { DiskFault } from "../../core/model/errors.ts";
-import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ByteRange } from "../../io/object_store.ts";
+import type { StoreSetup } from "../../io/objects/open_objects.ts";
 import { startWorker } from "../../io/system/worker.ts";
 import type { RunningWorker } from "../../io/system/worker.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";
 import { receivedError, sentError } from "./transfer_messages.ts";
-import type { FromThread, SentError, ThreadSetup, ToThread } from "./transfer_messages.ts";
-import type { ChunkOrder, Permit, SegmentFile, Transfers } from "./transfers.ts";
+import type { FromThread, SentError, ToThread } from "./transfer_messages.ts";
+import type { ChunkOrder, Local, SegmentFile, Transfers } from "./transfers.ts";
 
 export interface ThreadParts {
-  readonly setup: ThreadSetup;
+  readonly setup: StoreSetup;
   /** Does the work where no Worker starts, as in an application's own bundle. */
   readonly fallback: Transfers;
-  /** The data directory's. It latches the faults that the thread meets. */
-  readonly disk: Pick<Disk, "report">;
   readonly logger: Logger;
 }
 
 type Worker = RunningWorker<ToThread>;
 
 interface Call extends PromiseWithResolvers<unknown> {
-  readonly permit: Permit | undefined;
+  readonly local: Local | undefined;
 }
 
 /**
@@ -57,16 +55,16 @@ export class TransferThread implements Transfers {
     return this.#call("removeUnfinished", [key]);
   }
 
-  verifySegment(segment: SegmentFile): Promise<void> {
-    return this.#call("verifySegment", [segment]);
+  verifySegment(segment: SegmentFile, local: Local): Promise<void> {
+    return this.#call("verifySegment", [segment], local);
   }
 
-  putSegment(key: string, segment: SegmentFile, permit: Permit): Promise<void> {
-    return this.#call("putSegment", [key, segment], permit);
+  putSegment(key: string, segment: SegmentFile, local: Local): Promise<void> {
+    return this.#call("putSegment", [key, segment], local);
   }
 
-  getChunk(order: ChunkOrder): Promise<ChunkIndex> {
-    return this.#call("getChunk", [order]);
+  getChunk(order: ChunkOrder, local: Local): Promise<ChunkIndex> {
+    return this.#call("getChunk", [order], local);
   }
 
   /** The thread ends after its last call, because a terminated one would leave its files open. */
@@ -81,11 +79,11 @@ export class TransferThread implements Transfers {
     await worker.terminate();
   }
 
-  async #call<Result>(name: keyof Transfers, args: unknown[], permit?: Permit): Promise<Result> {
+  async #call<Result>(name: keyof Transfers, args: unknown[], local?: Local): Promise<Result> {
     const { fallback } = this.#parts;
     const worker = await (this.#worker ??= this.#start());
-    if (worker === null) return Reflect.apply(fallback[name], fallback, [...args, permit]) as Promise<Result>;
-    return this.#send(worker, name, args, permit) as Promise<Result>;
+    if (worker === null) return Reflect.apply(fallback[name], fallback, [...args, local]) as Promise<Result>;
+    return this.#send(worker, name, args, local) as Promise<Result>;
   }
 
   async #start(): Promise<Worker | null> {
@@ -101,8 +99,8 @@ export class TransferThread implements Transfers {
     }
   }
 
-  #send(worker: Worker, name: keyof Transfers, args: unknown[], permit?: Permit): Promise<unknown> {
-    const [id, call] = [this.#nextId++, { ...Promise.withResolvers<unknown>(), permit }];
+  #send(worker: Worker, name: keyof Transfers, args: unknown[], local?: Local): Promise<unknown> {
+    const [id, call] = [this.#nextId++, { ...Promise.withResolvers<unknown>(), local }];
     this.#calls.set(id, call);
     worker.hold(true);
     worker.send({ kind: "call", id, name, args });
@@ -111,16 +109,16 @@ export class TransferThread implements Transfers {
 
   #receive(worker: Worker, message: FromThread): void {
     const { id } = message;
-    const { permit, reject, resolve } = this.#calls.get(id)!;
+    const { local, reject, resolve } = this.#calls.get(id)!;
     if (message.kind === "ask") {
       const answer = (refusal: SentError | null): void => worker.send({ kind: "permit", id, refusal });
-      return void permit!(message.bytes).then(() => null, sentError).then(answer);
+      return void Promise.resolve(local?.permit?.(message.bytes)).then(() => null, sentError).then(answer);
     }
     this.#calls.delete(id);
     if (this.#calls.size === 0) worker.hold(false);
     if (message.kind === "done") return resolve(message.result);
     const error = receivedError(message.error);
-    if (error instanceof DiskFault) this.#parts.disk.report(error);
+    if (error instanceof DiskFault) local?.disk.report(error);
     reject(error);
   }
 }

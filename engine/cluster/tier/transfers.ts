@@ -13,23 +13,28 @@ import type { ChunkPlace } from "./segment_outline.ts";
 
 /**
  * Transfers: all that tiered storage does with the store, and with the bytes on their way. Apart from
- * `permit`, arguments and results are plain data, so another thread can do the work (transfer_thread.ts).
+ * Local, arguments and results are plain data, so another thread can do the work (transfer_thread.ts).
  *
  * Errors: calls reject with KafkaError.
  */
 export interface Transfers extends Pick<ObjectStore, "get" | "remove" | "removeUnfinished"> {
   put(key: string, bytes: Uint8Array): Promise<void>;
   /** Rejects with CORRUPT_MESSAGE for a damaged segment. */
-  verifySegment(segment: SegmentFile): Promise<void>;
-  /** `permit` is awaited before each read of the file. Its rejection ends the upload. */
-  putSegment(key: string, segment: SegmentFile, permit: Permit): Promise<void>;
+  verifySegment(segment: SegmentFile, local: Local): Promise<void>;
+  putSegment(key: string, segment: SegmentFile, local: Local): Promise<void>;
   /** Creates the file only for bytes that it has verified. The caller removes it, after a failure too. */
-  getChunk(order: ChunkOrder): Promise<ChunkIndex>;
+  getChunk(order: ChunkOrder, local: Local): Promise<ChunkIndex>;
   /** Calls that are under way, and later ones, reject. */
   close(): Promise<void>;
 }
 
-export type Permit = (bytes: number) => Promise<void>;
+/** What a call needs to use a local file. */
+export interface Local {
+  /** Of the log directory that has the file. A fault latches there, and in no other. */
+  readonly disk: Pick<Disk, "file" | "report">;
+  /** Awaited before each read of an upload. Its rejection ends the upload. */
+  readonly permit?: (bytes: number) => Promise<void>;
+}
 
 export interface SegmentFile {
   readonly path: string;
@@ -49,13 +54,11 @@ export interface ChunkOrder {
 /** DirectTransfers: does the work on the caller's thread. */
 export class DirectTransfers implements Transfers {
   readonly #objects: ObjectStore;
-  readonly #disk: Disk;
   readonly #clock: Clock;
   #isClosed = false;
 
-  constructor(objects: ObjectStore, disk: Disk, clock: Clock) {
+  constructor(objects: ObjectStore, clock: Clock) {
     this.#objects = objects;
-    this.#disk = disk;
     this.#clock = clock;
   }
 
@@ -75,18 +78,18 @@ export class DirectTransfers implements Transfers {
     return this.#objects.removeUnfinished(key);
   }
 
-  verifySegment(segment: SegmentFile): Promise<void> {
+  verifySegment(segment: SegmentFile, { disk }: Local): Promise<void> {
     const expected = { ...segment, name: segment.path, accept: () => true };
-    const whileOpen: Permit = () =>
+    const permit = (): Promise<void> =>
       this.#isClosed ? Promise.reject(new ObjectStoreError("the store is closed")) : Promise.resolve();
-    return this.#read(segment, whileOpen, (source) => verifyBatches(source, expected, this.#clock));
+    return this.#read(segment, { disk, permit }, (source) => verifyBatches(source, expected, this.#clock));
   }
 
-  putSegment(key: string, segment: SegmentFile, permit: Permit): Promise<void> {
-    return this.#read(segment, permit, (source) => this.#objects.put(key, source));
+  putSegment(key: string, segment: SegmentFile, local: Local): Promise<void> {
+    return this.#read(segment, local, (source) => this.#objects.put(key, source));
   }
 
-  async getChunk({ epochs, key, path, place }: ChunkOrder): Promise<ChunkIndex> {
+  async getChunk({ epochs, key, path, place }: ChunkOrder, { disk }: Local): Promise<ChunkIndex> {
     const bytes = await this.#objects.get(key, place);
     const index = newChunkIndex();
     const accept = (batch: VerifiedBatch): boolean => {
@@ -97,7 +100,7 @@ export class DirectTransfers implements Transfers {
     };
     const name = `${key}, from byte ${place.position} on,`;
     await verifyBatches(bytesSource(bytes), { ...place, name, accept }, this.#clock);
-    await this.#withFile(path, async (file) => {
+    await withFile(disk.file(path), async (file) => {
       await file.createSoon();
       await file.writeSoon([bytes], 0);
     });
@@ -110,15 +113,18 @@ export class DirectTransfers implements Transfers {
     return Promise.resolve();
   }
 
-  #read(segment: SegmentFile, permit: Permit, use: (source: ByteSource) => Promise<void>): Promise<void> {
-    return this.#withFile(segment.path, (file) => {
-      const { read, sizeBytes } = fileSource(file, segment.sizeBytes, this.#clock);
-      return use({ sizeBytes, read: (range, spare) => permit(range.length).then(() => read(range, spare)) });
+  #read(segment: SegmentFile, local: Local, use: (source: ByteSource) => Promise<void>): Promise<void> {
+    return withFile(local.disk.file(segment.path), (file) => {
+      const source = fileSource(file, segment.sizeBytes, this.#clock);
+      const read: ByteSource["read"] = async (range, spare) => {
+        await local.permit?.(range.length);
+        return source.read(range, spare);
+      };
+      return use({ ...source, read });
     });
   }
+}
 
-  #withFile(path: string, use: (file: DiskFile) => Promise<void>): Promise<void> {
-    const file = this.#disk.file(path);
-    return use(file).finally(() => file.close());
-  }
+function withFile(file: DiskFile, use: (file: DiskFile) => Promise<void>): Promise<void> {
+  return use(file).finally(() => file.close());
 }

@@ -37,14 +37,15 @@ const REMOVED_AT_ONCE = 10;
 /** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
 export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<void> {
   const { clock, counts, settings, transfers } = context;
-  const { partition, requireLeading } = upload;
+  const { log, partition, requireLeading } = upload;
   const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
   const segment = describe(context, upload, indexes);
   const keys = keysOf(settings.keyPrefix, partition, segment);
   const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: clock.wallMs() });
   try {
     await catalog.publish(partition, [{ kind: "added", segment }]);
-    await transfers.putSegment(keys.log, file, (bytes) => context.pace("upload", bytes).then(requireLeading));
+    const permit = (bytes: number): Promise<void> => context.pace("upload", bytes).then(requireLeading);
+    await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
     await transfers.put(keys.indexes, joinIndexes(indexes));
     await transfers.put(keys.manifest, manifest);
     requireLeading();
@@ -65,7 +66,7 @@ async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise
   const { local, log, nextOffset: upTo, requireLeading } = upload;
   const file = { path: local.file.path, sizeBytes: local.readableBytes, from: local.baseOffset, upTo };
   try {
-    await transfers.verifySegment(file);
+    await transfers.verifySegment(file, { disk: log.disk });
   } catch (error) {
     requireLeading(); // else the path may have named another file
     if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE)
@@ -97,11 +98,11 @@ async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<
 
 /** A roll leaves a snapshot. One that is lost is replayed from an earlier one. */
 function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Array {
-  const { clock, disk, producerExpirationMs, scanner } = host.environment;
+  const { clock, producerExpirationMs, scanner } = host.environment;
   const producers = new ProducerState(producerExpirationMs);
   producers.load([], log.logStartOffset, clock.wallMs());
   for (const at of log.snapshotOffsets.filter((each) => each <= offset).reverse()) {
-    const bytes = disk.readAll(segmentPath(log.dir, at, SNAPSHOT_SUFFIX)) ?? new Uint8Array(0);
+    const bytes = log.disk.readAll(segmentPath(log.dir, at, SNAPSHOT_SUFFIX)) ?? new Uint8Array(0);
     const snapshot = parseProducerSnapshot(bytes, scans().crc32c);
     if (!snapshot.ok) continue;
     if (at === offset) return bytes;
@@ -115,13 +116,12 @@ function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Arra
 
 function describe({ host }: TierContext, upload: Upload, indexes: Indexes<Uint8Array>): RemoteSegment {
   const { local, log, nextOffset } = upload;
-  const { disk, random } = host.environment;
   const { timestamp } = local.largestTimestamp();
   return {
-    id: random.uuid(),
+    id: host.environment.random.uuid(),
     baseOffset: local.baseOffset,
     nextOffset,
-    maxTimestamp: timestamp >= 0 ? timestamp : (disk.modifiedMs(local.file.path) as TimestampMs),
+    maxTimestamp: timestamp >= 0 ? timestamp : (log.disk.modifiedMs(local.file.path) as TimestampMs),
     sizeBytes: local.readableBytes,
     brokerId: host.nodeId,
     hasAborted: indexes.transaction.length > 0,

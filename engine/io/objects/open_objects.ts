@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import type { StoreAddress } from "../../core/config/remote_settings.ts";
 import type { Clock } from "../clock.ts";
 import type { ObjectStore } from "../object_store.ts";
@@ -7,13 +8,20 @@ import { S3Requests } from "./s3_requests.ts";
 import type { Environment } from "./s3_requests.ts";
 import { S3Store } from "./s3_store.ts";
 
+/** Plain data that opens the same store on any thread, and at any later time. */
+export interface StoreSetup {
+  readonly address: StoreAddress;
+  readonly env: Environment;
+}
+
+/** Takes the working directory and the environment as they are now. */
+export function storeSetup(address: StoreAddress): StoreSetup {
+  if (address.kind === "folder") return { address: { ...address, root: resolve(address.root) }, env: {} };
+  return { address, env: { ...process.env } };
+}
+
 /** Touches neither disk nor network. Throws UsageError. */
-export function openObjects(
-  address: StoreAddress,
-  env: Environment,
-  clock: Clock,
-  random: Random,
-): ObjectStore {
+export function openObjects({ address, env }: StoreSetup, clock: Clock, random: Random): ObjectStore {
   if (address.kind === "folder") return new FolderStore(address.root, random);
   return new S3Store(address, new S3Requests(address, env, clock, random));
 }

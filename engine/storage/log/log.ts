@@ -219,6 +219,11 @@ export class Log {
 
   // State
 
+  /** Of its log directory. */
+  get disk(): LogEnvironment["disk"] {
+    return this.#environment.disk;
+  }
+
   get config(): LogConfig {
     return this.#config;
   }

@@ -1,6 +1,7 @@
 /** Whatever dies, and whenever: every acknowledged record stays readable, and no object outlives its topic. */
 import { expect, test } from "bun:test";
 import { Chance } from "../../support/chance.ts";
+import { SECOND_DIR } from "../cluster.ts";
 import { TierHarness } from "./tier_harness.ts";
 
 const SEEDS = Number(process.env["MILLRACE_ROUNDS"] ?? 12);
@@ -21,6 +22,34 @@ function expectWhole(harness: TierHarness, start: number): void {
   harness.deleteTopic("t");
   harness.untilBucketEmpty();
 }
+
+/** The leader has its replica in the second log directory, and segments that it may not copy yet. */
+function leaderInSecondDirectory(seed: number): TierHarness {
+  const paused = { "remote.log.copy.disable": "true", "local.retention.bytes": "-2" };
+  const harness = new TierHarness(seed, [1, 2, 3], paused, {}, { hasSecondDirectory: true });
+  harness.write(40);
+  const { moves, partitions } = harness.node(1).store!;
+  moves!.request(partitions.openedAt("t", 0)!, SECOND_DIR);
+  harness.until(() => harness.logAt(1, "t").dir.startsWith(SECOND_DIR));
+  return harness;
+}
+
+test("segments are copied from the second log directory", () => {
+  const harness = leaderInSecondDirectory(300);
+  harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
+  expectWhole(harness, 0);
+}, TIMEOUT_MS);
+
+test("a read error during a copy fails the segment's log directory, and no other", () => {
+  const harness = leaderInSecondDirectory(301);
+  const { disk, secondDisk } = harness.node(1);
+  secondDisk!.planRead = (path) => (path.endsWith(`t-0/${"0".repeat(20)}.log`) ? "EIO" : null);
+  harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
+  harness.until(() => secondDisk!.fault !== null && harness.leader !== 1);
+  harness.untilOffloaded();
+  expect(disk.fault).toBeNull();
+  expect(harness.read()).toEqual(harness.written);
+}, TIMEOUT_MS);
 
 // A copy has nine steps at the store. The next one is hit too, after the first has been published and deleted locally.
 test.each(Array.from({ length: 11 }, (_, step) => step))("the leader loses power at step %d of a copy", (step) => {

@@ -1,6 +1,6 @@
 /** Every kind of reader on a tiered topic whose store is a folder. */
 import { afterEach, expect, test } from "bun:test";
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { openLog } from "../../../engine/embed/index.ts";
@@ -64,6 +64,24 @@ test("an embedded log offloads its segments, and reads them by offset and by tim
   await using log = await open();
   expect<unknown>(await log.offsetForTimestamp(1150)).toBe(1200);
   expect(await Array.fromAsync(log.read(), ({ value }) => Buffer.from(value!).toString())).toEqual(LINES);
+});
+
+test("a relative store folder stays where it was when the log was opened", async () => {
+  const [before, after, started] = [path(), path(), process.cwd()];
+  for (const folder of [before, after]) mkdirSync(folder, { recursive: true });
+  try {
+    process.chdir(before);
+    await using log = await openLog({
+      dir: path(), topic: "t", config: { "remote.storage.enable": true, "segment.bytes": 1 << 20 },
+      properties: { "remote.log.storage.system.enable": true, "rsm.config.storage.root": "store", "remote.log.manager.task.interval.ms": 200 },
+    });
+    process.chdir(after);
+    for (let at = 0; at < 2000; at += 100) await log.append(LINES.slice(at, at + 100).map((value) => ({ value })));
+    const used = async () => [before, after].filter((folder) => existsSync(`${folder}/store`));
+    expect(await eventually(used, (folders) => folders.length > 0)).toEqual([before]);
+  } finally {
+    process.chdir(started);
+  }
 });
 
 test("a store that is away shows in the metrics and in /health until it is back", async () => {

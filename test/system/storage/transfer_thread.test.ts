@@ -29,10 +29,10 @@ function world(address?: StoreAddress) {
   const dir = mkdtempSync(join(tmpdir(), "millrace-transfers-"));
   const [root, warnings, faults] = [join(dir, "store"), [] as string[], [] as DiskFault[]];
   mkdirSync(root);
+  const disk = Object.assign(systemDisk({ readOnly: false }), { report: (fault: DiskFault) => void faults.push(fault) });
   const transfers = new TransferThread({
     setup: { address: address ?? { kind: "folder", root }, env: {} },
-    fallback: new DirectTransfers(new FolderStore(root, new SystemRandom()), systemDisk({ readOnly: false }), new SystemClock()),
-    disk: { report: (fault) => void faults.push(fault) },
+    fallback: new DirectTransfers(new FolderStore(root, new SystemRandom()), new SystemClock()),
     logger: { ...SILENT_LOGGER, warn: (text) => void warnings.push(text) },
   });
   cleanups.push(() => transfers.close().then(() => rmSync(dir, { recursive: true })));
@@ -42,7 +42,7 @@ function world(address?: StoreAddress) {
   writeFileSync(segment.path, bytes);
   const [from, upTo] = [2 as Offset, 4 as Offset];
   const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo, indexedOffset: from };
-  return { bytes, dir, faults, root, segment, transfers, warnings, order: { key: "a/0.log", place, epochs: [], path: join(dir, "chunk") } };
+  return { bytes, dir, disk, faults, root, segment, transfers, warnings, order: { key: "a/0.log", place, epochs: [], path: join(dir, "chunk") } };
 }
 
 function filesOpenBelow(dir: string): string[] {
@@ -54,23 +54,23 @@ function filesOpenBelow(dir: string): string[] {
 test.each([["in the thread", undefined, 0], ["on the event loop, with one warning, if no thread starts", defaultBucket("none"), 1]] as const)(
   "a segment is uploaded, and a chunk of it downloaded %s",
   async (_, address, warningCount) => {
-    const { bytes, order, segment, transfers, warnings } = world(address);
+    const { bytes, disk, order, segment, transfers, warnings } = world(address);
     let permitted = 0;
-    await transfers.verifySegment(segment);
-    await transfers.putSegment(order.key, segment, (count) => (permitted += count, allow()));
+    await transfers.verifySegment(segment, { disk });
+    await transfers.putSegment(order.key, segment, { disk, permit: (count) => (permitted += count, allow()) });
     expect(permitted).toBe(bytes.length);
-    expect(await transfers.getChunk(order)).toMatchObject({ offsets: [2, 3], positions: [0, BATCH_BYTES], nextOffset: 4 });
+    expect(await transfers.getChunk(order, { disk })).toMatchObject({ offsets: [2, 3], positions: [0, BATCH_BYTES], nextOffset: 4 });
     expect(readFileSync(order.path).equals(bytes.subarray(2 * BATCH_BYTES, 4 * BATCH_BYTES))).toBe(true);
     expect(warnings).toHaveLength(warningCount);
   },
 );
 
 test("damage keeps its error code, and no file is made of it", async () => {
-  const { bytes, order, segment, transfers } = world();
+  const { bytes, disk, order, segment, transfers } = world();
   bytes[3 * BATCH_BYTES + 1000]! ^= 1;
   writeFileSync(segment.path, bytes);
   await transfers.put(order.key, bytes);
-  for (const error of [await failureOf(transfers.verifySegment(segment)), await failureOf(transfers.getChunk(order))]) {
+  for (const error of [await failureOf(transfers.verifySegment(segment, { disk })), await failureOf(transfers.getChunk(order, { disk }))]) {
     expect(error).toBeInstanceOf(KafkaError);
     expect(error).toMatchObject({ code: "CORRUPT_MESSAGE" });
   }
@@ -78,27 +78,39 @@ test("damage keeps its error code, and no file is made of it", async () => {
 });
 
 test("a refused permit ends the upload with its error, and leaves no object", async () => {
-  const { root, segment, transfers } = world();
+  const { disk, root, segment, transfers } = world();
   let asked = 0;
   const permit = () => (asked++ === 0 ? allow() : Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "deposed")));
-  expect(await failureOf(transfers.putSegment("0.log", segment, permit))).toMatchObject({ code: "NOT_LEADER_OR_FOLLOWER", message: "deposed" });
+  expect(await failureOf(transfers.putSegment("0.log", segment, { disk, permit }))).toMatchObject({ code: "NOT_LEADER_OR_FOLLOWER", message: "deposed" });
   expect(readdirSync(root)).toEqual([]);
 });
 
 test("the data directory's disk hears of a fault that the thread meets", async () => {
-  const { faults, segment, transfers } = world();
+  const { disk, faults, segment, transfers } = world();
   rmSync(segment.path);
-  const error = await failureOf(transfers.verifySegment(segment));
+  const error = await failureOf(transfers.verifySegment(segment, { disk }));
   expect(error).toBeInstanceOf(DiskFault);
   expect(faults).toEqual([error as DiskFault]);
   expect(error).toMatchObject({ path: segment.path, systemCode: "ENOENT" });
 });
 
+// Reading /proc/self/mem at position 0 gives a real EIO.
+test.skipIf(process.platform !== "linux")("an I/O error goes to the disk of its call, and later calls still write", async () => {
+  const { bytes, disk, faults, order, segment, transfers } = world();
+  const failing = systemDisk({ readOnly: false });
+  await failureOf(transfers.verifySegment({ ...segment, path: "/proc/self/mem" }, { disk: failing }));
+  expect(failing.fault?.systemCode).toBe("EIO");
+  await transfers.put(order.key, bytes);
+  expect(await transfers.getChunk(order, { disk })).toMatchObject({ nextOffset: 4 });
+  expect(faults).toEqual([]);
+});
+
 test.skipIf(process.platform !== "linux")("close waits for an upload to end, leaves no file open, and refuses later calls", async () => {
-  const { dir, segment, transfers } = world();
+  const { dir, disk, segment, transfers } = world();
   const [waiting, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let asked = 0;
-  const upload = failureOf(transfers.putSegment("0.log", segment, () => (asked++ === 0 ? allow() : (waiting.resolve(), answer.promise))));
+  const permit = () => (asked++ === 0 ? allow() : (waiting.resolve(), answer.promise));
+  const upload = failureOf(transfers.putSegment("0.log", segment, { disk, permit }));
   await waiting.promise;
   expect(filesOpenBelow(dir)).toContain(segment.path);
   const closed = transfers.close();
