@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { REMOTE_INDEX_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
 import { NOW } from "../../support/log_harness.ts";
 import { TierHarness } from "./tier_harness.ts";
 
@@ -42,6 +43,17 @@ test("the cache stays within its limit, and a clean stop removes it", () => {
   expect(disk.list(folder).reduce((sum, name) => sum + disk.fileSize(`${folder}/${name}`), 0)).toBeWithin(1, 1201);
   harness.world.wait(harness.node(1).stop());
   expect(harness.node(1).disk.exists(folder)).toBe(false);
+});
+
+test("while the cache's disk is full consumers wait, and the log directory stays online", () => {
+  const harness = offloaded(40);
+  const { disk } = harness.node(harness.leader);
+  disk.plan = ({ kind, path }) => (kind === "write" && path.includes(REMOTE_INDEX_DIRECTORY) ? "ENOSPC" : "go");
+  for (let round = 0; round < 30; round++) expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
+  expect(harness.problemsAt()).toContainEqual(expect.objectContaining({ kind: "remote_read_failed", reason: expect.stringContaining("ENOSPC") }));
+  disk.plan = null;
+  expect(harness.read()).toEqual(harness.written);
+  expect(disk.fault).toBeNull();
 });
 
 test("a search by time finds remote records, and the largest timestamp", () => {
