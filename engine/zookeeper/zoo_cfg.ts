@@ -10,6 +10,8 @@ import type { ClientPort, ZooSettings } from "./server/zoo_server.ts";
 export interface ZooService extends ZooSettings {
   readonly tickMs: number;
   readonly reapMs: number;
+  /** How long a server may go without hearing from the leader before it drops its clients. */
+  readonly syncLimitMs: number;
   /** Names in the file that are accepted and change nothing, and those that nobody knows. */
   readonly withoutEffect: readonly string[];
   readonly unknown: readonly string[];
@@ -23,9 +25,17 @@ export interface ZooConfig extends ZooService {
   /** Their addresses for each other. Empty: this server is alone. */
   readonly servers: ReadonlyMap<number, HostAndPort>;
   readonly listensEverywhere: boolean;
+  /** TLS between the servers; null: plaintext. */
+  readonly quorumTls: QuorumTls | null;
+  /** `db.autocreate`: whether a server without data may vote with an empty tree. */
+  readonly autocreates: boolean;
+  /** `snapshot.trust.empty`: whether ZooKeeper's transaction logs are complete without a snapshot. */
+  readonly trustsEmptySnapshot: boolean;
   /** Of ZooKeeper's Prometheus provider; null: it is not configured. */
   readonly metrics: HostAndPort | null;
 }
+
+export type QuorumTls = ListenerTls & { readonly verifiesHostname: boolean };
 
 /** The text of a file, or null. */
 export type ReadText = (path: string) => string | null;
@@ -34,7 +44,6 @@ export type ReadText = (path: string) => string | null;
 const WITHOUT_EFFECT = new RegExp(
   `^(${[
     "initLimit",
-    "syncLimit",
     "connectToLearnerMasterLimit",
     "electionAlg",
     "electionPortBindRetry",
@@ -76,11 +85,11 @@ const UNSUPPORTED = new RegExp(
     "skipACL",
     "reconfigEnabled",
     "dynamicConfigFile",
-    "client\\.portUnification",
+    "(client\\.)?portUnification",
     "observerMasterPort",
     "oraclePath",
     "(group|weight)\\.\\d+",
-    "ssl\\.(crl|ocsp)",
+    "ssl\\.(quorum\\.)?(crl|ocsp)",
   ].join("|")})$`,
 );
 
@@ -105,6 +114,9 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
     id,
     servers: new Map(lines.size > 1 ? Array.from(lines, ([each, { peer }]) => [each, peer]) : []),
     listensEverywhere: file.flag("quorumListenOnAllIPs"),
+    quorumTls: readQuorumTls(file),
+    autocreates: file.flag("db.autocreate", true),
+    trustsEmptySnapshot: file.flag("snapshot.trust.empty"),
     metrics: hasMetrics ? metricsAddress(file) : null,
     shown: [...service.shown, ...Object.entries({ dataDir, dataLogDir: logDir, serverId: id })],
     ...file.finish(),
@@ -147,6 +159,7 @@ function readService(
     connectionsOfAddressMax,
     sweepMs: Math.max(1, Math.min(250, Math.floor(timeoutMsMin / 8))),
     reapMs: file.number("znode.container.checkIntervalMs", 1) ?? 60_000,
+    syncLimitMs: (file.number("syncLimit", 0) || 5) * tickMs,
     allowsTtl: file.flag("extendedTypesEnabled"),
     requestBytesMax: file.number("jute.maxbuffer", 1024, REQUEST_BYTES_MAX) ?? 0xfffff,
     connectionsMax: file.number("maxCnxns", 0) ?? 0,
@@ -197,7 +210,10 @@ function clientPorts(file: Settings, own: ServerLine | undefined): ClientPort[] 
   const host = file.text("clientPortAddress") ?? own?.clientHost ?? "";
   const securePort = file.number("secureClientPort", 0, 65_535);
   const secureHost = file.text("secureClientPortAddress") ?? "";
-  const tls = readTls(file, securePort !== null);
+  const tls = readTls(file, "ssl", securePort === null ? null : "secureClientPort");
+  if (securePort !== null && tls.settings.truststore === null && tls.clientAuth !== "none") {
+    file.refuse("secureClientPort needs ssl.trustStore.location, or ssl.clientAuth=none", null);
+  }
   if (port === undefined && securePort === null) file.refuse("clientPort is missing", null);
   return [
     ...(port === undefined ? [] : [{ host, port, tls: null }]),
@@ -211,21 +227,32 @@ const CLIENT_AUTH: ReadonlyMap<string, ListenerTls["clientAuth"]> = new Map([
   ["none", "none"],
 ]);
 
-function readTls(file: Settings, isUsed: boolean): ListenerTls {
-  const names = new Map([
-    ["ssl.enabled.protocols", "ssl.enabledProtocols"],
-    ["ssl.cipher.suites", "ssl.ciphersuites"],
-  ]);
-  const textOf = (name: string) => file.text(names.get(name) ?? name.replace(/(key|trust)store/, "$1Store"));
-  const settings = readTlsSettings(textOf, file.problems);
+/** `neededBy`: the setting that turns this TLS on; null if it is off. */
+function readTls(file: Settings, prefix: string, neededBy: string | null): ListenerTls {
+  const zooName = (kafkaName: string): string =>
+    kafkaName
+      .replace("enabled.protocols", "enabledProtocols")
+      .replace("cipher.suites", "ciphersuites")
+      .replace(/(key|trust)store/, "$1Store")
+      .replace(/^ssl/, prefix);
+  const problems: string[] = [];
+  const settings = readTlsSettings((name) => file.text(zooName(name)), problems);
+  file.problems.push(...problems.map((problem) => problem.replaceAll(/\bssl\.[a-z.]+/g, zooName)));
   const clientAuth =
-    CLIENT_AUTH.get(file.text("ssl.clientAuth")?.toLowerCase() ?? "need") ??
-    file.refuse("ssl.clientAuth: give need, want or none", "none");
-  if (isUsed && settings.keystore === null) file.refuse("secureClientPort needs ssl.keyStore.location", null);
-  if (isUsed && settings.truststore === null && clientAuth !== "none") {
-    file.refuse("secureClientPort needs ssl.trustStore.location, or ssl.clientAuth=none", null);
+    CLIENT_AUTH.get(file.text(`${prefix}.clientAuth`)?.toLowerCase() ?? "need") ??
+    file.refuse(`${prefix}.clientAuth: give need, want or none`, "none");
+  if (neededBy !== null && settings.keystore === null) {
+    file.refuse(`${neededBy} needs ${prefix}.keyStore.location`, null);
   }
   return { settings, clientAuth, mapping: (subject) => subject };
+}
+
+function readQuorumTls(file: Settings): QuorumTls | null {
+  if (!file.flag("sslQuorum")) return null;
+  const tls = readTls(file, "ssl.quorum", "sslQuorum");
+  // Each server is also a client of the others, so it needs a trust store whatever clientAuth says.
+  if (tls.settings.truststore === null) file.refuse("sslQuorum needs ssl.quorum.trustStore.location", null);
+  return { ...tls, verifiesHostname: file.flag("ssl.quorum.hostnameVerification", true) };
 }
 
 /** The `user_NAME` options in the section `Server` of a JAAS file. */
@@ -264,8 +291,8 @@ class Settings {
     return this.#values.get(name) || null;
   }
 
-  flag(name: string): boolean {
-    const text = this.text(name)?.toLowerCase() ?? "false";
+  flag(name: string, fallback = false): boolean {
+    const text = this.text(name)?.toLowerCase() ?? String(fallback);
     return text === "true" || (text !== "false" && this.refuse(`${name}=${text}: give true or false`, false));
   }
 

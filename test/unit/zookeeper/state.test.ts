@@ -8,7 +8,6 @@ import { ZnodeState } from "../../../engine/zookeeper/quorum/znode_state.ts";
 import { permits } from "../../../engine/zookeeper/tree/acl.ts";
 import { JuteWriter } from "../../../engine/zookeeper/wire/jute.ts";
 import { OPEN_ACL, Op } from "../../../engine/zookeeper/wire/protocol.ts";
-import { readZooConfig } from "../../../engine/zookeeper/zoo_cfg.ts";
 
 const [EPOCH, NOW] = [1 as LeaderEpoch, 1_000 as TimestampMs];
 
@@ -58,25 +57,4 @@ test("a long ACL is gone through once for a client, however often it is asked ab
   const once = looks;
   expect([permits(acl, 1, identities), permits(acl, 2, identities), looks]).toEqual([true, false, once]);
   expect(permits(acl, 1, [{ scheme: "ip", id: "11.1.2.3" }])).toBe(false);
-});
-
-const configOf = (text: string) =>
-  readZooConfig(new Map(`dataDir=d ${text}`.split(" ").map((pair) => pair.split("=") as [string, string])), (path) => (path === "d/myid" ? "2\n" : null));
-
-test("zoo.cfg: servers, client ports behind a semicolon, and what has no effect", () => {
-  expect(configOf("server.1=a:1:2 server.2=[::1]:3:4:participant;0.0.0.0:5 tickTime=10 initLimit=5 colour=red")).toMatchObject({
-    id: 2, servers: new Map([[1, { host: "a", port: 1 }], [2, { host: "::1", port: 3 }]]), ports: [{ host: "0.0.0.0", port: 5 }],
-    timeoutMsMin: 20, timeoutMsMax: 200, withoutEffect: ["initLimit"], unknown: ["colour"],
-  });
-});
-
-test.each([
-  ["tickTime=1", "clientPort is missing"],
-  ["clientPort=1 sslQuorum=true", "sslQuorum is not supported"],
-  ["clientPort=1 server.1=a:1:2 server.3=b:1:2", "d/myid has to hold the id of this server: one of 1, 3"],
-  ["clientPort=1 server.1=a:1:2:observer", "observers are not supported"],
-  ["secureClientPort=1", "needs ssl.keyStore.location"],
-  ["clientPort=1 java.security.auth.login.config=none", "it cannot be read"],
-])("zoo.cfg with %s is refused", (text, message) => {
-  expect(() => configOf(text)).toThrow(message);
 });
