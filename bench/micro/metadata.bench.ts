@@ -7,7 +7,7 @@ import { bench, group, run, summary } from "mitata";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";
 import { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
-import { interpretDecode, interpretEncode } from "../../engine/cluster/metadata/record_interpreter.ts";
+import { interpretDecode, interpretEncode } from "../../engine/cluster/raft/record_interpreter.ts";
 import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
 import { configRecord } from "../../engine/cluster/metadata/topic_configs.ts";
 import { decode, encode } from "../../engine/core/wire/codec.ts";

@@ -1,4 +1,4 @@
-import type { VoterOptions } from "../cluster/quorum/raft_voter.ts";
+import type { VoterOptions } from "../cluster/raft/raft_voter.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import { produceRequest, produceResponse } from "../core/wire/api/00_produce.ts";
 import { findApi } from "../core/wire/apis.ts";

@@ -1,8 +1,8 @@
 /** The znodes as files, for tools that work without a quorum. Errors: DataDirectoryError, DiskFault. */
-import { findSnapshot } from "../cluster/metadata/metadata_reader.ts";
-import { RaftBatchError } from "../cluster/metadata/raft_batch.ts";
-import { batchesOfSource, snapshotFileName } from "../cluster/metadata/snapshot.ts";
-import type { SnapshotId } from "../cluster/metadata/snapshot.ts";
+import { findSnapshot } from "../cluster/raft/find_snapshot.ts";
+import { RaftBatchError } from "../cluster/raft/raft_batch.ts";
+import { batchesOfSource, snapshotFileName } from "../cluster/raft/snapshot_file.ts";
+import type { SnapshotId } from "../cluster/raft/snapshot_file.ts";
 import { batchesIn } from "../core/model/batch_run.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../core/model/offsets.ts";
 import { lastOffsetOf, maxTimestampOf } from "../core/model/record_batch.ts";

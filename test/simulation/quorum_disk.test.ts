@@ -1,6 +1,6 @@
 /** The disk of a controller refuses something, without having failed for good. */
 import { expect, test } from "bun:test";
-import { QUORUM_STATE_FILE } from "../../engine/cluster/metadata/quorum_state.ts";
+import { QUORUM_STATE_FILE } from "../../engine/cluster/raft/quorum_state.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
 test("a vote that could not be stored is not told, though its epoch was known before", () => {

@@ -1,9 +1,9 @@
 /** What must be true of a quorum and its controllers, looked at whenever one of them votes, leads or commits. */
 import { METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
-import { QUORUM_STATE_FILE, parseQuorumState } from "../../engine/cluster/metadata/quorum_state.ts";
+import { QUORUM_STATE_FILE, parseQuorumState } from "../../engine/cluster/raft/quorum_state.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
-import type { QuorumRequests } from "../../engine/cluster/quorum/quorum_requests.ts";
+import type { QuorumRequests } from "../../engine/cluster/raft/quorum_requests.ts";
 import { DATA_DIR } from "../support/log_harness.ts";
 import { Violation } from "./history.ts";
 import type { WholeNode } from "./whole_node.ts";

@@ -2,7 +2,7 @@
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
 import { formatDirectory } from "../../engine/cluster/metadata/format.ts";
-import type { ControlRecord } from "../../engine/cluster/metadata/raft_batch.ts";
+import type { ControlRecord } from "../../engine/cluster/raft/raft_batch.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
 import type { NodeRole } from "../../engine/io/platform.ts";

@@ -1,4 +1,6 @@
 /** Images of cluster metadata for tests: made from plans, and compared by content. */
+import { batchesOfSource } from "../../engine/cluster/raft/snapshot_file.ts";
+import type { SnapshotId } from "../../engine/cluster/raft/snapshot_file.ts";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";
@@ -7,8 +9,8 @@ import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.
 import { planStart } from "../../engine/cluster/metadata/plan_broker.ts";
 import type { PlanContext } from "../../engine/cluster/metadata/plan.ts";
 import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
-import { batchesOfSource, imageSource } from "../../engine/cluster/metadata/snapshot.ts";
-import type { Snapshot, SnapshotId } from "../../engine/cluster/metadata/snapshot.ts";
+import { imageSource } from "../../engine/cluster/metadata/snapshot.ts";
+import type { Snapshot } from "../../engine/cluster/metadata/snapshot.ts";
 import type { Crc32c } from "../../engine/core/model/records.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";

@@ -1,4 +1,5 @@
 /** Stores and metadata logs on a simulated disk, with time that a test moves and ticks that end by themselves. */
+import type { MetadataLogSettings } from "../../engine/cluster/raft/log_files.ts";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Disk } from "../../engine/io/disk.ts";
 import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
@@ -7,7 +8,6 @@ import type { LogFields, Logger } from "../../engine/io/logger.ts";
 import type { Random } from "../../engine/io/random.ts";
 import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
 import { MetadataLog } from "../../engine/cluster/metadata/metadata_log.ts";
-import type { MetadataLogSettings } from "../../engine/cluster/metadata/metadata_log.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { AppendStart } from "../../engine/cluster/store/adoption.ts";

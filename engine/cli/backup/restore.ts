@@ -1,3 +1,4 @@
+import { snapshotFileName } from "../../cluster/raft/snapshot_file.ts";
 import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
 import { recordRuns } from "../../server/coordinators/runtime/state_batch.ts";
 import type { AppendResult } from "../../storage/log/append_result.ts";
@@ -7,8 +8,8 @@ import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/
 import { LOG_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
 import { SHARED_SYNC_MIN } from "../../storage/segment/syncer.ts";
 import { BOOTSTRAP_FILE, newDirectoryId } from "../../cluster/metadata/format.ts";
-import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/metadata/quorum_state.ts";
-import { encodeSnapshot, snapshotFileName } from "../../cluster/metadata/snapshot.ts";
+import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/raft/quorum_state.ts";
+import { encodeSnapshot } from "../../cluster/metadata/snapshot.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";

@@ -1,3 +1,4 @@
+import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
 import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { pause } from "../../io/clock.ts";
 import { METADATA_LOG_DIRECTORY, SEAT_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
@@ -9,8 +10,7 @@ import {
 import { BOOTSTRAP_FILE } from "../../cluster/metadata/format.ts";
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { QUORUM_STATE_FILE } from "../../cluster/metadata/quorum_state.ts";
-import { parseSnapshotName } from "../../cluster/metadata/snapshot.ts";
+import { QUORUM_STATE_FILE } from "../../cluster/raft/quorum_state.ts";
 import { DataDirectoryError, DiskFault, UsageError } from "../../core/model/errors.ts";
 import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import { readReplica } from "../../zookeeper/quorum/replica_file.ts";

@@ -11,7 +11,8 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { memberNumber } from "../../core/config/member_config.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
-import type { LeadershipListener, LedLog, Predecessor } from "../quorum/metadata_quorum.ts";
+import type { LeadershipListener, LedLog } from "../quorum/metadata_quorum.ts";
+import type { Predecessor } from "../raft/raft_voter.ts";
 import { withDynamicConfigs } from "../store/served_topics.ts";
 import { afterwards } from "../store/store_start.ts";
 

@@ -3,7 +3,7 @@ import type { Logger } from "../../io/logger.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
-import { isRefused } from "../quorum/peers.ts";
+import { isRefused } from "../raft/peers.ts";
 import type { ControllerRole } from "./controller_role.ts";
 
 export interface DeathWatchOptions {

@@ -1,14 +1,14 @@
 import type { Disk } from "../../io/disk.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { encodeControlBatch, stampRaftBatch } from "../metadata/raft_batch.ts";
+import { encodeControlBatch, stampRaftBatch } from "../raft/raft_batch.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { quorumPlace } from "../../core/config/member_config.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { scans } from "../../io/scans.ts";
-import { BallotBox } from "../quorum/ballot_box.ts";
-import { NOBODY } from "../quorum/election.ts";
+import { BallotBox } from "../raft/ballot_box.ts";
+import { NOBODY } from "../raft/election.ts";
 import { FollowedLog } from "../quorum/followed_log.ts";
-import { KRAFT_VERSIONS, fixedVoters, voterControls, voterOf, votersOf } from "../quorum/voter_set.ts";
+import { KRAFT_VERSIONS, fixedVoters, voterControls, voterOf, votersOf } from "../raft/voter_set.ts";
 import { holdAll } from "../store/held_directories.ts";
 import type { StoreOptions } from "../store/store_parts.ts";
 import { clusterIdOf } from "./join_cluster.ts";

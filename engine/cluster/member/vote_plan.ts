@@ -1,5 +1,5 @@
-import { isSameReplica } from "../quorum/election.ts";
-import type { ReplicaKey } from "../quorum/election.ts";
+import { isSameReplica } from "../raft/election.ts";
+import type { ReplicaKey } from "../raft/election.ts";
 
 /** Any one of three may die; more would only be slower. */
 const VOTERS = 3;

@@ -2,7 +2,8 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../../storage/segment/segment_names.ts";
-import { RaftBatchError, readRaftBatches } from "./raft_batch.ts";
+import { RaftBatchError } from "../raft/raft_batch.ts";
+import { readRaftBatches } from "./metadata_batch.ts";
 
 /**
  * The ids of all topics that the log tells of up to where it cannot be read on, deleted ones included; null:

@@ -1,7 +1,8 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
-import { NO_EPOCH, NO_OFFSET, NO_TIMESTAMP } from "../../core/model/offsets.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { collisionKey } from "../../core/model/topic_name.ts";
+import { NO_POSITION } from "../raft/position.ts";
+import type { LogPosition } from "../raft/position.ts";
 import { SharedMap } from "./shared_map.ts";
 
 /** One replica set of a topic, as its records say. Nobody changes it: a change makes another one. */
@@ -83,17 +84,8 @@ export interface ConfigResourceImage {
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** Up to where the metadata log has been replayed. */
-export interface ImagePosition {
-  /** Of the last record that is in the image; -1 for none. */
-  readonly offset: Offset;
-  readonly epoch: LeaderEpoch;
-  /** When the batch of that record was written. */
-  readonly timestamp: TimestampMs;
-}
-
 export interface ImageParts {
-  readonly position: ImagePosition;
+  readonly position: LogPosition;
   readonly topicsByName: SharedMap<TopicImage>;
   readonly topicsById: SharedMap<TopicImage>;
   /** Names of topics by what they would collide on; only names that hold "." or "_". */
@@ -132,7 +124,7 @@ export class MetadataImage {
     this.parts = parts;
   }
 
-  get position(): ImagePosition {
+  get position(): LogPosition {
     return this.parts.position;
   }
 
@@ -199,7 +191,7 @@ export function configKey(type: number, name: string): string {
 }
 
 export const EMPTY_IMAGE = new MetadataImage({
-  position: { offset: NO_OFFSET, epoch: NO_EPOCH, timestamp: NO_TIMESTAMP },
+  position: NO_POSITION,
   topicsByName: SharedMap.empty(),
   topicsById: SharedMap.empty(),
   collisions: SharedMap.empty(),

@@ -3,13 +3,8 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { collisionKey } from "../../core/model/topic_name.ts";
-import type {
-  BrokerImage,
-  ControllerImage,
-  ImagePosition,
-  PartitionImage,
-  TopicImage,
-} from "./image.ts";
+import type { LogPosition } from "../raft/position.ts";
+import type { BrokerImage, ControllerImage, PartitionImage, TopicImage } from "./image.ts";
 import { ConfigResourceType, METADATA_VERSION_FEATURE, MetadataImage, configKey } from "./image.ts";
 import { preservedChange } from "./preserved.ts";
 import type { MetadataRecord, ValueOfRecord } from "./records.ts";
@@ -97,7 +92,7 @@ export class ImageDelta {
   }
 
   /** The topics, configs and so on as the records left them. */
-  apply(position: ImagePosition): MetadataImage {
+  apply(position: LogPosition): MetadataImage {
     assert(!this.#applied, "a delta is applied once");
     this.#applied = true;
     const { base } = this;

@@ -16,23 +16,17 @@ import type { MetadataImage } from "./image.ts";
 import type { ImageDelta } from "./image_delta.ts";
 import { LedMetadata } from "./led_metadata.ts";
 import type { Change } from "./led_metadata.ts";
-import { openMetadataFiles } from "./log_files.ts";
+import { openMetadataFiles } from "../raft/log_files.ts";
+import type { MetadataLogSettings } from "../raft/log_files.ts";
 import type { LoadedMetadata } from "./metadata_reader.ts";
 import { loadMetadata } from "./metadata_reader.ts";
-import type { QuorumState } from "./quorum_state.ts";
-import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "./quorum_state.ts";
-import type { ControlRecord } from "./raft_batch.ts";
-import { ControlType, RaftBatchError, encodeControlBatch, leaderChange } from "./raft_batch.ts";
+import type { QuorumState } from "../raft/quorum_state.ts";
+import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "../raft/quorum_state.ts";
+import type { ControlRecord } from "../raft/raft_batch.ts";
+import { ControlType, RaftBatchError, encodeControlBatch, leaderChange } from "../raft/raft_batch.ts";
 import type { MetadataRecord } from "./records.ts";
 import { imageSource } from "./snapshot.ts";
-import type { SnapshotSettings } from "./snapshot_keeper.ts";
-import { SnapshotKeeper } from "./snapshot_keeper.ts";
-
-export interface MetadataLogSettings extends SnapshotSettings {
-  /** metadata.log.segment.bytes and .ms */
-  readonly segmentBytes: number;
-  readonly segmentMs: number;
-}
+import { SnapshotKeeper } from "../raft/snapshot_keeper.ts";
 
 export interface MetadataLogOptions {
   readonly environment: LogEnvironment;

@@ -1,9 +1,10 @@
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
-import type { ImagePosition, MetadataImage } from "./image.ts";
+import type { LogPosition } from "../raft/position.ts";
+import type { MetadataImage } from "./image.ts";
 import { ImageDelta } from "./image_delta.ts";
-import type { ControlRecord, RaftBatch } from "./raft_batch.ts";
-import { isOfVoters } from "./raft_batch.ts";
+import type { ControlRecord, RaftBatch } from "../raft/raft_batch.ts";
+import { isOfVoters } from "../raft/raft_batch.ts";
 import type { MetadataRecord } from "./records.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -23,7 +24,7 @@ export class MetadataReplay {
   #delta: ImageDelta;
   /** Records since BeginTransaction. */
   #transaction: MetadataRecord[] | null = null;
-  #position: ImagePosition;
+  #position: LogPosition;
   readonly #controls: Map<number, ControlRecord>;
   #endOffset: Offset;
 
@@ -49,7 +50,7 @@ export class MetadataReplay {
     return this.#transaction !== null;
   }
 
-  take(batch: RaftBatch): void {
+  take(batch: RaftBatch<MetadataRecord>): void {
     if (batch.baseOffset > this.#endOffset) {
       throw new DataDirectoryError(
         "DAMAGED",

@@ -2,7 +2,7 @@ import { VarintCursor, sizeOfUvarint, writeUvarint } from "../../core/base/varin
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { decodeExactly, encode } from "../../core/wire/codec.ts";
 import * as declared from "../../core/wire/records/metadata_records.ts";
-import { interpretDecode, interpretEncode } from "./record_interpreter.ts";
+import { interpretDecode, interpretEncode } from "../raft/record_interpreter.ts";
 import type { Fields, InputOf, Message, ValueOf } from "../../core/wire/schema.ts";
 import { includesVersion } from "../../core/wire/version_range.ts";
 

@@ -1,7 +1,7 @@
 import type { Client } from "../client/client.ts";
 import type { Clock } from "../../io/clock.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
+import type { ServerAddress } from "../raft/peers.ts";
 
 /** How long one controller holds up the search for the leader. */
 const CONNECT_WAIT_MS = 250;

@@ -6,7 +6,8 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import type { VersionRange } from "../../core/wire/version_range.ts";
-import type { QuorumLeader, ServerAddress } from "./quorum_leader.ts";
+import type { ServerAddress } from "../raft/peers.ts";
+import type { QuorumLeader } from "./quorum_leader.ts";
 
 export interface ChannelOptions {
   readonly clock: Clock;

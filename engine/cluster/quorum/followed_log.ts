@@ -4,19 +4,20 @@ import { scans } from "../../io/scans.ts";
 import { epochCorrections } from "../metadata/epoch_lag.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import { EMPTY_IMAGE } from "../metadata/image.ts";
-import type { ImagePosition, MetadataImage } from "../metadata/image.ts";
+import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { imageDifference } from "../metadata/image_difference.ts";
+import { readRaftBatches } from "../metadata/metadata_batch.ts";
 import { hasChangeableVoters } from "../metadata/metadata_log.ts";
 import { MetadataReplay } from "../metadata/metadata_replay.ts";
-import { QUORUM_STATE_FILE, formatQuorumState } from "../metadata/quorum_state.ts";
-import { readRaftBatches } from "../metadata/raft_batch.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
+import type { LogPosition } from "../raft/position.ts";
+import { QUORUM_STATE_FILE, formatQuorumState } from "../raft/quorum_state.ts";
+import type { ControlRecord } from "../raft/raft_batch.ts";
 import { decodeSnapshot, imageSource } from "../metadata/snapshot.ts";
-import type { SnapshotId, SnapshotSource } from "../metadata/snapshot.ts";
-import { RaftLog } from "./raft_log.ts";
-import type { RaftLogOptions } from "./raft_log.ts";
-import type { ReplicatedState } from "./replicated_state.ts";
+import { RaftLog } from "../raft/raft_log.ts";
+import type { RaftLogOptions } from "../raft/raft_log.ts";
+import type { ReplicatedState } from "../raft/replicated_state.ts";
+import type { SnapshotId, SnapshotSource } from "../raft/snapshot_file.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 
@@ -73,7 +74,7 @@ class MetadataState implements ReplicatedState {
     this.#listener = listener;
   }
 
-  get position(): ImagePosition {
+  get position(): LogPosition {
     return this.image.position;
   }
 

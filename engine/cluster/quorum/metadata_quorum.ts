@@ -1,11 +1,12 @@
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
-import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
-import type { ReplicaKey } from "./election.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { ReplicaKey } from "../raft/election.ts";
+import type { ServerAddress } from "../raft/peers.ts";
+import type { LeaderListener, Predecessor } from "../raft/raft_voter.ts";
 import type { ImageListener } from "./followed_log.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
-import type { QuorumRequests } from "./quorum_requests.ts";
+import type { QuorumRequests } from "../raft/quorum_requests.ts";
 
 /** The metadata log as the leader of the quorum has it. */
 export interface LedLog {
@@ -21,21 +22,12 @@ export interface LedLog {
   settled(): Promise<MetadataImage>;
 }
 
-/** The leader that a node has followed last, and when that one answered last. */
-export interface Predecessor {
-  readonly id: number;
-  readonly heardMs: MonotonicMs;
-}
-
 /** Who decides for the cluster while this node leads. */
 export interface LeadershipListener {
   /** Everything committed before is in `log.latest`. */
   begin(epoch: number, log: LedLog, predecessor?: Predecessor): void;
   end(): void;
 }
-
-/** -1: nobody leads, as far as is known. */
-export type LeaderListener = (leaderId: number, epoch: number) => void;
 
 /** The quorum that keeps the metadata log, as one of its voters sees it; that may be the only one. */
 export interface MetadataQuorum {

@@ -1,9 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-
-export interface ServerAddress {
-  readonly host: string;
-  readonly port: number;
-}
+import type { ServerAddress } from "../raft/peers.ts";
 
 /** What controllers say of who leads them. */
 export interface LeaderNews {

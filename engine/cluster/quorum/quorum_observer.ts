@@ -6,7 +6,6 @@ import type { Clock } from "../../io/clock.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
-import type { SnapshotId } from "../metadata/snapshot.ts";
 import { hasChangeableVoters } from "../metadata/metadata_log.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
@@ -15,12 +14,14 @@ import { formatHostAndPort } from "../../core/config/listener.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
+import type { ServerAddress } from "../raft/peers.ts";
+import type { SnapshotId } from "../raft/snapshot_file.ts";
 import { ConnectAttempts } from "./connect_attempts.ts";
 import { FollowedLog } from "./followed_log.ts";
-import type { RaftLogOptions } from "./raft_log.ts";
+import type { RaftLogOptions } from "../raft/raft_log.ts";
 import type { MetadataSource } from "./metadata_source.ts";
-import type { QuorumLeader, ServerAddress } from "./quorum_leader.ts";
-import { takeSnapshot } from "./take_snapshot.ts";
+import type { QuorumLeader } from "./quorum_leader.ts";
+import { takeSnapshot } from "../raft/take_snapshot.ts";
 
 export interface ObserverSettings {
   /** controller.quorum.fetch.max.bytes and controller.quorum.fetch.snapshot.max.bytes */

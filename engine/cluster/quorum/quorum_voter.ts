@@ -5,10 +5,10 @@ import type { MetadataImage } from "../metadata/image.ts";
 import { LedMetadata } from "../metadata/led_metadata.ts";
 import { FollowedLog } from "./followed_log.ts";
 import type { ImageListener } from "./followed_log.ts";
-import type { Leader, WriteBatch } from "./leading.ts";
+import type { Leader, WriteBatch } from "../raft/leading.ts";
 import type { LeadershipListener, MetadataQuorum } from "./metadata_quorum.ts";
-import { RaftVoter } from "./raft_voter.ts";
-import type { VoterOptions } from "./raft_voter.ts";
+import { RaftVoter } from "../raft/raft_voter.ts";
+import type { VoterOptions } from "../raft/raft_voter.ts";
 
 /** QuorumVoter: the RaftVoter of the metadata log. Owner: a controller. */
 export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuorum {

@@ -2,10 +2,9 @@ import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import { EMPTY_IMAGE } from "../metadata/image.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import { readRaftBatches } from "../metadata/metadata_batch.ts";
 import { MetadataReplay } from "../metadata/metadata_replay.ts";
-import { readRaftBatches } from "../metadata/raft_batch.ts";
 import { decodeSnapshot } from "../metadata/snapshot.ts";
-import type { SnapshotId } from "../metadata/snapshot.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -13,7 +12,8 @@ import type { Crc32c } from "../../core/model/records.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
-import { takeSnapshot } from "./take_snapshot.ts";
+import type { SnapshotId } from "../raft/snapshot_file.ts";
+import { takeSnapshot } from "../raft/take_snapshot.ts";
 
 export interface Rebuilding {
   /** To the active controller. */

@@ -4,7 +4,7 @@ import type { Logger } from "../../io/logger.ts";
 import { epochLags } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
-import { isOfPeer } from "../quorum/peers.ts";
+import { isOfPeer } from "../raft/peers.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 
 export interface EpochRepairOptions {

@@ -14,7 +14,7 @@ import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, MonotonicMs } from "../../core/model/offsets.ts";
 import { ControllerChannel } from "../quorum/controller_channel.ts";
-import type { QuorumLeader, ServerAddress } from "../quorum/quorum_leader.ts";
+import type { QuorumLeader } from "../quorum/quorum_leader.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
 import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
 import { envelopeRequest, envelopeResponse } from "../../core/wire/api/58_envelope.ts";
@@ -37,6 +37,7 @@ import { Reader } from "../../core/wire/reader.ts";
 import type { InputOf } from "../../core/wire/schema.ts";
 import type { VersionRange } from "../../core/wire/version_range.ts";
 import { REQUEST_HEAP_BYTES_MAX } from "../../core/wire/wire_limits.ts";
+import type { ServerAddress } from "../raft/peers.ts";
 import type { ReplicaPlace } from "./directory_assignments.ts";
 import type { Validation } from "./store_metadata.ts";
 

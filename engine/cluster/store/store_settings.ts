@@ -2,10 +2,10 @@ import type { DirectorySettings } from "../../storage/directory/directory_upkeep
 import { DIRECTORY_SETTINGS_DEFAULTS } from "../../storage/directory/directory_upkeep.ts";
 import type { CleanerSettings } from "../../storage/cleaner/log_cleaner.ts";
 import type { ScrubSettings } from "../../storage/scrub/scrub_settings.ts";
-import type { MetadataLogSettings } from "../metadata/metadata_log.ts";
 import type { EndpointImage } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
+import type { MetadataLogSettings } from "../raft/log_files.ts";
 
 /** Configs of the broker in the terms of the floors below. */
 export function directorySettings(config: BrokerConfig): DirectorySettings {

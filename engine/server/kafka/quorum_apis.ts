@@ -1,7 +1,7 @@
 import { sharedApi } from "./call.ts";
 import type { AnswerOf, NodeServices, ServedApi } from "./call.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
-import type { QuorumAnswer, QuorumRequests } from "../../cluster/quorum/quorum_requests.ts";
+import type { QuorumAnswer, QuorumRequests } from "../../cluster/raft/quorum_requests.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
 import {

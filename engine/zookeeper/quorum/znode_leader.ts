@@ -1,5 +1,5 @@
-import { encodeFrames } from "../../cluster/metadata/raft_batch.ts";
-import type { WriteBatch } from "../../cluster/quorum/leading.ts";
+import { encodeFrames } from "../../cluster/raft/raft_batch.ts";
+import type { WriteBatch } from "../../cluster/raft/leading.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import { scans } from "../../io/scans.ts";
 import { hasExpired } from "../tree/znode.ts";

@@ -1,10 +1,10 @@
-import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
-import type { ImagePosition } from "../../cluster/metadata/image.ts";
-import { isOfVoters, readBatchesOf } from "../../cluster/metadata/raft_batch.ts";
-import type { ControlRecord } from "../../cluster/metadata/raft_batch.ts";
-import { readSnapshot } from "../../cluster/metadata/snapshot.ts";
-import type { SnapshotId, SnapshotSource } from "../../cluster/metadata/snapshot.ts";
-import type { ReplicatedState } from "../../cluster/quorum/replicated_state.ts";
+import { NO_POSITION } from "../../cluster/raft/position.ts";
+import type { LogPosition } from "../../cluster/raft/position.ts";
+import { isOfVoters, readRawBatches } from "../../cluster/raft/raft_batch.ts";
+import type { ControlRecord } from "../../cluster/raft/raft_batch.ts";
+import type { ReplicatedState } from "../../cluster/raft/replicated_state.ts";
+import { readSnapshot } from "../../cluster/raft/snapshot_file.ts";
+import type { SnapshotId, SnapshotSource } from "../../cluster/raft/snapshot_file.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { scans } from "../../io/scans.ts";
@@ -48,7 +48,7 @@ export interface StateListener {
  */
 export class ZnodeState implements ReplicatedState, Contents {
   readonly partition = ZNODE_PARTITION;
-  position: ImagePosition = EMPTY_IMAGE.position;
+  position: LogPosition = NO_POSITION;
   controls: readonly ControlRecord[] = [];
   tree = Tree.initial();
   sessions = new Map<number, Session>();
@@ -59,7 +59,7 @@ export class ZnodeState implements ReplicatedState, Contents {
 
   apply(batches: readonly Uint8Array[]): void {
     for (const bytes of batches) {
-      for (const batch of readBatchesOf((value) => value, bytes, scans().crc32c)) {
+      for (const batch of readRawBatches(bytes, scans().crc32c)) {
         const { baseOffset, epoch, lastOffset, records, timestamp } = batch;
         if (baseOffset !== this.zxid) {
           throw new DataDirectoryError(
@@ -86,7 +86,7 @@ export class ZnodeState implements ReplicatedState, Contents {
 
   prepare(bytes: Uint8Array, id: SnapshotId): () => void {
     const contents: Contents = { tree: new Tree(), sessions: new Map() };
-    const batches = readBatchesOf((value) => value, bytes, scans().crc32c);
+    const batches = readRawBatches(bytes, scans().crc32c);
     const { controls, position } = readSnapshot(batches, id, (record) => addRecord(contents, record));
     return () => {
       Object.assign(this, contents, { controls, position, zxid: id.endOffset });

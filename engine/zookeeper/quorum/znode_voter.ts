@@ -1,9 +1,9 @@
-import { encodeFrames, readBatchesOf } from "../../cluster/metadata/raft_batch.ts";
-import type { Leader, WriteBatch } from "../../cluster/quorum/leading.ts";
-import { isOfPeer } from "../../cluster/quorum/peers.ts";
-import { RaftLog } from "../../cluster/quorum/raft_log.ts";
-import { QUORUM_TIMES, RaftVoter } from "../../cluster/quorum/raft_voter.ts";
-import type { VoterOptions } from "../../cluster/quorum/raft_voter.ts";
+import { encodeFrames, readRawBatches } from "../../cluster/raft/raft_batch.ts";
+import type { Leader, WriteBatch } from "../../cluster/raft/leading.ts";
+import { isOfPeer } from "../../cluster/raft/peers.ts";
+import { RaftLog } from "../../cluster/raft/raft_log.ts";
+import { QUORUM_TIMES, RaftVoter } from "../../cluster/raft/raft_voter.ts";
+import type { VoterOptions } from "../../cluster/raft/raft_voter.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
@@ -96,7 +96,7 @@ export class ZnodeVoter extends RaftVoter {
   #takeBatch(records: Uint8Array): ErrorCode {
     if (this.#leader === null) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
     try {
-      const batches = [...readBatchesOf((value) => value, records, scans().crc32c)];
+      const batches = [...readRawBatches(records, scans().crc32c)];
       const [active = new Uint8Array(0), ...entries] = batches.flatMap((batch) => batch.records);
       // An entry that this release cannot apply would stop it for good.
       entries.forEach(decodeEntry);

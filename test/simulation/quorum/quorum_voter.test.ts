@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import type { QuorumRequests } from "../../../engine/cluster/quorum/quorum_requests.ts";
+import type { QuorumRequests } from "../../../engine/cluster/raft/quorum_requests.ts";
 import { numberedId } from "../../support/images.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 import type { VoterNode } from "./voters.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { METADATA_TOPIC_ID, ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
-import type { QuorumRequests } from "../../../engine/cluster/quorum/quorum_requests.ts";
+import type { QuorumRequests } from "../../../engine/cluster/raft/quorum_requests.ts";
 import { numberedId } from "../../support/images.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 

@@ -1,4 +1,5 @@
 /** A quorum of voters on simulated machines: each has a disk, an address, and a log of what it was told. */
+import type { MetadataLogSettings } from "../../../engine/cluster/raft/log_files.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
@@ -10,13 +11,12 @@ import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
 import { SimulatedClock } from "../../../engine/io/simulated/time_simulated.ts";
 import { createLogEnvironment } from "../../../engine/storage/segment/log_environment.ts";
 import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
-import type { MetadataLogSettings } from "../../../engine/cluster/metadata/metadata_log.ts";
 import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";
 import { configRecord } from "../../../engine/cluster/metadata/topic_configs.ts";
 import type { LedLog } from "../../../engine/cluster/quorum/metadata_quorum.ts";
-import type { QuorumRequests } from "../../../engine/cluster/quorum/quorum_requests.ts";
+import type { QuorumRequests } from "../../../engine/cluster/raft/quorum_requests.ts";
 import { QuorumVoter } from "../../../engine/cluster/quorum/quorum_voter.ts";
-import type { QuorumSettings } from "../../../engine/cluster/quorum/raft_voter.ts";
+import type { QuorumSettings } from "../../../engine/cluster/raft/raft_voter.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../../engine/core/wire/apis.ts";
 import { decodeFrom, encodeInto } from "../../../engine/core/wire/codec.ts";
 import { FrameSplitter, joinFrame } from "../../../engine/core/wire/frame_splitter.ts";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { metaOf } from "../../../engine/cli/data/node_directory.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
-import { isRefused } from "../../../engine/cluster/quorum/peers.ts";
+import { isRefused } from "../../../engine/cluster/raft/peers.ts";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";

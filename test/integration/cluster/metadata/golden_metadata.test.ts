@@ -5,14 +5,11 @@ import { join } from "node:path";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ConfigResourceType, EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
 import { ImageDelta } from "../../../../engine/cluster/metadata/image_delta.ts";
+import { readRaftBatches } from "../../../../engine/cluster/metadata/metadata_batch.ts";
 import { planStart } from "../../../../engine/cluster/metadata/plan_broker.ts";
-import { readRaftBatches } from "../../../../engine/cluster/metadata/raft_batch.ts";
 import { encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
-import {
-  bootstrapRecords,
-  decodeSnapshot,
-  parseSnapshotName,
-} from "../../../../engine/cluster/metadata/snapshot.ts";
+import { bootstrapRecords, decodeSnapshot } from "../../../../engine/cluster/metadata/snapshot.ts";
+import { parseSnapshotName } from "../../../../engine/cluster/raft/snapshot_file.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import type { Golden, GoldenName } from "../../../support/golden.ts";
 import { unpackGolden } from "../../../support/golden.ts";

@@ -1,9 +1,10 @@
 /** The metadata log of a cluster as one keeps it who has no vote: only what is committed is seen, whatever the disk does. */
 import { describe, expect, test } from "bun:test";
+import { encodeRaftBatch } from "../../../../engine/cluster/metadata/metadata_batch.ts";
 import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
-import { encodeRaftBatch, stampRaftBatch } from "../../../../engine/cluster/metadata/raft_batch.ts";
+import { stampRaftBatch } from "../../../../engine/cluster/raft/raft_batch.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";

@@ -1,6 +1,6 @@
 /** Walking a declaration gives the very bytes and values that its compiled codec gives. */
 import { expect, test } from "bun:test";
-import { interpretDecode, interpretEncode } from "../../../../engine/cluster/metadata/record_interpreter.ts";
+import { interpretDecode, interpretEncode } from "../../../../engine/cluster/raft/record_interpreter.ts";
 import { decodeExactly, encode } from "../../../../engine/core/wire/codec.ts";
 import * as controlRecords from "../../../../engine/core/wire/records/control_records.ts";
 import * as metadataRecords from "../../../../engine/core/wire/records/metadata_records.ts";

@@ -3,9 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
-import { HEARINGS, VERDICTS, answerVote, isSameReplica, restored, step } from "../../../../engine/cluster/quorum/election.ts";
-import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/quorum/election.ts";
-import { commitPoint } from "../../../../engine/cluster/quorum/log_agreement.ts";
+import { HEARINGS, VERDICTS, answerVote, isSameReplica, restored, step } from "../../../../engine/cluster/raft/election.ts";
+import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/raft/election.ts";
+import { commitPoint } from "../../../../engine/cluster/raft/log_agreement.ts";
 import { numberedId } from "../../../support/images.ts";
 import { RULES, search } from "./search.ts";
 

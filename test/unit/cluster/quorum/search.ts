@@ -8,9 +8,9 @@ import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { EpochHistory } from "../../../../engine/storage/log/epoch_history.ts";
 import type { EpochEntry } from "../../../../engine/storage/log/epoch_history.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
-import { answerVote, restored, step } from "../../../../engine/cluster/quorum/election.ts";
-import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/quorum/election.ts";
-import { commitPoint, cutOffset, isUpToDate, placeOfFollower } from "../../../../engine/cluster/quorum/log_agreement.ts";
+import { answerVote, restored, step } from "../../../../engine/cluster/raft/election.ts";
+import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/raft/election.ts";
+import { commitPoint, cutOffset, isUpToDate, placeOfFollower } from "../../../../engine/cluster/raft/log_agreement.ts";
 
 export interface Limits {
   readonly epochs: number;

@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
-import { encodeControlBatch, leaderChange, stampRaftBatch } from "../metadata/raft_batch.ts";
+import type { ControlRecord } from "./raft_batch.ts";
+import { encodeControlBatch, leaderChange, stampRaftBatch } from "./raft_batch.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";

@@ -7,15 +7,15 @@ import type { Log } from "../../storage/log/log.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { removeSegments, truncateFiles } from "../../storage/log/truncate_files.ts";
-import { openMetadataFiles } from "../metadata/log_files.ts";
-import type { MetadataLogSettings } from "../metadata/metadata_log.ts";
-import { findSnapshot } from "../metadata/metadata_reader.ts";
-import { isOfVoters, readRaftBatches } from "../metadata/raft_batch.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
-import type { SnapshotFile, SnapshotId } from "../metadata/snapshot.ts";
-import { snapshotFileName } from "../metadata/snapshot.ts";
-import { SnapshotKeeper } from "../metadata/snapshot_keeper.ts";
-import type { SnapshotKeeperOptions } from "../metadata/snapshot_keeper.ts";
+import { findSnapshot } from "./find_snapshot.ts";
+import { openMetadataFiles } from "./log_files.ts";
+import type { MetadataLogSettings } from "./log_files.ts";
+import { isOfVoters, readRawBatches } from "./raft_batch.ts";
+import type { ControlRecord } from "./raft_batch.ts";
+import { snapshotFileName } from "./snapshot_file.ts";
+import type { SnapshotFile, SnapshotId } from "./snapshot_file.ts";
+import { SnapshotKeeper } from "./snapshot_keeper.ts";
+import type { SnapshotKeeperOptions } from "./snapshot_keeper.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import type { BatchSpan } from "../../core/model/batch_run.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
@@ -329,7 +329,7 @@ export class RaftLog {
 
   #uncommittedControls(): readonly ControlRecord[] {
     return this.#uncommitted.filter(({ bytes, span }) => isControlBatch(bytes, span))
-      .flatMap(({ bytes, span }) => [...readRaftBatches(bytes.subarray(span.start, span.end), this.#crc32c)])
+      .flatMap(({ bytes, span }) => [...readRawBatches(bytes.subarray(span.start, span.end), this.#crc32c)])
       .flatMap(({ controls }) => controls.filter(isOfVoters));
   }
 

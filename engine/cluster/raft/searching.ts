@@ -5,8 +5,7 @@ import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
 import { isOfPeer } from "./peers.ts";
-import type { Peers } from "./peers.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
+import type { Peers, ServerAddress } from "./peers.ts";
 
 export interface SearchingOptions {
   readonly clock: Clock;

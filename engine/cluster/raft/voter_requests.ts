@@ -1,6 +1,5 @@
 import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { SnapshotId } from "../metadata/snapshot.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
@@ -32,6 +31,7 @@ import type { FollowerAnswer, Leading } from "./leading.ts";
 import type { QuorumAnswer, QuorumRequests } from "./quorum_requests.ts";
 import type { Peers } from "./peers.ts";
 import type { Progress } from "./replica_progress.ts";
+import type { SnapshotId } from "./snapshot_file.ts";
 import type { VoterChanges } from "./voter_changes.ts";
 
 /** The voter that is asked. */

@@ -1,10 +1,10 @@
 import type { Client } from "../client/client.ts";
-import type { SnapshotId } from "../metadata/snapshot.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
 import type { ReplicaKey } from "./election.ts";
+import type { SnapshotId } from "./snapshot_file.ts";
 
 export interface SnapshotTaking {
   /** Asked before each piece. Rejects with ConnectionLost. */

@@ -6,8 +6,15 @@ import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import type { FlushMode } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import type { SnapshotSettings } from "./snapshot_keeper.ts";
 
 const FOR_EVER = -1;
+
+export interface MetadataLogSettings extends SnapshotSettings {
+  /** metadata.log.segment.bytes and .ms */
+  readonly segmentBytes: number;
+  readonly segmentMs: number;
+}
 
 export interface MetadataFiles {
   readonly environment: LogEnvironment;

@@ -1,6 +1,6 @@
 import type { EpochEnd, EpochHistory } from "../../storage/log/epoch_history.ts";
-import type { SnapshotId } from "../metadata/snapshot.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import type { SnapshotId } from "./snapshot_file.ts";
 
 /**
  * How far a majority of the voters has the log on its devices; null while that holds nothing of the leader's

@@ -1,13 +1,13 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
-import { ControlType } from "../metadata/raft_batch.ts";
-import { interpretEncode } from "../metadata/record_interpreter.ts";
+import type { ServerAddress } from "./peers.ts";
+import type { ControlRecord } from "./raft_batch.ts";
+import { ControlType } from "./raft_batch.ts";
+import { interpretEncode } from "./record_interpreter.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { kRaftVersionRecord, votersRecord } from "../../core/wire/records/control_records.ts";
 import { isSameReplica } from "./election.ts";
 import type { ReplicaKey } from "./election.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
 
 export interface VoterListener extends ServerAddress {
   readonly name: string;

@@ -4,7 +4,11 @@ import { ConnectionLost } from "../client/connection_lost.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
+
+export interface ServerAddress {
+  readonly host: string;
+  readonly port: number;
+}
 
 /**
  * What a connection is for: a controller answers the requests of one in their order, and a vote must not wait

@@ -10,10 +10,10 @@ import { batchBytesOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { snapshotHeaderRecord } from "../../core/wire/records/control_records.ts";
-import type { LoadedMetadata } from "./metadata_reader.ts";
-import { ControlType, readBatchesOf } from "./raft_batch.ts";
-import type { SnapshotFile, SnapshotSource } from "./snapshot.ts";
-import { batchesOfSource, snapshotFileName } from "./snapshot.ts";
+import type { SnapshotListing } from "./find_snapshot.ts";
+import { ControlType, readRawBatches } from "./raft_batch.ts";
+import { batchesOfSource, snapshotFileName } from "./snapshot_file.ts";
+import type { SnapshotFile, SnapshotSource } from "./snapshot_file.ts";
 
 export interface SnapshotSettings {
   /** metadata.log.max.record.bytes.between.snapshots */
@@ -31,7 +31,7 @@ export interface SnapshotKeeperOptions {
   readonly environment: LogEnvironment;
   readonly logger: Logger;
   readonly log: Log;
-  readonly loaded: Pick<LoadedMetadata, "snapshots" | "rests" | "bytesSinceSnapshot">;
+  readonly loaded: Omit<SnapshotListing, "notes"> & { readonly bytesSinceSnapshot: number };
   readonly settings: SnapshotSettings;
   readonly crc32c: Crc32c;
   /** All that is applied now. */
@@ -216,7 +216,7 @@ export class SnapshotKeeper {
     try {
       const length = file.read(bytes, 0, bytes.length, 0);
       const end = Math.min(length, batchBytesOf(bytes, 0));
-      for (const { controls } of readBatchesOf((value) => value, bytes, this.#options.crc32c, { end })) {
+      for (const { controls } of readRawBatches(bytes, this.#options.crc32c, { end })) {
         const header = controls.find((control) => control.type === ControlType.SNAPSHOT_HEADER);
         if (header === undefined) continue;
         return decode(snapshotHeaderRecord, 0, header.value).lastContainedLogTimestamp as TimestampMs;

@@ -2,7 +2,7 @@ import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { StallWatch } from "../../storage/segment/stall_watch.ts";
-import { RaftBatchError, readRaftBatches } from "../metadata/raft_batch.ts";
+import { RaftBatchError, readRawBatches } from "./raft_batch.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -213,7 +213,7 @@ export class Following {
     }
     const whole = records.subarray(0, length);
     // Only checked: they are read when they are committed.
-    for (const _ of readRaftBatches(whole, crc32c, { from: Infinity }));
+    for (const _ of readRawBatches(whole, crc32c, { from: Infinity }));
     return whole;
   }
 

@@ -1,6 +1,6 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
-import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "../metadata/quorum_state.ts";
+import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "./quorum_state.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { NOBODY } from "./election.ts";
 import type { Ballot } from "./election.ts";

@@ -3,8 +3,8 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
-import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import type { ControlRecord } from "./raft_batch.ts";
+import type { LeaderEpoch, MonotonicMs } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
 import { BallotBox } from "./ballot_box.ts";
@@ -16,9 +16,8 @@ import { Following } from "./following.ts";
 import { Introducing } from "./introducing.ts";
 import { Leading } from "./leading.ts";
 import type { Leader, WriteBatch } from "./leading.ts";
-import type { LeaderListener, Predecessor } from "./metadata_quorum.ts";
 import { Peers } from "./peers.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
+import type { ServerAddress } from "./peers.ts";
 import type { QuorumRequests } from "./quorum_requests.ts";
 import { raftLogDirectory } from "./raft_log.ts";
 import type { RaftLog, RaftLogOptions } from "./raft_log.ts";
@@ -67,6 +66,15 @@ export interface VoterOptions extends Omit<RaftLogOptions, "onFault"> {
   /** Rejects with ConnectionLost. */
   readonly connect: (address: ServerAddress) => Promise<Client>;
 }
+
+/** The leader that a node has followed last, and when that one answered last. */
+export interface Predecessor {
+  readonly id: number;
+  readonly heardMs: MonotonicMs;
+}
+
+/** -1: nobody leads, as far as is known. */
+export type LeaderListener = (leaderId: number, epoch: number) => void;
 
 /** What a node does in one role of one epoch. */
 interface Part {

@@ -25,8 +25,6 @@ import {
   snapshotHeaderRecord,
 } from "../../core/wire/records/control_records.ts";
 import { interpretEncode } from "./record_interpreter.ts";
-import type { MetadataRecord } from "./records.ts";
-import { decodeMetadataRecord, encodeMetadataRecord } from "./records.ts";
 
 /**
  * Batches of the metadata log and of its snapshots: metadata records as values without keys, or the
@@ -52,7 +50,7 @@ export function isOfVoters({ type }: ControlRecord): boolean {
 }
 
 /** One batch as it was read. Exactly one of the two lists is filled. */
-export interface RaftBatch<Value = MetadataRecord> {
+export interface RaftBatch<Value> {
   readonly sizeBytes: number;
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
@@ -62,16 +60,7 @@ export interface RaftBatch<Value = MetadataRecord> {
   readonly controls: readonly ControlRecord[];
 }
 
-/** One atomic batch, at offset 0 and without epoch: whoever appends it stamps both. */
-export function encodeRaftBatch(
-  records: readonly MetadataRecord[],
-  nowMs: TimestampMs,
-  crc32c: Crc32c,
-): Uint8Array {
-  return encodeFrames(records.map(encodeMetadataRecord), nowMs, crc32c);
-}
-
-/** The same of records that were encoded before. */
+/** One atomic batch of encoded records, at offset 0 and without epoch: whoever appends it stamps both. */
 export function encodeFrames(
   frames: readonly Uint8Array[],
   nowMs: TimestampMs,
@@ -125,32 +114,36 @@ export class RaftBatchError extends DataDirectoryError {
   }
 }
 
+export interface BatchRange {
+  readonly from?: number;
+  readonly end?: number;
+}
+
 /**
  * The batches in bytes[0, end), each checked by its length and CRC. Those that end below `from` are
  * checked, but their records are not read. Throws RaftBatchError where they are damaged,
  * DataDirectoryError where they come from a newer Kafka.
  */
-export function readRaftBatches(bytes: Uint8Array, crc32c: Crc32c, range: Range = {}): Generator<RaftBatch> {
-  return readBatchesOf(decodeMetadataRecord, bytes, crc32c, range);
-}
-
-interface Range {
-  readonly from?: number;
-  readonly end?: number;
-}
-
-/** The same for a log whose records are not metadata. */
 export function* readBatchesOf<Value>(
   decode: (value: Uint8Array) => Value,
   bytes: Uint8Array,
   crc32c: Crc32c,
-  { from = 0, end = bytes.length }: Range = {},
+  { from = 0, end = bytes.length }: BatchRange = {},
 ): Generator<RaftBatch<Value>> {
   for (let at = 0; at < end; ) {
     const size = checkBatch(bytes, at, end, crc32c);
     if (lastOffsetOf(bytes, at) >= from) yield readBatch(decode, bytes, at, size);
     at += size;
   }
+}
+
+/** The same without decoding the values. */
+export function readRawBatches(
+  bytes: Uint8Array,
+  crc32c: Crc32c,
+  range: BatchRange = {},
+): Generator<RaftBatch<Uint8Array>> {
+  return readBatchesOf((value) => value, bytes, crc32c, range);
 }
 
 /** The size of the batch at `at`. */

@@ -1,13 +1,13 @@
-import type { ImagePosition } from "../metadata/image.ts";
-import type { ControlRecord } from "../metadata/raft_batch.ts";
-import type { SnapshotId, SnapshotSource } from "../metadata/snapshot.ts";
+import type { LogPosition } from "./position.ts";
+import type { ControlRecord } from "./raft_batch.ts";
+import type { SnapshotId, SnapshotSource } from "./snapshot_file.ts";
 
 /** The state machine of a RaftLog: what its committed batches lead to. Errors: DataDirectoryError. */
 export interface ReplicatedState {
   /** Its log is this partition of `__cluster_metadata`. */
   readonly partition: number;
   /** Of the last record that was applied; offset -1: none. */
-  readonly position: ImagePosition;
+  readonly position: LogPosition;
   /** Raft's kraft.version and voters, the latest of each. */
   readonly controls: readonly ControlRecord[];
   /** The next committed batches, at least one. */

@@ -7,7 +7,7 @@ import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_
 import type { ReplicaKey } from "./election.ts";
 import type { Leading } from "./leading.ts";
 import { isOfPeer } from "./peers.ts";
-import type { ServerAddress } from "./quorum_leader.ts";
+import type { ServerAddress } from "./peers.ts";
 import { changeableVoters, isVoter, voterOf, withVoter, withoutVoter } from "./voter_set.ts";
 import type { Voter, VoterSet } from "./voter_set.ts";
 
