@@ -6,6 +6,7 @@
  */
 import { createWriteStream, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { OutputFile } from "../../../engine/io/system/output_file.ts";
 import { mustRun } from "../../support/programs/process.ts";
 import type { CaseOutcome, CaseResult, RunOptions } from "./suite.ts";
 
@@ -32,6 +33,8 @@ export interface CaseProgram {
   readonly timeoutMs: number;
 }
 
+const POLL_MS = 50;
+
 const running = new Set<Bun.Subprocess>();
 process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
@@ -57,12 +60,13 @@ export async function runCases(program: CaseProgram, options: RunOptions): Promi
   const namesFile = join(options.workDir, `${program.logName}.names`);
   writeFileSync(namesFile, [...left].join("\n"));
   const log = createWriteStream(join(options.logDir, `${program.logName}-${options.jobs}.log`));
+  const [stdout, stderr] = [new OutputFile(), new OutputFile()];
   const child = Bun.spawn([...program.command, ...program.runArguments, "--names", namesFile], {
     ...spawnOptions(program),
     env: { ...process.env, ...program.env },
     stdin: "ignore",
-    stdout: "pipe",
-    stderr: "pipe",
+    stdout: stdout.descriptor,
+    stderr: stderr.descriptor,
   });
   running.add(child);
   let timedOut = false;
@@ -70,12 +74,12 @@ export async function runCases(program: CaseProgram, options: RunOptions): Promi
     timedOut = true;
     child.kill("SIGKILL");
   }, program.timeoutMs);
-  const said = eachLine(child.stdout, (line) => {
+  const said = eachLine(child, stdout, (line) => {
     log.write(`${line}\n`);
     const result = parseCaseLine(line);
     if (result !== null && left.delete(result.name)) options.report(result);
   });
-  await Promise.all([said, eachLine(child.stderr, (line) => log.write(`${line}\n`))]);
+  await Promise.all([said, eachLine(child, stderr, (line) => log.write(`${line}\n`))]);
   const code = await child.exited;
   clearTimeout(timer);
   running.delete(child);
@@ -84,13 +88,15 @@ export async function runCases(program: CaseProgram, options: RunOptions): Promi
   for (const name of left) options.report({ name, outcome: "failed", elapsedMs: 0, note: why });
 }
 
-async function eachLine(stream: ReadableStream<Uint8Array>, take: (line: string) => void): Promise<void> {
-  const decoder = new TextDecoder();
+async function eachLine(child: Bun.Subprocess, output: OutputFile, take: (line: string) => void): Promise<void> {
   let rest = "";
-  for await (const chunk of stream) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
+  for (let hasExited = false; !hasExited;) {
+    await Bun.sleep(POLL_MS);
+    hasExited = child.exitCode !== null || child.signalCode !== null;
+    const lines = (rest + output.readMore()).split("\n");
     rest = lines.pop()!;
     lines.forEach(take);
   }
+  output.close();
   if (rest !== "") take(rest);
 }

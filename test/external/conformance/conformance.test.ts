@@ -17,7 +17,7 @@ import { inParallel, runProgram } from "./program.ts";
 import { mergeSections, parseReport, renderCases, renderReport, type Summary, withReportCard } from "./report.ts";
 import type { CaseOutcome, CaseResult } from "./suite.ts";
 import { SUITES } from "./suites.ts";
-import { judge, withSecondTry } from "./verdict.ts";
+import { judge } from "./verdict.ts";
 
 function result(name: string, outcome: CaseOutcome, note = ""): CaseResult {
   return { name, outcome, elapsedMs: 1_500, note };
@@ -119,14 +119,6 @@ describe("a verdict", () => {
   test("expects nothing of what this machine has no means for", () => {
     const verdict = judge([{ ...result("good", "skipped"), meansAbsent: true }], lists, (name) => name === "good");
     expect(verdict).toMatchObject({ expected: 0, reached: 0, misses: [], unexplained: [] });
-  });
-
-  test("takes a second try for the first, and says so", () => {
-    const merged = withSecondTry(results, [result("bad", "passed"), result("left-out", "failed", "still")]);
-    expect(merged.map(({ outcome }) => outcome))
-      .toEqual(["passed", "passed", "failed", "failed", "passed", "skipped"]);
-    expect(merged[1]!.note).toBe("on the second try; first: why");
-    expect(merged[2]!.note).toBe("still");
   });
 });
 

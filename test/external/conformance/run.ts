@@ -18,14 +18,12 @@ import {
 } from "./report.ts";
 import type { CaseResult, Suite } from "./suite.ts";
 import { SUITES } from "./suites.ts";
-import { judge, type Verdict, withSecondTry } from "./verdict.ts";
+import { judge, type Verdict } from "./verdict.ts";
 
 const REPORT = join(import.meta.dir, "REPORT.md");
 const BASELINE = join(import.meta.dir, "BASELINE.md");
 /** Holds the report card. */
 const PAGE = join(import.meta.dir, "../../../docs/kafka.md");
-/** More misses than this are no accident of a busy machine: they are not tried again. */
-const SECOND_TRIES_MAX = 25;
 
 /** Folders of brokers, for a run that is interrupted. */
 const temporaryFolders = new Set<string>();
@@ -189,32 +187,21 @@ async function runCases(
   dir: string,
   logDir: string,
 ): Promise<{ readonly results: readonly CaseResult[]; readonly broken: string | null }> {
-  let tries = 0;
   let broken: string | null = null;
-  const once = async (jobs: number, only: (name: string) => boolean): Promise<CaseResult[]> => {
-    const results: CaseResult[] = [];
-    const workDir = join(dir, `work-${++tries}`);
-    mkdirSync(workDir);
-    const report = (result: CaseResult): void => {
-      results.push(result);
-      say(lineOf(result, results.length, lists));
-    };
-    try {
-      await suite.run(broker, { wants: only, quick: given.quick, jobs, workDir, logDir, report });
-    } catch (error) {
-      broken = messageOf(error);
-    }
-    if (broker.hasDied) broken = `the broker died: see ${logDir}/broker.log`;
-    return results;
+  const results: CaseResult[] = [];
+  const workDir = join(dir, "work");
+  mkdirSync(workDir);
+  const report = (result: CaseResult): void => {
+    results.push(result);
+    say(lineOf(result, results.length, lists));
   };
-  const first = await once(given.jobs ?? suite.jobs, wants);
-  // A case that was skipped once is skipped again.
-  const missed = new Set(judge(first, lists, wants).misses.flatMap(({ name, outcome }) =>
-    outcome === "failed" ? name : []));
-  if (missed.size === 0 || missed.size > SECOND_TRIES_MAX || broken !== null) return { results: first, broken };
-  say(`-- a second try, one at a time: ${[...missed].join(" ")}`);
-  const second = await once(1, (name) => missed.has(name));
-  return { results: withSecondTry(first, second), broken };
+  try {
+    await suite.run(broker, { wants, quick: given.quick, jobs: given.jobs ?? suite.jobs, workDir, logDir, report });
+  } catch (error) {
+    broken = messageOf(error);
+  }
+  if (broker.hasDied) broken = `the broker died: see ${logDir}/broker.log`;
+  return { results, broken };
 }
 
 const MARKS = { passed: "  ok  ", failed: " FAIL ", skipped: " skip " } as const;

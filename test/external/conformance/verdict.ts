@@ -53,14 +53,3 @@ export function judge(
       .map(({ name }) => name),
   };
 }
-
-/** Results of a first run with those of a second try in their place; a pass only the second time says so. */
-export function withSecondTry(first: readonly CaseResult[], second: readonly CaseResult[]): CaseResult[] {
-  const again = new Map(second.map((result) => [result.name, result]));
-  return first.map((result) => {
-    const retried = again.get(result.name);
-    if (retried === undefined) return result;
-    if (retried.outcome !== "passed") return retried;
-    return { ...retried, note: `on the second try; first: ${result.note}` };
-  });
-}

@@ -11,7 +11,8 @@ import { DEFAULT_PLANS } from "../../../engine/cli/bench/plan.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { SystemProcessHost } from "../../../engine/cli/bench/process_host.ts";
 import { sessionOptions } from "../../support/bench/session_options.ts";
-import { hasProgram, withRetries } from "../../support/programs/process.ts";
+import { hasProgram } from "../../support/programs/process.ts";
+import { DOWNLOAD, retry } from "../../support/programs/retry.ts";
 
 const TIMEOUT_MS = 900_000;
 const RECORDS = 2_000;
@@ -29,7 +30,7 @@ const open = (name: Name, flush: "commit" | "os") =>
 describe.skipIf(WHY_NOT !== null)("as a peer", () => {
   // The first time it is fetched and built.
   beforeAll(async () => {
-    await (await withRetries(() => open("kfake-memory", "os"))).stop();
+    await (await retry("download of kfake", DOWNLOAD, () => open("kfake-memory", "os"))).stop();
   }, TIMEOUT_MS);
 
   for (const [name, flush] of [["kfake", "commit"], ["kfake", "os"], ["kfake-memory", "os"]] as const) {

@@ -11,6 +11,7 @@ import { MAIN } from "../../support/cli/harness.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { scrape } from "../../support/scrape.ts";
 import type { Series } from "../../support/scrape.ts";
+import { startPeer } from "../../support/programs/peer.ts";
 import { Program, freePort, hasProgram, mustRun, run } from "../../support/programs/process.ts";
 
 const DOCS = join(import.meta.dir, "../../../docs/monitoring");
@@ -91,10 +92,10 @@ async function startBoth(): Promise<void> {
   await Promise.all([scrape(metricsPort), admin.describeGroups(["billing"])]);
   writeFileSync(join(root, "prometheus.yml"), readFileSync(join(DOCS, "prometheus.yml"), "utf8")
     .replaceAll("15s", `${SCRAPE_SECONDS}s`).replace("9644", String(metricsPort)).replace("alerts.yml", ALERTS));
-  Program.start([
+  await startPeer("Prometheus", [
     "prometheus", `--config.file=${join(root, "prometheus.yml")}`, `--storage.tsdb.path=${join(root, "tsdb")}`,
     `--web.listen-address=127.0.0.1:${prometheusPort}`,
-  ]);
+  ], { untilReady: (program) => program.waitFor(/Server is ready to receive web requests/, 120_000) });
   await eventually(() => samplesOf(MESSAGES_IN), (samples) => samples.size > 0);
 }
 

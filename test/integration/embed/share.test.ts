@@ -128,21 +128,6 @@ describe("openLog", () => {
     expect(await codeOf(startBroker({ dir, port: 0, properties: { "num.partitions": "3" } }))).toBe("USAGE");
     await append(log, "still open");
   });
-
-  test("again and again leaves no descriptor behind", async () => {
-    const dir = newFolder();
-    const count = (): number => readdirSync("/proc/self/fd").length;
-    const once = async (): Promise<void> => {
-      await using log = await openLog({ dir, topic: "t", flush: "os" });
-      await append(log, "x");
-      await using reader = await openLog({ dir, topic: "t", readOnly: true });
-      expect(await values(reader.read({ from: reader.highWatermark - 1 }))).toEqual(["x"]);
-    };
-    await once();
-    const before = count();
-    for (let index = 0; index < 30; index++) await once();
-    expect(count()).toBeLessThanOrEqual(before);
-  }, 180_000);
 });
 
 describe("startBroker", () => {

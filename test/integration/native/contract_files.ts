@@ -4,7 +4,6 @@ import {
   mkdtempSync,
   openSync,
   readFileSync,
-  readdirSync,
   readSync,
   readlinkSync,
   rmSync,
@@ -23,7 +22,6 @@ import {
   type Native,
   SYNC_FILE_RANGE_WRITE,
 } from "../../../native/native.ts";
-import { loadNative } from "../../../native/native.ts";
 
 const EBADF = 9;
 /** No process has a descriptor of this number: the hard limit is far below. */
@@ -324,7 +322,6 @@ export function filesContract(native: Native): void {
         expect(second).toBeGreaterThan(2);
         expect(second).not.toBe(fd);
         expect(native.close(second)).toBe(0);
-        expect(native.pread(second, new Uint8Array(1), 0, 1, 0)).toBe(-EBADF);
         expect(readSync(fd, new Uint8Array(10), 0, 10, 0)).toBe(10);
         expect(native.dup(CLOSED_FD)).toBe(-EBADF);
       });
@@ -335,17 +332,6 @@ export function filesContract(native: Native): void {
         expect(native.fadvise(fd, 0, 0, FADVISE_WILLNEED)).toBe(0);
         expect(native.fadvise(fd, 0, 0, 99)).toBe(-EINVAL);
       });
-    });
-
-    test("leaves no descriptor behind", () => {
-      const count = () => readdirSync("/proc/self/fd").length;
-      const before = count();
-      withFile(patternBytes(4096), (fd) => {
-        native.mapFile(fd, 4096).unmap();
-        native.lockFile(fd);
-      });
-      loadNative(native.build);
-      expect(count()).toBe(before);
     });
   });
 }

@@ -8,6 +8,7 @@ import {
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { KAFKA_VERSION, kafkaProperties } from "../../../engine/cli/bench/kafka_side.ts";
+import { startPeer } from "../programs/peer.ts";
 import { freePorts, hasProgram, mustFetch, mustRun, Program, type RunResult, run } from "../programs/process.ts";
 
 export { KAFKA_VERSION };
@@ -23,6 +24,8 @@ const TOOL_JAVA = ["-Xmx512M", ...SHORT_LIVED, "-Dmillrace.level=warn"];
 export const BROKER_JAVA = ["-Xms512M", "-Xmx1G", ...SHORT_LIVED, "-Dmillrace.level=info"];
 const LOG_SETTINGS = join(import.meta.dir, "log4j2.properties");
 const READY = /Kafka Server started/;
+/** Any other failure may be about a directory that Millrace wrote, and a second start could hide it. */
+const TRANSIENT_START_FAILURE = /Address already in use|unable to register with the controller quorum|Timed out while waiting/;
 
 /** What Kafka warns of on a directory that is as it should be: everything else is a finding. */
 const HARMLESS = [
@@ -37,6 +40,8 @@ const HARMLESS = [
   /Unexpected error handling request RequestHeader\(apiKey=CONTROLLER_REGISTRATION/,
   // More than two seconds for one event: the machine was busy, or its disk slow.
   /Exceptionally slow controller event/,
+  // Its own heartbeat timed out behind such an event.
+  /controller event queue overloaded/,
   // Its broker and its controller talk over a socket: a stall cuts them off, and they try again.
   /Connection to node -?\d+ .*could not be established/,
   /Unable to (register broker|send broker heartbeat for) \d+\.( Retrying\.)? /,
@@ -75,15 +80,16 @@ async function kafkaClassPath(): Promise<string[]> {
 /** The dependencies of a pom in this folder, unless `lib` is there. */
 export async function fetchJars(pom: string, lib: string): Promise<void> {
   if (!existsSync(lib)) {
-    const work = join(cacheDir(), `fetch-${process.pid}`);
-    mkdirSync(work, { recursive: true });
+    mkdirSync(cacheDir(), { recursive: true });
+    const work = mkdtempSync(join(cacheDir(), "fetch-"));
     copyFileSync(join(import.meta.dir, pom), join(work, "pom.xml"));
     await mustFetch(
       ["mvn", "-q", "-B", "dependency:copy-dependencies", `-DoutputDirectory=${join(work, "lib")}`],
       { cwd: work, timeoutMs: 600_000 },
     );
     mkdirSync(join(lib, ".."), { recursive: true });
-    await mustRun(["mv", "-T", join(work, "lib"), lib]);
+    // Checks that run side by side fetch the same jars: the first to finish wins.
+    if (!existsSync(lib)) renameSync(join(work, "lib"), lib);
     rmSync(work, { recursive: true, force: true });
   }
 }
@@ -118,8 +124,7 @@ async function classArchive(classPath: readonly string[]): Promise<string | null
     await mustRun(["java", ...TOOL_JAVA, ...classPath, ...format]);
     const unfinished = join(work, name);
     const options = [...BROKER_JAVA, `-XX:ArchiveClassesAtExit=${unfinished}`];
-    const program = Program.start(["java", ...options, ...classPath, "kafka.Kafka", file]);
-    await program.waitFor(READY, READY_TIMEOUT_MS);
+    const program = await startKafkaServer(["java", ...options, ...classPath, "kafka.Kafka", file]);
     await program.stop(STOP_TIMEOUT_MS);
     if (!existsSync(unfinished)) return null;
     renameSync(unfinished, archive);
@@ -167,6 +172,14 @@ export async function formatKafka(options: KafkaOptions & { readonly clusterId?:
   rmSync(file);
 }
 
+/** Resolves when the server, which may be of any version, has started. */
+export function startKafkaServer(command: readonly string[]): Promise<Program> {
+  return startPeer("Kafka", command, {
+    untilReady: (program) => program.waitFor(READY, READY_TIMEOUT_MS),
+    transientFailure: TRANSIENT_START_FAILURE,
+  });
+}
+
 /** A Kafka broker that runs. */
 export class Kafka {
   readonly dataDir: string;
@@ -182,13 +195,7 @@ export class Kafka {
     const text = options.propertiesText?.(ports) ?? serverProperties(options.dataDir, ports, options.properties);
     writeFileSync(file, text);
     const java = ["java", ...(options.javaOptions ?? BROKER_JAVA)];
-    const program = Program.start([...java, ...(await kafkaClasses()), "kafka.Kafka", file]);
-    try {
-      await program.waitFor(READY, READY_TIMEOUT_MS);
-    } catch (error) {
-      await program.kill();
-      throw error;
-    }
+    const program = await startKafkaServer([...java, ...(await kafkaClasses()), "kafka.Kafka", file]);
     return new Kafka(options.dataDir, ports.client, program, file);
   }
 

@@ -1,5 +1,6 @@
 import { chromium } from "playwright-core";
 import type { Browser } from "playwright-core";
+import { PEER_START, retry } from "../programs/retry.ts";
 
 export const CHROMIUM = Bun.which("chromium") ?? Bun.which("chromium-browser") ?? Bun.which("google-chrome");
 
@@ -7,5 +8,5 @@ export const CHROMIUM = Bun.which("chromium") ?? Bun.which("chromium-browser") ?
 export const CHROMIUM_FLAGS = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-gpu"];
 
 export function startChromium(): Promise<Browser> {
-  return chromium.launch({ executablePath: CHROMIUM!, args: CHROMIUM_FLAGS });
+  return retry("start of Chromium", PEER_START, () => chromium.launch({ executablePath: CHROMIUM!, args: CHROMIUM_FLAGS }));
 }

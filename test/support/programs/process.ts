@@ -3,6 +3,7 @@
  */
 import type { Subprocess } from "bun";
 import { OutputFile } from "../../../engine/io/system/output_file.ts";
+import { DOWNLOAD, retry } from "./retry.ts";
 
 /** Of the output only the end is kept: a broker that logs for minutes must not fill the memory. */
 const OUTPUT_KEPT_MAX = 1 << 20;
@@ -220,24 +221,9 @@ export async function mustRun(...[command, options]: Parameters<typeof run>): Pr
   return result;
 }
 
-const FETCH_TRIES = 4;
-const FETCH_PAUSE_MS = 5_000;
-
 /** Like `mustRun`, for what comes over the network. */
 export function mustFetch(...[command, options]: Parameters<typeof run>): Promise<RunResult> {
-  return withRetries(() => mustRun(command, options));
-}
-
-/** For what needs the network: a connection may be lost, or refused for a moment. */
-export async function withRetries<Result>(fetch: () => Promise<Result>): Promise<Result> {
-  for (let tries = 1;; tries++) {
-    try {
-      return await fetch();
-    } catch (error) {
-      if (tries === FETCH_TRIES) throw error;
-      await Bun.sleep(tries * FETCH_PAUSE_MS);
-    }
-  }
+  return retry("download", DOWNLOAD, () => mustRun(command, options));
 }
 
 export function hasProgram(name: string): boolean {

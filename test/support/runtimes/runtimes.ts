@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { devDependencies } from "../../../package.json";
-import { mustRun } from "../programs/process.ts";
+import { mustFetch, mustRun } from "../programs/process.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
 export const PACKAGES = join(import.meta.dir, "node_modules");
@@ -37,7 +37,7 @@ export async function installRuntimes(): Promise<void> {
   const [lock, installed] = [readFileSync(join(import.meta.dir, "package-lock.json"), "utf8"), join(PACKAGES, ".installed")];
   if (existsSync(installed) && readFileSync(installed, "utf8") === lock) return;
   const flags = ["--ignore-scripts", "--no-bin-links", "--no-audit", "--no-fund", "--prefer-offline"];
-  await mustRun(["npm", "ci", ...flags], { cwd: import.meta.dir, timeoutMs: NPM_MS_MAX });
+  await mustFetch(["npm", "ci", ...flags], { cwd: import.meta.dir, timeoutMs: NPM_MS_MAX });
   writeFileSync(installed, lock);
 }
 

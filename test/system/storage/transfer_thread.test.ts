@@ -1,6 +1,6 @@
 /** The transfer thread of tiered storage, with a folder as its store. */
 import { afterEach, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TransferThread } from "../../../engine/cluster/tier/transfer_thread.ts";
@@ -16,6 +16,7 @@ import { FolderStore } from "../../../engine/io/objects/folder_store.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { batchOfSize } from "../../support/log_harness.ts";
+import { openDescriptors } from "../../support/native/descriptors.ts";
 
 const BATCH = batchOfSize(1 << 20);
 const BATCH_BYTES = BATCH.length;
@@ -46,8 +47,7 @@ function world(address?: StoreAddress) {
 }
 
 function filesOpenBelow(dir: string): string[] {
-  const targetOf = (fd: string) => (existsSync(`/proc/self/fd/${fd}`) ? readlinkSync(`/proc/self/fd/${fd}`) : "");
-  return readdirSync("/proc/self/fd").map(targetOf).filter((path) => path.startsWith(dir));
+  return openDescriptors().filter((path) => path.startsWith(dir));
 }
 
 // A bucket without credentials ends the thread while it starts.

@@ -14,7 +14,6 @@ import { Program } from "../../../support/programs/process.ts";
 import { Kafka, formatKafka, whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
-const BUSY_MACHINE = [/controller event queue overloaded/];
 const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: topics made from folders: ${WHY_NOT}`);
 
@@ -56,7 +55,7 @@ describe.skipIf(WHY_NOT !== null)("topics made from the folders", () => {
       const kafka = await Kafka.start({ dataDir });
       expect(differences(adopted, withRecords(await readEverything(kafka.address)))).toEqual([]);
       await kafka.stop();
-      expect(kafka.complaints(BUSY_MACHINE)).toEqual([]);
+      expect(kafka.complaints()).toEqual([]);
     }, TIMEOUT_MS);
   }
 });

@@ -7,7 +7,7 @@ import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { MAIN, millrace } from "../../../support/cli/harness.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { Program, freePorts, hasProgram, mustRun } from "../../../support/programs/process.ts";
-import { BROKER_JAVA, KAFKA_CLUSTER_ID, cacheDir, fetchJars } from "../../../support/kafka/kafka.ts";
+import { BROKER_JAVA, KAFKA_CLUSTER_ID, cacheDir, fetchJars, startKafkaServer } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 600_000;
 const LIB = join(cacheDir(), "kafka-3.9.1", "lib");
@@ -43,9 +43,7 @@ function writeConfig(id: 1 | 2): string {
 
 async function startKafka(config: string): Promise<Program> {
   await mustRun([...JAVA, "kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", config]);
-  const kafka = Program.start([...JAVA, "kafka.Kafka", config]);
-  await kafka.waitFor(/Kafka Server started/, TIMEOUT_MS);
-  return kafka;
+  return startKafkaServer([...JAVA, "kafka.Kafka", config]);
 }
 
 async function replace(kafka: Program, config: string): Promise<Program> {

@@ -35,7 +35,7 @@ const LIMITS_OF_DENO = [
 
 beforeAll(async () => {
   await installRuntimes();
-  await bundleTests(FILES);
+  await bundleTests([...FILES, "integration/io/descriptor_leaks.ts"]);
 }, TIMEOUT_MS);
 
 for (const runtime of OTHER_RUNTIMES) {

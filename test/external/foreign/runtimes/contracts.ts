@@ -25,7 +25,7 @@ export async function bundleTests(files: readonly string[]): Promise<void> {
   rmSync(FOLDER, { recursive: true, force: true });
   mkdirSync(FOLDER, { recursive: true });
   for (const file of files) {
-    const name = file.replace(".test.ts", "").replaceAll("/", "-");
+    const name = file.replace(/(\.test)?\.ts$/, "").replaceAll("/", "-");
     await bundleForNodejs({ entry: join(ROOT, "test", file), outFile: join(FOLDER, `${name}.cjs`), plugins: [standIns] });
     const load = `import { createRequire } from "node:module";\ncreateRequire(import.meta.url)("./${name}.cjs");\n`;
     writeFileSync(join(FOLDER, `${name}.test.mjs`), load);

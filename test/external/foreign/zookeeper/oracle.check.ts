@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Op } from "../../../../engine/zookeeper/wire/protocol.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 import { run } from "../../../support/programs/process.ts";
+import { PEER_START, retry } from "../../../support/programs/retry.ts";
 import { SeededRandom, seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
 import { ZooClient } from "../../../support/zookeeper/client.ts";
 import { Ensemble, apacheCommand } from "../../../support/zookeeper/ensemble.ts";
@@ -79,18 +80,26 @@ async function contents(client: ZooClient, path = "/"): Promise<unknown[]> {
   return [{ path, data, acl, zxids: zxids.slice(0, 2), versions: [versions[0], versions[2]] }, ...below.flat()];
 }
 
+function startApache(ensemble: Ensemble): Promise<Ensemble> {
+  return retry("start of ZooKeeper", PEER_START, async () => {
+    await Promise.all(ensemble.programs.map((program) => program.kill()));
+    return ensemble.start();
+  });
+}
+
 describe.skipIf(WHY_NOT !== null)("beside Apache ZooKeeper", () => {
   const settings = { "znode.container.checkIntervalMs": 2 ** 31 - 1, "forceSync": "no" };
 
   test(`${CALLS} random calls give equal results, Stat fields and events`, async () => {
     await using apache = new Ensemble("apache", 1, settings);
     await using ours = new Ensemble("millrace", 1, settings);
-    const errors = await compare(await Promise.all([apache.start(), ours.start()]), CALLS);
+    const errors = await compare(await Promise.all([startApache(apache), ours.start()]), CALLS);
     expect([...errors].sort((one, other) => other - one)).toEqual([0, -5, -8, -101, -102, -103, -108, -110, -111, -114, -121]);
   });
 
   test("its snapshot and log are imported, once", async () => {
-    await using ensemble = await new Ensemble("apache", 1, { ...settings, snapCount: 300 }).start();
+    await using ensemble = new Ensemble("apache", 1, { ...settings, snapCount: 300 });
+    await startApache(ensemble);
     await compare([ensemble], 3_000);
     const client = await clientOf(ensemble, 0);
     await client.create("/queue");
