@@ -11,7 +11,7 @@ FROM debian:bookworm-slim
 RUN useradd --uid 1000 --create-home millrace && install -d -o millrace /var/lib/millrace /var/lib/kafka/data
 COPY --from=build /src/build/millrace /usr/local/bin/millrace
 USER 1000
-ENV KAFKA_LOG_DIRS=/var/lib/millrace MILLRACE_DEFAULT_LISTENERS=PLAINTEXT://localhost:9092
+ENV MILLRACE_DEFAULT_LOG_DIRS=/var/lib/millrace MILLRACE_DEFAULT_LISTENERS=PLAINTEXT://localhost:9092
 VOLUME /var/lib/millrace
 # For clients; for the page, which asks for the token in the log; for health checks and metrics.
 EXPOSE 9092 9480 9644

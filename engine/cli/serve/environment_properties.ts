@@ -4,6 +4,9 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { directoriesOf, takePlace } from "../data/node_directory.ts";
 import { systemReason } from "../shell/system_reason.ts";
+import type { HostEnvironment } from "./host_environment.ts";
+import { imageLogDirs } from "./image_volumes.ts";
+import { checkKafkaVariables } from "./kafka_images.ts";
 
 /** Variables of Apache Kafka's image that are for Java, its log or its scripts. */
 const OTHERS = /^KAFKA_(VERSION|HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_.*|.*LOG4J.*)$/;
@@ -23,6 +26,7 @@ export function environmentProperties(
   variables: Readonly<Record<string, string | undefined>>,
   ofFile: ReadonlyMap<string, string> = new Map(),
 ): Map<string, string> {
+  checkKafkaVariables(variables);
   const properties = new Map(ofFile);
   for (const [variable, value] of Object.entries(variables)) {
     if (value === undefined || !variable.startsWith("KAFKA_") || OTHERS.test(variable)) continue;
@@ -39,6 +43,18 @@ export function environmentProperties(
     properties.set("listeners", advertised.replaceAll(/:\/\/[^,]*:/g, "://0.0.0.0:"));
   }
   return properties;
+}
+
+/** In the image, sets log.dirs unless KAFKA_LOG_DIRS has. Throws UsageError. */
+export function chooseVolume(
+  properties: Map<string, string>,
+  host: HostEnvironment,
+  warn: (text: string) => void,
+): void {
+  const fallback = host.variables["MILLRACE_DEFAULT_LOG_DIRS"];
+  if (!fallback || host.variables["KAFKA_LOG_DIRS"] !== undefined) return;
+  const configured = properties.get("log.dirs") ?? properties.get("log.dir");
+  properties.set("log.dirs", imageLogDirs(host, fallback, configured, warn));
 }
 
 function passwordIn(path: string, variable: string): string {

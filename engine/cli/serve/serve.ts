@@ -17,6 +17,11 @@ import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Platform } from "../../io/platform.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { systemEnvironment } from "./host_environment.ts";
+import { jaasFileProperties } from "./jaas_file.ts";
+import { mountedConfig } from "./kafka_images.ts";
+import { checkZooKeeperMode } from "./zookeeper_mode.ts";
+import type * as ZooSources from "./zoo_sources.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { isUnused, tellOfController, tellOfQuorum, tellOfStore, withoutFloods } from "./node_log.ts";
@@ -141,6 +146,7 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   }
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
+  if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
   const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
   const signals = new Signals(clock);
   const run = { start, terminal, platform, logger, settings, signals, zoo, cancelSlowStop() {} };
@@ -256,6 +262,10 @@ function loadZooKeeperPort(): typeof ZooKeeperPort {
   return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
 }
 
+function loadZooSources(): typeof ZooSources {
+  return require("./zoo_sources.ts") as typeof ZooSources;
+}
+
 function loadClusterFlags(): typeof ClusterFlags {
   return require("./cluster_flags.ts") as typeof ClusterFlags;
 }
@@ -271,9 +281,11 @@ function readConfig(
   logger: Logger,
   ofCluster: ReadonlyMap<string, string> = NOTHING,
 ): BrokerConfig {
-  const path = flags.text("config") ?? settingsOfSecure(flags);
-  const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
+  const host = systemEnvironment();
+  const warn = (text: string): void => logger.warn(text);
   const isFromEnvironment = flags.switch("from-environment");
+  const path = flags.text("config") ?? (isFromEnvironment ? mountedConfig(host) : settingsOfSecure(flags));
+  const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
   const properties = isFromEnvironment
     ? loadEnvironment().environmentProperties(process.env, file.properties)
     : file.properties;
@@ -283,6 +295,7 @@ function readConfig(
   const dir = flags.text("dir");
   if (dir !== undefined) overrides.set("log.dirs", dir);
   if (!overrides.has("log.dirs")) keepDirectory(file, logger);
+  if (isFromEnvironment && !overrides.has("log.dirs")) loadEnvironment().chooseVolume(properties, host, warn);
   const mode = flags.text("flush");
   if (mode !== undefined) overrides.set("flush.mode", mode);
   const remote = flags.text("remote");
@@ -291,13 +304,15 @@ function readConfig(
   const address = { host: flags.text("host"), port: flags.port("port") };
   applyListenerFlags(address, properties, overrides, logger);
   for (const [name, value] of ofCluster) overrides.set(name, value);
-  const parsed = parseServerProperties(new Map([...properties, ...overrides]));
+  const all = new Map([...properties, ...overrides]);
+  if (!flags.has("join")) checkZooKeeperMode(all, host, warn);
+  const parsed = parseServerProperties(new Map([...all, ...jaasFileProperties(all, host, warn)]));
   if (names.length > 0 && names.every((name) => parsed.unknown.includes(name))) {
     const found = `nothing in it is a broker's property, such as ${unknownProperty(names[0]!).name}`;
     throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
   }
   if (parsed.config === null) throw new UsageError(parsed.problems.join("; "));
-  checkDirectoryNames(parsed.config.dataDirectories, (text) => logger.warn(text));
+  checkDirectoryNames(parsed.config.dataDirectories, warn);
   for (const { hint, name } of parsed.unknown.map(unknownProperty)) {
     logger.warn(`unknown property${hint}`, { name });
   }

@@ -1,5 +1,4 @@
 /** What `zookeeper` and `serve --zookeeper-port` do alike with ZooKeeper's settings. */
-import { readFileSync } from "node:fs";
 import type { Logger } from "../../io/logger.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
 
@@ -9,15 +8,10 @@ export const ZOO_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["4lw.commands.whitelist", "*"],
 ]);
 
-export function tellOfSettings({ unknown, withoutEffect }: ZooService, logger: Logger): void {
+export function tellOfSettings({ unknown, warnings, withoutEffect }: ZooService, logger: Logger): void {
+  for (const warning of warnings) logger.warn(warning);
   for (const name of unknown) logger.warn("unknown property", { name });
   if (withoutEffect.length > 0) logger.info("properties without effect", { names: withoutEffect.join() });
 }
 
-export function textOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null; // the caller says which file it needs
-  }
-}
+export { textOrNull } from "./host_environment.ts";

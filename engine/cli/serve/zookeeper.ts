@@ -14,23 +14,15 @@ import { ProcessMetrics } from "../../server/metrics/process_metrics.ts";
 import type { Health } from "../../server/net/health.ts";
 import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
 import type { ZooConfig } from "../../zookeeper/zoo_cfg.ts";
-import { readZooConfig } from "../../zookeeper/zoo_cfg.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { readPropertiesFile } from "../shell/properties_file.ts";
 import { Signals } from "../shell/signals.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { withoutFloods } from "./node_log.ts";
 import { tellSystemd } from "./systemd.ts";
 import { HTTP_FLAGS, flaggedPlaces, startHttp } from "./serve_health.ts";
 import type { HttpPlace } from "./serve_health.ts";
-import { ZOO_DEFAULTS, tellOfSettings, textOrNull } from "./zoo_settings.ts";
-
-const WITHOUT_FILE: ReadonlyMap<string, string> = new Map([
-  ["dataDir", "zookeeper-data"],
-  ["clientPort", "2181"],
-  ["clientPortAddress", "127.0.0.1"],
-  ...ZOO_DEFAULTS,
-]);
+import { tellOfSettings } from "./zoo_settings.ts";
+import { loadZooConfig } from "./zoo_sources.ts";
 
 export const zookeeperCommand: Command = {
   name: "zookeeper",
@@ -58,9 +50,7 @@ async function serveZooKeeper(
   const write = (line: string) => terminal.error(line);
   const lines = new LineLogger({ clock, level: logLevel(flags), json: flags.switch("json-log"), write });
   const logger = withoutFloods(lines, clock);
-  const [path] = positionals;
-  const given = path === undefined ? WITHOUT_FILE : readPropertiesFile(null, path).properties;
-  const zoo = readZooConfig(new Map([...given, ...flags.pairs("set")]), textOrNull);
+  const zoo = loadZooConfig(positionals[0], flags.pairs("set"));
   tellOfSettings(zoo, lines);
   const places = httpPlaces(flags, zoo);
   // Before anything is made: a port in use should not leave a new directory behind.

@@ -12,8 +12,67 @@ const END = ";";
  * was read, which may be a password.
  */
 export function parseJaas(text: string): JaasEntry | string {
-  const tokens = tokensOf(text);
+  const tokens = tokensOf(text, TOKEN);
+  return typeof tokens === "string" ? tokens : entryOf(tokens);
+}
+
+/** The inverse of `parseJaas`. */
+export function formatJaas({ module, options }: JaasEntry): string {
+  // `$` is escaped so that no config provider takes a password for a placeholder.
+  const quoted = (text: string): string =>
+    `"${text.replaceAll(/["\\\r\n$]/g, (sign) => `\\${sign.charCodeAt(0).toString(8).padStart(3, "0")}`)}"`;
+  const pairs = Array.from(options, ([name, value]) => ` ${quoted(name)}=${quoted(value)}`);
+  return `${module} required${pairs.join("")};`;
+}
+
+/** The login modules of each section. */
+export type JaasFile = ReadonlyMap<string, readonly JaasEntry[]>;
+
+/** The value of a system property, or null. */
+type PropertyText = (name: string) => string | null;
+
+/**
+ * Reads sections of the form `Name { entry; entry; };` and expands `${property}` in their values. Like
+ * `parseJaas`, it returns a text that quotes nothing if the file is wrong.
+ */
+export function parseJaasFile(text: string, propertyText: PropertyText): JaasFile | string {
+  const tokens = tokensOf(text.replace(/^\ufeff/, ""), FILE_TOKEN);
   if (typeof tokens === "string") return tokens;
+  const sections = new Map<string, JaasEntry[]>();
+  while (tokens.length > 0) {
+    const place = `section ${sections.size + 1}`;
+    const [name, open, ...body] = tokens.splice(0, tokens.findIndex((token) => isSign(token, "}")) + 1);
+    if (name?.isWord !== true || !isSign(open, "{")) return `${place}: write it as Name { ... };`;
+    if (sections.has(name.text)) return `${place} has the name of an earlier one: remove one of them`;
+    const entries = entriesOf(body.slice(0, -1), propertyText);
+    if (typeof entries === "string") return `${place}: ${entries}`;
+    sections.set(name.text, entries);
+    if (isSign(tokens[0], END)) tokens.shift();
+  }
+  return sections;
+}
+
+const PLACEHOLDER = /\$\{([^{}]+)\}/g;
+
+function entriesOf(body: readonly Token[], propertyText: PropertyText): JaasEntry[] | string {
+  const names = body.flatMap(({ text }) => Array.from(text.matchAll(PLACEHOLDER), ([, name]) => name!));
+  // Taken literally, a placeholder would be a password that anybody can guess.
+  if (names.some((name) => propertyText(name) === null)) {
+    return "a placeholder names a property that is not set: write the value itself";
+  }
+  const tokens = body.map(({ isWord, text }) =>
+    ({ isWord, text: text.replaceAll(PLACEHOLDER, (_, name: string) => propertyText(name)!) }));
+  const entries: JaasEntry[] = [];
+  while (tokens.length > 0) {
+    const length = tokens.findIndex((token) => isSign(token, END)) + 1;
+    const entry = entryOf(tokens.splice(0, length || tokens.length));
+    if (typeof entry === "string") return entry;
+    entries.push(entry);
+  }
+  return entries;
+}
+
+function entryOf(tokens: readonly Token[]): JaasEntry | string {
   const [module, flag, ...rest] = tokens;
   if (module?.isWord !== true) return "it names no login module";
   if (flag?.isWord !== true || !FLAGS.has(flag.text.toLowerCase())) {
@@ -51,17 +110,26 @@ const TOKEN = new RegExp([
   /([A-Za-z_$\u00a0-\uffff][\w.$\u00a0-\uffff-]*)|[^"'\w]/,
 ].map(({ source }) => source).join("|"), "y");
 
-function tokensOf(text: string): Token[] | string {
+/** In a file, a comment that is never closed runs to the end, and a line may be commented out with `#`. */
+const FILE_TOKEN = new RegExp(
+  String.raw`/\*(?![^]*\*/)[^]*|(?<=^[ \t]*)(?<comment>#.*)|${TOKEN.source}`,
+  "my",
+);
+
+function tokensOf(text: string, pattern: RegExp): Token[] | string {
   const tokens: Token[] = [];
-  TOKEN.lastIndex = 0;
-  while (TOKEN.lastIndex < text.length) {
-    const match = TOKEN.exec(text);
+  pattern.lastIndex = 0;
+  while (pattern.lastIndex < text.length) {
+    const match = pattern.exec(text);
     if (match === null) return "a quote does not end, or a value that begins with a digit is not in quotes";
-    const [whole, double, single, word] = match;
+    const [whole] = match;
+    const [double, single, word] = match.slice(-3);
     const quoted = double ?? single;
     if (quoted !== undefined) tokens.push({ text: unescaped(quoted), isWord: true });
     else if (word !== undefined) tokens.push({ text: word, isWord: true });
-    else if (!/^[\0- /]/.test(whole)) tokens.push({ text: whole, isWord: false });
+    else if (!/^[\0- /]/.test(whole) && match.groups?.["comment"] === undefined) {
+      tokens.push({ text: whole, isWord: false });
+    }
   }
   return tokens;
 }

@@ -27,9 +27,9 @@ export function checkDigestResponse(
   );
   const { authzid, cnonce = "", nc, qop = "auth", realm = "", response = "", username: user = "" } = given;
   const password = passwords.get(user);
-  if (given["nonce"] !== nonce || nc !== "00000001" || qop !== "auth" || (authzid ?? user) !== user)
-    return null;
+  if (given["nonce"] !== nonce || nc !== "00000001" || qop !== "auth") return null;
   const secret = md5(Buffer.concat([user, ":", realm, ":", password ?? ""].map(latin1IfPossible)));
+  // As in ZooKeeper, an authorization id enters the digest but never changes who the client is.
   const rest = `:${nonce}:${cnonce}${authzid === undefined ? "" : `:${authzid}`}`;
   const session = hexMd5(Buffer.concat([secret, Buffer.from(rest)]));
   const valueFor = (method: string): string =>

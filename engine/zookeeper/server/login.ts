@@ -1,6 +1,6 @@
 import { sha1 } from "../../io/crypto/old_hashes.ts";
 import type { Random } from "../../io/random.ts";
-import { SUPER } from "../tree/acl.ts";
+import { SASL_SUPER, SASL_SUPER_NAME, SUPER } from "../tree/acl.ts";
 import type { Identity } from "../wire/protocol.ts";
 import { checkDigestResponse, digestChallenge } from "./digest_md5.ts";
 
@@ -58,6 +58,7 @@ export class Login {
     const isSame = ({ id, scheme }: Identity) => scheme === identity.scheme && id === identity.id;
     if (this.identities.some(isSame)) return true;
     const all = [...this.identities, ...(this.#rules.superusers.some(isSame) ? [SUPER] : []), identity];
+    if (isSame({ scheme: "sasl", id: SASL_SUPER_NAME })) all.push(SASL_SUPER);
     if (all.reduce((sum, { id }) => sum + id.length + IDENTITY_LENGTH, 0) > IDENTITIES_LENGTH_MAX)
       return false;
     this.identities = all;

@@ -8,6 +8,15 @@ export const READABLE_ACL: Acl = [{ permissions: Permission.READ, scheme: "world
 /** Passes every check. */
 export const SUPER: Identity = { scheme: "super", id: "" };
 
+/** In ZooKeeper, the SASL user of this name matches every `sasl` entry. */
+export const SASL_SUPER_NAME = "super";
+
+/**
+ * The login of that user adds this identity. The name alone must not decide: ACLs are checked when a write is
+ * applied, so a logged write that was refused without it has to be refused again at every replay.
+ */
+export const SASL_SUPER: Identity = { scheme: "sasl-super", id: "" };
+
 /** The schemes that `auth` stands for. An address proves nothing. */
 const AUTHENTICATED: ReadonlySet<string> = new Set(["digest", "sasl", "x509"]);
 /** Of an ACL as it is stored: `auth` multiplies entries. */
@@ -38,6 +47,7 @@ function permissionsOf(acl: Acl, identities: readonly Identity[]): number {
 }
 
 function names(entry: Identity, identity: Identity): boolean {
+  if (identity.scheme === SASL_SUPER.scheme) return entry.scheme === "sasl";
   if (entry.scheme !== identity.scheme) return false;
   if (entry.scheme !== "ip") return entry.id === identity.id;
   const [network, address] = [networkOf(entry.id), addressBytes(identity.id)];

@@ -1,6 +1,6 @@
 /** Variables of Apache Kafka's container image make the same node here. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { environmentProperties } from "../../../engine/cli/serve/environment_properties.ts";
@@ -83,6 +83,31 @@ test("the nodes of compose.yaml find each other", async () => {
   await printed(["topics", ...at, "--create", "--topic", "t"]);
   expect(await printed(["topics", ...at, "--describe", "--topic", "t"])).toContain("ReplicationFactor: 3");
   for (const node of nodes) await node.kill();
+}, 300_000);
+
+test.each([
+  ["KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://127.0.0.1:0", "KAFKA_CFG_LISTENERS to KAFKA_LISTENERS"],
+  ["KAFKA_ZOOKEEPER_CONNECT", "127.0.0.1:1", "ZooKeeper mode is not supported"],
+])("%s is refused before anything is written", async (name, value, message) => {
+  const env = { [name]: value, KAFKA_LOG_DIRS: join(root, name), CLUSTER_ID: "MkU3OEVBNTcwNTJENDM2Qg" };
+  const node = Program.start([process.execPath, MAIN, "serve", "--from-environment", "--port", "0"], { env });
+  expect((await node.waitFor(/^millrace(:| ready).*/m, 120_000))[0]).toContain(message);
+  expect(existsSync(env.KAFKA_LOG_DIRS)).toBe(false);
+}, 300_000);
+
+test("with the image's variables, a JAAS file and the log.dirs of --config are used", async () => {
+  const [jaas, config, client, dir] = [join(root, "jaas"), join(root, "config"), join(root, "client"), join(root, "configured")];
+  const [plain, address] = ["org.apache.kafka.common.security.plain.PlainLoginModule required", `127.0.0.1:${freePort()}`];
+  writeFileSync(jaas, `KafkaServer { ${plain} user_app="secret"; };`);
+  writeFileSync(config, `log.dirs=${dir}\nlisteners=SASL_PLAINTEXT://${address}\nsasl.enabled.mechanisms=PLAIN`);
+  writeFileSync(client, `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=${plain} username="app" password="secret";`);
+  const image = /^ENV (.*)$/m.exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!.replace("/var/lib", root);
+  const command = ["env", ...image.split(" "), process.execPath, MAIN, "serve", "--from-environment", "--config", config];
+  const node = Program.start(command, { env: { KAFKA_OPTS: `-Djava.security.auth.login.config=${jaas}` } });
+  await node.waitFor(/^millrace ready/m, 120_000);
+  await printed(["produce", "-b", address, "--command-config", client, "--topic", "t"], "record\n");
+  expect(await node.stop()).toBe(0);
+  expect(existsSync(join(dir, "t-0"))).toBe(true);
 }, 300_000);
 
 /** In systemd's place: Bun has no such sockets. */

@@ -1,0 +1,40 @@
+/** The variables and files in which a start looks for settings. */
+import { existsSync, readFileSync, readdirSync } from "node:fs";
+import type { Variables } from "../../core/config/jvm_options.ts";
+
+export interface HostEnvironment {
+  readonly variables: Variables;
+  readonly exists: (path: string) => boolean;
+  /** Null: missing or unreadable. */
+  readonly readText: (path: string) => string | null;
+  /** Empty if the directory is missing or unreadable. */
+  readonly list: (path: string) => readonly string[];
+}
+
+export function systemEnvironment(): HostEnvironment {
+  return { variables: process.env, exists: existsSync, readText: textOrNull, list: namesIn };
+}
+
+/**
+ * In Millrace's image, whatever is at another image's paths was mounted for this process. On other machines
+ * it belongs to another installation.
+ */
+export function isInImage({ variables }: HostEnvironment): boolean {
+  return variables["MILLRACE_DEFAULT_LOG_DIRS"] !== undefined;
+}
+
+export function textOrNull(path: string): string | null {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return null; // the caller says which file it needs
+  }
+}
+
+function namesIn(path: string): string[] {
+  try {
+    return readdirSync(path);
+  } catch {
+    return []; // callers probe directories that most machines lack
+  }
+}

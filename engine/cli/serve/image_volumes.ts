@@ -1,0 +1,58 @@
+/** Chooses the data directory in the container image, where a volume may be at another image's path. */
+import { resolve } from "node:path";
+import { listOf } from "../../core/config/config_providers.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import type { HostEnvironment } from "./host_environment.ts";
+
+/** The default data directories of other images, by the mount points that people use for them. */
+const DIRECTORIES: ReadonlyMap<string, string> = new Map([
+  ["/var/lib/kafka/data", "/var/lib/kafka/data"],
+  ["/var/lib/kafka", "/var/lib/kafka/data"],
+  ["/bitnami/kafka/data", "/bitnami/kafka/data"],
+  ["/bitnami/kafka", "/bitnami/kafka/data"],
+  ["/bitnami", "/bitnami/kafka/data"],
+  ["/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"],
+  ["/tmp/kafka-logs", "/tmp/kafka-logs"],
+  ["/kafka", "/kafka/kafka-logs"],
+]);
+
+/**
+ * The value for log.dirs. `fallback` is the image's own volume, and `configured` is what the properties say.
+ * Existing data decides before any setting, so that a node never starts empty beside it. Throws UsageError.
+ */
+export function imageLogDirs(
+  host: HostEnvironment,
+  fallback: string,
+  configured: string | undefined,
+  warn: (text: string) => void,
+): string {
+  const hasData = (dirs: string): boolean =>
+    listOf(dirs).some((dir) => host.exists(`${dir}/${META_PROPERTIES_FILE}`));
+  if (configured !== undefined && listOf(configured).some((dir) => resolve(dir) === fallback)) {
+    return configured;
+  }
+  const wanted = configured === undefined ? mountedDirectories(host) : [configured];
+  const used = [fallback, ...(configured === undefined ? knownDirectories(host) : wanted)].filter(hasData);
+  const candidates = used.length > 0 ? used : wanted;
+  if (candidates.length > 1) {
+    const found = `${candidates.join(" and ")} each ${used.length > 0 ? "hold data" : "have a volume"}`;
+    throw new UsageError(`${found}: set KAFKA_LOG_DIRS to the one that this node should use`);
+  }
+  const [chosen = fallback] = candidates;
+  if (chosen === fallback && wanted.length > 0) {
+    warn(`${wanted[0]} is not used, because the data is in ${fallback}: move it, or set KAFKA_LOG_DIRS`);
+  }
+  return chosen;
+}
+
+function knownDirectories(host: HostEnvironment): string[] {
+  // wurstmeister/kafka appends the container's host name.
+  const perHost = host.list("/kafka").filter((name) => name.startsWith("kafka-logs-"));
+  return [...new Set(DIRECTORIES.values()), ...perHost.map((name) => `/kafka/${name}`)];
+}
+
+function mountedDirectories(host: HostEnvironment): string[] {
+  const mounts = (host.readText("/proc/self/mounts") ?? "").split("\n");
+  return [...new Set(mounts.flatMap((line) => DIRECTORIES.get(line.split(" ")[1] ?? "") ?? []))];
+}
