@@ -7,7 +7,7 @@ import { failureOf, objectContract } from "../../support/objects/contract.ts";
 import { CREDENTIALS, Seaweed, whyNoSeaweed } from "../../support/objects/seaweed.ts";
 import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
 import { MAIN, Millrace, problemsIn } from "../../support/programs/millrace.ts";
-import { Program, run } from "../../support/programs/process.ts";
+import { Program, mustRun, run } from "../../support/programs/process.ts";
 
 const WHY_NOT = whyNoSeaweed();
 if (WHY_NOT !== null) console.error(`skipped: a real S3 server: ${WHY_NOT}`);
@@ -62,6 +62,16 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     await eventually(() => s3.keysBelow("tiered/"), (keys) => keys.length === 0);
     await broker.stop();
     expect(await problemsIn(broker.dataDir)).toBe("");
+  });
+
+  test("restores a backup that 651d1347 wrote to a bucket", async () => {
+    await mustRun(["tar", "-xzf", join(import.meta.dir, "../../support/golden/millrace-651d1347/bucket.tar.gz"), "-C", s3.root]);
+    const objects = join(s3.root, "bucket");
+    for (const key of new Bun.Glob("**").scanSync(objects)) await s3.store().put(key, bytesSource(await Bun.file(join(objects, key)).bytes()));
+    expect(await command("restore", "s3://logs/golden", "promised")).toMatchObject({ code: 0, stderr: "" });
+    const broker = await serve("promised");
+    expect(await new TieredTopic(broker).consume()).toEqual(await Bun.file(`${objects}.json`).json() as string[]);
+    await broker.stop();
   });
 
   test("takes incremental backups, one at a time, and gives them back", async () => {

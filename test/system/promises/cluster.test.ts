@@ -8,12 +8,14 @@ import { TIMELESS } from "./contents.ts";
 import { GrownCluster } from "./grown_cluster.ts";
 import { readAll, tellAll } from "./inventory.ts";
 import type { Inventory, TopicPlace } from "./inventory.ts";
-import { unpacked, withClient } from "./unpacked.ts";
+import { RELEASES, unpacked, withClient } from "./unpacked.ts";
 
 const TIMEOUT_MS = 300_000;
+/** The first release had neither clusters nor backups. */
+const LATER_RELEASES = RELEASES.slice(1);
 
-describe("a cluster that grew from one node under 4e6a637, of which one was killed", () => {
-  const golden = unpacked<Record<string, unknown>>("4e6a637", "grown");
+describe.each(LATER_RELEASES)("a cluster that grew from one node under %s, of which one was killed", (release) => {
+  const golden = unpacked<Record<string, unknown>>(release, "grown");
 
   test("starts by its old commands, has everything, and takes more with one node away", async () => {
     const cluster = new GrownCluster(join(import.meta.dir, "../../.."), golden.dir, TIMELESS);
@@ -33,8 +35,8 @@ describe("a cluster that grew from one node under 4e6a637, of which one was kill
   }, TIMEOUT_MS);
 });
 
-describe("backups of 4e6a637", () => {
-  const golden = unpacked<Record<string, Inventory>>("4e6a637", "backups");
+describe.each(LATER_RELEASES)("backups of %s", (release) => {
+  const golden = unpacked<Record<string, Inventory>>(release, "backups");
 
   async function expectRestored(number: string, expected: Inventory): Promise<void> {
     const dir = join(golden.root, `restored-${number}`);

@@ -54,6 +54,16 @@ async function serve(runtime: Runtime, dir: string, env: Environment = {}) {
 
 const lines = (writers: readonly string[]) => writers.flatMap((writer) => CODECS.map((codec) => `${writer} ${codec} true\n`)).join("");
 
+test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", async (runtime) => {
+  const [promises, outdir] = [join(ROOT, "test/system/promises"), join(cwd, "promises")];
+  await Bun.build({
+    entrypoints: ["embedding.ts", "test_kit.ts"].map((name) => join(promises, name)),
+    outdir, naming: "[name].mjs", target: "node", external: ["millrace"], define: { "Bun.deepEquals": "globalThis.deepEquals" },
+  });
+  cpSync(join(promises, "nodejs.mjs"), join(outdir, "nodejs.mjs"));
+  expect((await program(runtime, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
+});
+
 test("each runtime reads what the others have written, in every codec, with and without the native library", async () => {
   const [dir, writers] = [newDir(), [] as string[]];
   for (const env of [{}, PORTABLE]) {
