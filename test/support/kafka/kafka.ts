@@ -38,6 +38,7 @@ const HARMLESS = [
   // On a busy machine a Kafka of one node registers with itself before it has become the leader; it
   // tries again, and serves only when that succeeded.
   /Unexpected error handling request RequestHeader\(apiKey=CONTROLLER_REGISTRATION/,
+  /\[ControllerRegistrationManager .*channel manager timed out before sending the request/,
   // More than two seconds for one event: the machine was busy, or its disk slow.
   /Exceptionally slow controller event/,
   // Its own heartbeat timed out behind such an event.
