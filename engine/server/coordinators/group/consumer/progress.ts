@@ -1,4 +1,5 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
+import { hasIntervalPassed } from "../interval.ts";
 import type { ConsumerGroup } from "./consumer_group.ts";
 import { MemberState, isReconciled, regexOf, sameAssignment, sameDescription, sameNames } from "./member.ts";
 import type { ConsumerMember } from "./member.ts";
@@ -120,7 +121,7 @@ function staleRegexes(group: ConsumerGroup, regexes: Iterable<string>, context: 
   const isOld = all.some((regex) => {
     const { timestampMs, version } = group.resolved.get(regex)!;
     const hasNewTopics = version < newTopicsVersion && nowMs > timestampMs + REFRESH_PAUSE_MS;
-    return hasNewTopics || nowMs > timestampMs + rules.regexRefreshMs;
+    return hasNewTopics || hasIntervalPassed(timestampMs, rules.regexRefreshMs, nowMs);
   });
   return isOld ? all : []; // b, c
 }

@@ -1,6 +1,7 @@
 import { assert } from "../../../../core/base/assert.ts";
 import type { Uuid } from "../../../../core/base/uuid.ts";
 import type { StateRecord } from "../../runtime/state_machine.ts";
+import { isAssignmentDue } from "../interval.ts";
 import type { AssignorMember } from "./assignor.ts";
 import type { Outlook } from "./outlook.ts";
 import { NO_PARTITIONS, samePartitions } from "./partitions.ts";
@@ -32,7 +33,8 @@ export function planTarget(
 ): MemberTarget {
   const { arriving, group } = outlook;
   assert(arriving !== null, "a target for nobody", group.groupId);
-  if (group.targetEpoch >= epoch || !isDue(group.targetTimestampMs, context)) { // a, b
+  const isDue = isAssignmentDue(group.targetTimestampMs, context.rules.assignmentIntervalMs, context.nowMs);
+  if (group.targetEpoch >= epoch || !isDue) { // a, b
     const holder = group.staticMember(arriving.instanceId)?.memberId ?? arriving.memberId;
     return { epoch: group.targetEpoch, partitions: group.targetOf(holder) };
   }
@@ -44,13 +46,6 @@ export function planTarget(
   }
   records.push(targetEpochRecord(group.groupId, epoch, context.nowMs));
   return { epoch, partitions: assignment.get(arriving.memberId) ?? NO_PARTITIONS };
-}
-
-function isDue(targetTimestampMs: number, { nowMs, rules }: PlanContext): boolean {
-  // Without an interval a clock that was set back holds nothing up.
-  return targetTimestampMs === 0
-    || rules.assignmentIntervalMs === 0
-    || nowMs >= targetTimestampMs + rules.assignmentIntervalMs;
 }
 
 function assign(outlook: Outlook, { rules, topics }: PlanContext): ReadonlyMap<string, Partitions> {

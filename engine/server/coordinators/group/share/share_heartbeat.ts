@@ -9,6 +9,7 @@ import type { Partitions, TopicPartitions } from "../consumer/partitions.ts";
 import { refuse } from "../consumer/plan.ts";
 import { existingIds } from "../consumer/topics.ts";
 import type { Topics } from "../consumer/topics.ts";
+import { isAssignmentDue } from "../interval.ts";
 import { assignSimple } from "./assign_simple.ts";
 import { assignableOf } from "./share_group.ts";
 import type { ShareGroup } from "./share_group.ts";
@@ -231,8 +232,7 @@ function planTarget(
   records: StateRecord[],
 ): MemberTarget {
   const { groupId, targetTimestampMs } = group;
-  const isDue = targetTimestampMs === 0 || rules.assignmentIntervalMs === 0 ||
-    nowMs >= targetTimestampMs + rules.assignmentIntervalMs;
+  const isDue = isAssignmentDue(targetTimestampMs, rules.assignmentIntervalMs, nowMs);
   if (group.targetEpoch >= epoch || !isDue) {
     return { epoch: group.targetEpoch, partitions: group.targetOf(updated.memberId) };
   }

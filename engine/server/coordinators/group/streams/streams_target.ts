@@ -1,4 +1,5 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
+import { isAssignmentDue } from "../interval.ts";
 import { assignSticky } from "./assign_sticky.ts";
 import type { ConfiguredTopology } from "./configure.ts";
 import type { StreamsGroup } from "./streams_group.ts";
@@ -27,8 +28,7 @@ export function planStreamsTarget(
   records: StateRecord[],
 ): ReadonlyMap<string, TasksByKind> | null {
   const { groupId, targetTimestampMs } = group;
-  const isDue = targetTimestampMs === 0 || rules.assignmentIntervalMs === 0 ||
-    nowMs >= targetTimestampMs + rules.assignmentIntervalMs;
+  const isDue = isAssignmentDue(targetTimestampMs, rules.assignmentIntervalMs, nowMs);
   if (group.targetEpoch >= epoch || !isDue) return null;
   const takers = [...members.values()].map(({ memberId, processId }) =>
     ({ memberId, processId, tasks: group.targetOf(memberId) }));
