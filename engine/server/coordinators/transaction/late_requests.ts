@@ -1,4 +1,4 @@
-import { TRANSACTION_STATE_TOPIC } from "../runtime/internal_topic.ts";
+import { OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from "../runtime/internal_topic.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { TransactionEnd } from "../../../storage/segment/control_record.ts";
 import { changedPartitions } from "../../../cluster/metadata/changed_partitions.ts";
@@ -15,7 +15,8 @@ const ID_CHARACTERS_MAX = 128;
 /**
  * LateRequests: recognizes a marker or an EndTxn that arrives on an abandoned connection. A producer that
  * keeps one epoch for all its transactions gives the broker no other way to tell that such a request belongs
- * to the transaction before, and it would end the current one.
+ * to the transaction before, and it would end the current one. A late TxnOffsetCommit would put old offsets
+ * into it.
  *
  * A sender retries on a newer connection, so a request on an older one is suspect. The caller closes that
  * connection instead of responding: a sender that still uses it reconnects and retries.
@@ -27,6 +28,8 @@ export class LateRequests {
   #ledSince = -Infinity;
   /** By partition of `__transaction_state`. */
   readonly #coordinatedSince = new Map<number, MonotonicMs>();
+  /** By partition of `__consumer_offsets`. */
+  readonly #groupsCoordinatedSince = new Map<number, MonotonicMs>();
 
   /** The retry may have gone to another leader or coordinator, which this broker does not see. */
   followLeadership(store: Store, clock: Clock): Cancel {
@@ -35,6 +38,7 @@ export class LateRequests {
         if (now.leader !== store.nodeId || before.leader === now.leader) continue;
         const nowMs = this.#ledSince = clock.monotonicMs();
         if (topic === TRANSACTION_STATE_TOPIC.name) this.#coordinatedSince.set(index, nowMs);
+        if (topic === OFFSETS_TOPIC.name) this.#groupsCoordinatedSince.set(index, nowMs);
       }
     });
   }
@@ -53,6 +57,12 @@ export class LateRequests {
     if (openedAt < (this.#coordinatedSince.get(partition) ?? -Infinity)) return true;
     // ACLs protect the id, not the producer id: nobody may speak for another's connections.
     return this.#isSuperseded(`${producerId}:${transactionalId.slice(0, ID_CHARACTERS_MAX)}`, openedAt);
+  }
+
+  /** For a TxnOffsetCommit of a producer that keeps its epoch. `partition` is the group's. */
+  isLateOffsetCommit(id: string, producerId: number, partition: number, openedAt: MonotonicMs): boolean {
+    if (openedAt < (this.#groupsCoordinatedSince.get(partition) ?? -Infinity)) return true;
+    return this.#isSuperseded(`${producerId}/${partition}:${id.slice(0, ID_CHARACTERS_MAX)}`, openedAt);
   }
 
   #isSuperseded(key: string, openedAt: MonotonicMs): boolean {

@@ -7,6 +7,7 @@
  * - The partition of the offsets topic must take part in the transaction (KIP-890): up to version 4 by
  *   AddOffsetsToTxn, or it is INVALID_TXN_STATE, from version 4 on TRANSACTION_ABORTABLE; version 5 adds it.
  *   A fenced producer is INVALID_PRODUCER_EPOCH.
+ * - Below version 5 a request that may be late closes its connection (transaction/late_requests.ts).
  * - Versions 0 and 1 take COORDINATOR_NOT_AVAILABLE for COORDINATOR_LOAD_IN_PROGRESS: early clients crash.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -24,6 +25,7 @@ import { TopicAnswers } from "../topic_answers.ts";
 type Request = ValueOf<typeof txnOffsetCommitRequest>;
 
 const LOADING_SINCE_VERSION = 2;
+const EPOCH_BUMP_SINCE_VERSION = 5;
 const NO_RETENTION = -1;
 
 export const txnOffsetCommit = servedApi(
@@ -36,7 +38,10 @@ export const txnOffsetCommit = servedApi(
 async function handle(request: Request, call: Call): Promise<AnswerOf<typeof txnOffsetCommitResponse>> {
   const answers = new TopicAnswers("name");
   const topics = commitable(request, call, answers);
-  if (topics.length > 0) {
+  if (isLate(request, call)) {
+    call.caller.abort("a TxnOffsetCommit came on a connection that its sender may have abandoned");
+    answers.addAll(topics, ErrorCode.NOT_COORDINATOR);
+  } else if (topics.length > 0) {
     const { groups, transactions } = call.services;
     const { producerEpoch, producerId, transactionalId } = request;
     const producer = { producerId, producerEpoch };
@@ -54,6 +59,12 @@ async function handle(request: Request, call: Call): Promise<AnswerOf<typeof txn
     answers.addAll(topics, typeof codes === "number" ? told(codes, call.version) : codes);
   }
   return { topics: answers.topics };
+}
+
+function isLate({ groupId, producerId, transactionalId }: Request, call: Call): boolean {
+  const { caller, services: { groups, transactions }, version } = call;
+  return version < EPOCH_BUMP_SINCE_VERSION && transactions.lateRequests
+    .isLateOffsetCommit(transactionalId, producerId, groups.partitionOf(groupId), caller.openedAt!);
 }
 
 /** Of partitions that exist; the rest is answered. */
