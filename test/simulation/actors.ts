@@ -10,6 +10,7 @@ import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch
 import { offsetCommitRequest, offsetCommitResponse } from "../../engine/core/wire/api/08_offset_commit.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../engine/core/wire/api/09_offset_fetch.ts";
 import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
+import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../engine/core/wire/api/25_add_offsets_to_txn.ts";
 import { crc32c, makeBatch } from "../support/log_harness.ts";
 import { NoAnswer } from "./caller.ts";
 import type { Caller } from "./caller.ts";
@@ -20,12 +21,13 @@ import { ADD_PARTITIONS, END_TXN, OLD_VERSIONS } from "./transaction_steps.ts";
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const FETCH = { request: fetchRequest, response: fetchResponse } as const;
 const INIT = { request: initProducerIdRequest, response: initProducerIdResponse } as const;
+const ADD_OFFSETS = { request: addOffsetsToTxnRequest, response: addOffsetsToTxnResponse } as const;
 const COMMIT_OFFSETS = { request: offsetCommitRequest, response: offsetCommitResponse } as const;
 const FETCH_OFFSETS = { request: offsetFetchRequest, response: offsetFetchResponse } as const;
 /** The last ones that name topics. */
 const PRODUCE_BY_NAME = 12;
 const FETCH_BY_NAME = 12;
-const OFFSETS_BY_NAME = 9;
+export const OFFSETS_BY_NAME = 9;
 export const TOPIC = "t";
 
 export const COME_AGAIN: ReadonlySet<number> = new Set([
@@ -36,7 +38,7 @@ export const COME_AGAIN: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.OFFSET_NOT_AVAILABLE,
 ]);
 
-interface Identity {
+export interface Identity {
   producerId: number;
   producerEpoch: number;
 }
@@ -45,6 +47,7 @@ interface Identity {
 class MustBegin extends Error {}
 
 abstract class Sender {
+  topic = TOPIC;
   protected readonly caller: Caller;
   protected readonly history: History;
   protected identity: Identity | null = null;
@@ -66,9 +69,9 @@ abstract class Sender {
     const baseSequence = this.#sequences.get(partition) ?? 0;
     const attributes = transactionalId === null ? 0 : batch.TRANSACTIONAL_BIT;
     const records = [makeBatch([value], { ...this.identity!, baseSequence, attributes })];
-    const body = { transactionalId, acks: -1, timeoutMs: 1_500, topicData: [{ name: TOPIC, partitionData: [{ index: partition, records }] }] };
+    const body = { transactionalId, acks: -1, timeoutMs: 1_500, topicData: [{ name: this.topic, partitionData: [{ index: partition, records }] }] };
     for (;;) {
-      const host = await this.caller.leaderOf(TOPIC, partition);
+      const host = await this.caller.leaderOf(this.topic, partition);
       try {
         const answer = await this.caller.ask(host, PRODUCE, body, version);
         const { baseOffset, errorCode } = answer.responses[0]!.partitionResponses[0]!;
@@ -80,7 +83,7 @@ abstract class Sender {
       } catch (error) {
         if (!(error instanceof NoAnswer)) throw error;
       }
-      this.caller.forgetLeader(TOPIC, partition);
+      this.caller.forgetLeader(this.topic, partition);
       await this.caller.pause();
     }
   }
@@ -115,13 +118,15 @@ export class TransactionalProducer extends Sender {
     this.#keepsEpoch = keepsEpoch;
   }
 
+  /** If `sendOffsets` resolves to false, the transaction is abandoned. */
   async run(
     sends: readonly { partition: number; value: string }[],
     isCommit: boolean,
     pauseMs: number,
+    sendOffsets?: (identity: Identity) => Promise<boolean>,
   ): Promise<void> {
     const values: string[] = [];
-    let outcome: "aborted" | "committed" | "unknown" = "unknown";
+    let outcome: "aborted" | "committed" | "unknown" = "aborted";
     try {
       if (this.identity === null) await this.#init();
       for (const { partition, value } of sends) {
@@ -130,6 +135,7 @@ export class TransactionalProducer extends Sender {
         await this.send(partition, value, this.#id, this.#keepsEpoch ? OLD_VERSIONS.produce : PRODUCE_BY_NAME);
         await this.caller.pause(pauseMs);
       }
+      if (await sendOffsets?.(this.identity!) === false) throw new MustBegin("the offsets were refused");
       outcome = "unknown";
       await this.#end(isCommit);
       outcome = isCommit ? "committed" : "aborted";
@@ -138,6 +144,17 @@ export class TransactionalProducer extends Sender {
       this.identity = null;
     }
     this.history.transactions.push({ values, outcome });
+  }
+
+  /** Aborts an abandoned transaction now, so that it holds no offsets pending until its timeout. */
+  async recover(): Promise<void> {
+    if (this.identity === null) await this.#init();
+  }
+
+  /** With KIP-890 the group's coordinator does this itself. */
+  async addOffsets(groupId: string): Promise<void> {
+    const body = { transactionalId: this.#id, ...this.identity!, groupId };
+    if (this.#keepsEpoch) await this.#ask((host) => this.caller.ask(host, ADD_OFFSETS, body));
   }
 
   async #init(): Promise<void> {
@@ -155,7 +172,7 @@ export class TransactionalProducer extends Sender {
     const { producerEpoch, producerId } = this.identity!;
     const body = {
       v3AndBelowTransactionalId: this.#id, v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch,
-      v3AndBelowTopics: [{ name: TOPIC, partitions: [partition] }],
+      v3AndBelowTopics: [{ name: this.topic, partitions: [partition] }],
     };
     await this.#ask(async (host) => {
       const answer = await this.caller.ask(host, ADD_PARTITIONS, body, OLD_VERSIONS.addPartitions);
@@ -191,7 +208,11 @@ export class Reader {
   }
 
   async read(partition: number): Promise<void> {
-    const fetchOffset = this.#positions.get(partition) ?? 0;
+    this.#positions.set(partition, await this.readFrom(partition, this.#positions.get(partition) ?? 0));
+  }
+
+  /** Resolves to the next offset to fetch. */
+  async readFrom(partition: number, fetchOffset: number): Promise<number> {
     const host = await this.#caller.leaderOf(TOPIC, partition);
     const currentLeaderEpoch = this.#caller.epochOf(TOPIC, partition);
     const partitions = [{ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes: 4096 }];
@@ -202,8 +223,7 @@ export class Reader {
       if (found.errorCode === ErrorCode.NONE) {
         const { next, records } = readCommitted(found.records ?? new Uint8Array(), found.abortedTransactions ?? [], fetchOffset);
         this.#history.sawRecords(partition, records);
-        this.#positions.set(partition, next);
-        return;
+        return next;
       }
       if (!COME_AGAIN.has(found.errorCode)) {
         throw new Violation(`a consumer at ${partition}:${fetchOffset} is answered ${errorName(found.errorCode as ErrorCode)}`);
@@ -213,6 +233,7 @@ export class Reader {
     }
     this.#caller.forgetLeader(TOPIC, partition);
     await this.#caller.pause();
+    return fetchOffset;
   }
 }
 

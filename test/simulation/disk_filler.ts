@@ -23,9 +23,9 @@ export class DiskFiller {
   async act(chance: Chance): Promise<void> {
     await this.#rest(chance.below(PAUSE_MS_MAX));
     const node = chance.one(this.#nodes);
-    node.disk.capacityBytes = chance.one(ROOM_BYTES);
+    node.limitDisk(chance.one(ROOM_BYTES));
     await this.#rest(chance.below(FULL_MS_MAX));
-    node.disk.capacityBytes = Infinity; // of what it has by now: it may have started anew
+    node.limitDisk(Infinity);
   }
 
   /** Nobody has to wait for it in the end. */

@@ -4,7 +4,6 @@
  */
 import type { PointOutcome } from "../../engine/io/simulated/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/cluster/metadata/image.ts";
-import { DiskFault } from "../../engine/core/model/errors.ts";
 import { findApi } from "../../engine/core/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
@@ -57,8 +56,8 @@ const STALL_MS_MAX = 3_000;
 const AFTER_CUT_ONE_IN = 2;
 /** The controller is asked again by then. */
 const NEWS_MS_MIN = 1_000;
-/** Produce, Fetch, AddPartitionsToTxn, EndTxn, and most often WriteTxnMarkers. */
-const LATE_REQUESTS = [0, 1, 24, 26, 27, 27, 27, 27];
+/** Produce, Fetch, JoinGroup, SyncGroup, AddPartitionsToTxn, EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat, and most often WriteTxnMarkers. */
+const LATE_REQUESTS = [0, 1, 11, 14, 24, 26, 28, 68, 27, 27, 27, 27, 27, 27];
 /** Vote, BeginQuorumEpoch, EndQuorumEpoch, AlterPartition, BrokerRegistration, BrokerHeartbeat. */
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
 const LATE_REQUESTS_MAX = 4;
@@ -256,6 +255,7 @@ export class Faults {
     const { chance, cluster: { world: { time } } } = this.#options;
     this.#atSomePoint(node, () => {
       this.#tell(`${node.name}: EIO`);
+      node.injected.inject("EIO", time.nowMs);
       time.after(chance.below(DOWN_MS_MAX), () => {
         if (node.disk.fault === null) return;
         this.#powerOff(node, 0);
@@ -479,13 +479,7 @@ export class Faults {
     if (!this.#down.delete(node)) return;
     this.#tell(`start ${node.name}`);
     node.powerOn();
-    node.start().catch((error: unknown) => {
-      // Without room for what its journal holds it must not start.
-      if (!(error instanceof DiskFault && error.systemCode === "ENOSPC")) return this.#options.failed(error);
-      node.kill();
-      this.#down.add(node);
-      this.#options.cluster.world.time.after(STEP_MS_MAX, () => this.#bringBack(node));
-    });
+    node.start().catch(this.#options.failed);
   }
 
   #tell(line: string): void {

@@ -14,6 +14,6 @@ test.each(Object.keys(KNOWN_BUGS))("%s", async (name) => {
     env: { ...process.env, BUN_JSC_useDFGJIT: "0" },
     stdout: "ignore", stderr: "pipe",
   });
-  expect(await new Response(wrong.stderr).text()).toMatch(/error: (expect\(received\)|not within)/);
+  expect(await new Response(wrong.stderr).text()).toMatch(/error: (expect\(received\)|not within|partition \d (has two owners|was not transformed exactly once))/);
   expect(await wrong.exited).toBe(1);
 }, 600_000);

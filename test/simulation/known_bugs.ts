@@ -230,6 +230,36 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: "sentOn?.close();",
     wrong: "",
   },
+  "zombie-commit": {
+    what: "a classic group accepts offsets from a member that it has evicted",
+    file: "engine/server/coordinators/group/classic/classic_group.ts",
+    right: 'if (epoch < 0 && phase === "Empty") return ErrorCode.NONE;',
+    wrong: "if (epoch < generation) return ErrorCode.NONE;",
+  },
+  "stale-assignment": {
+    what: "a member of a classic group is sent its assignment of the previous generation",
+    file: "engine/server/coordinators/group/classic/sync.ts",
+    right: "const assignment = assignments.get(memberId) ?? NO_ASSIGNMENT;",
+    wrong: "const old = draft.member(memberId).assignment, assignment = old.length > 0 ? old : assignments.get(memberId) ?? old;",
+  },
+  "unrevoked-partition": {
+    what: "a KIP-848 group assigns a partition that its owner has not revoked yet",
+    file: "engine/server/coordinators/group/consumer/reconcile.ts",
+    right: "if (isOthers) hasUnreleased = true;",
+    wrong: "if (false) hasUnreleased = true;",
+  },
+  "aborted-offsets": {
+    what: "the offsets of an aborted transaction are committed",
+    file: "engine/server/coordinators/group/offset_store.ts",
+    right: "if (!committed) continue;",
+    wrong: "",
+  },
+  "unstable-offsets": {
+    what: "a partition's new owner is given the old offset while a transaction has a newer one pending (KIP-447)",
+    file: "engine/server/coordinators/group/offset_fetch.ts",
+    right: "const isUnstable = fetch.requireStable &&",
+    wrong: "const isUnstable = false &&",
+  },
   "starved-follower": {
     what: "a follower without a fetch session names its partitions in one order, so a large batch is never copied",
     file: "engine/cluster/replication/replica_fetcher.ts",

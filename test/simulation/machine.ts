@@ -14,6 +14,7 @@ import type { Store } from "../../engine/cluster/store/store.ts";
 import type { Dialer } from "../../engine/io/tcp_stream.ts";
 import type { Chance } from "../support/chance.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
+import { InjectedErrors } from "./injected_errors.ts";
 import { NodeWatch } from "./node_watch.ts";
 import { SimulatedCodecs } from "./world.ts";
 import type { SeededRandom, World } from "./world.ts";
@@ -52,6 +53,7 @@ export abstract class Machine {
   broker: Broker | null = null;
   member: ClusterMember | null = null;
   readonly watch = new NodeWatch();
+  readonly injected = new InjectedErrors();
   protected readonly world: World;
   readonly #options: MachineOptions;
   readonly #device: SeededRandom;
@@ -121,9 +123,16 @@ export abstract class Machine {
     if (what === "everything") this.#hungUntilMs = this.#stalledUntilMs;
   }
 
+  /** The limit outlasts restarts. Infinity lifts it. */
+  limitDisk(capacityBytes: number): void {
+    this.disk.capacityBytes = capacityBytes;
+    this.injected.inject("ENOSPC", capacityBytes === Infinity ? this.world.time.nowMs : Infinity);
+  }
+
   /** There is no descriptor for a new connection, in or out, for so long. */
   exhaustDescriptors(ms: number): void {
     this.#exhaustedUntilMs = this.world.time.nowMs + ms;
+    this.injected.inject("EMFILE", this.#exhaustedUntilMs);
   }
 
   /** Nor is there one for a file, while this process lives: it has no idle ones to give up. */
@@ -142,6 +151,7 @@ export abstract class Machine {
   }
 
   protected begin(): Life {
+    this.injected.processStarts(this.world.time.nowMs);
     if (!this.disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) this.watch.forgetEnds();
     // A process may stop while its fsyncs hang. They never end, and are not the next one's.
     for (const disk of [this.disk, this.secondDisk]) if (disk !== null) disk.pendingSyncs = new PendingSyncs();

@@ -14,6 +14,7 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
   ...Object.fromEntries([
     "InitProducerId", "AddPartitionsToTxn", "EndTxn", "WriteTxnMarkers", "OffsetCommit", "OffsetFetch", "ListOffsets",
     "FindCoordinator", "Metadata", "ShareGroupHeartbeat", "ReadShareGroupState", "WriteShareGroupState",
+    "JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "ConsumerGroupHeartbeat", "AddOffsetsToTxn", "TxnOffsetCommit",
   ].map((name) => [name, BROKER_TIMEOUT_MS])),
 };
 

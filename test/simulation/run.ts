@@ -75,7 +75,7 @@ async function runSeeds(): Promise<Failure | null> {
   const first = count("first", 1);
   const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
   const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
-  const total = { seeds: 0, failures: 0, operations: 0, events: 0, messages: 0, faults: 0, elections: 0, simulatedSeconds: 0 };
+  const total = { seeds: 0, failures: 0, operations: 0, events: 0, messages: 0, faults: 0, elections: 0, transforms: 0, simulatedSeconds: 0 };
   Error.stackTraceLimit = 0; // refusals are errors, and there are many; the replay has the stack
   let toldMs = performance.now();
   let failure: Failure | null = null;
@@ -83,7 +83,7 @@ async function runSeeds(): Promise<Failure | null> {
     total.seeds++;
     try {
       const report = await runStory(storyOf(seed));
-      for (const name of ["operations", "events", "messages", "faults", "elections"] as const) total[name] += report[name];
+      for (const name of ["operations", "events", "messages", "faults", "elections", "transforms"] as const) total[name] += report[name];
       total.simulatedSeconds += Math.round(report.simulatedMs / 1000);
     } catch (error) {
       const reason = String(error);

@@ -11,6 +11,7 @@ import { makeBatch } from "../support/log_harness.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { sendLaterEpoch } from "./later_epoch.ts";
+import { GROUP_SEQUENCES } from "./groups/group_sequences.ts";
 import { OPERATION_SEQUENCES } from "./operation_sequences.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
@@ -291,6 +292,7 @@ const SAME_WAY: Readonly<Record<string, string>> = { "kip-101": "kip-279", "lead
 
 /** Throws when what was acknowledged is lost, or replicas differ for good. */
 export function runSequence(name: string): void {
+  if (Object.hasOwn(GROUP_SEQUENCES, name)) return GROUP_SEQUENCES[name]!();
   if (Object.hasOwn(OPERATION_SEQUENCES, name)) return OPERATION_SEQUENCES[name]!();
   if (Object.hasOwn(QUORUM_SEQUENCES, name)) return QUORUM_SEQUENCES[name]!(new WholeHarness());
   // Where nothing waits for the disk, a machine without power forgets what it had.

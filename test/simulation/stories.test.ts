@@ -10,6 +10,12 @@ test.each([1, 2, 3, 4, 5, 6])("all is well in the end of story %d", async (seed)
   expect(report.operations).toBeGreaterThanOrEqual(200);
 }, 120_000);
 
+test("the consume-transform-produce loop commits transactions", async () => {
+  let transforms = 0;
+  for (let seed = 1; seed <= 6 && transforms === 0; seed++) ({ transforms } = await runStory({ seed, ...shapeOf(seed), operations: 200 }));
+  expect(transforms).toBeGreaterThan(0);
+}, 120_000);
+
 test("one seed is one story, step for step", async () => {
   const tell = async () => {
     const lines: string[] = [];

@@ -4,7 +4,6 @@
  */
 import { CALM_NETWORK } from "../../engine/io/simulated/network_simulated.ts";
 import type { Logger } from "../../engine/io/logger.ts";
-import { KafkaError } from "../../engine/core/model/errors.ts";
 import { CUT_MESSAGE } from "../../engine/cluster/replication/replica_fetcher.ts";
 import { Chance } from "../support/chance.ts";
 import { committedRecords } from "../support/committed_view.ts";
@@ -18,8 +17,13 @@ import type { ClusterOptions } from "./cluster.ts";
 import { damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
 import { CHANGEABLE_VOTERS_SINCE, OLD_METADATA_VERSIONS } from "./feature_levels.ts";
+import { GROUP_PROPERTIES } from "./groups/member.ts";
+import { StoryGroup } from "./groups/story_group.ts";
+import type { GroupProtocol } from "./groups/story_group.ts";
+import { OUTPUT_TOPIC, TransformOutput } from "./groups/transform_output.ts";
 import { HastyProducer } from "./hasty_producer.ts";
 import { History, Violation } from "./history.ts";
+import { codesIn } from "./injected_errors.ts";
 import { Invariants, checkFencing } from "./invariants.ts";
 import type { Machine } from "./machine.ts";
 import { moreClients } from "./more_clients.ts";
@@ -51,6 +55,8 @@ export interface StoryReport {
   readonly faults: number;
   /** Leaders that the quorum has had. */
   readonly elections: number;
+  /** Transactions that the consume-transform-produce loop has committed. */
+  readonly transforms: number;
   readonly simulatedMs: number;
 }
 
@@ -67,6 +73,7 @@ const LOOK_MS = 50;
 /** Where clients take longer than this for each operation, faults end before they are done. */
 const OPERATION_MS_MAX = 600;
 const PROPERTIES = {
+  ...GROUP_PROPERTIES,
   "auto.create.topics.enable": "false", "share.coordinator.state.topic.num.partitions": "2",
   "min.insync.replicas": "2",
   "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
@@ -86,8 +93,6 @@ const DAMAGE_MESSAGE = "a log is damaged";
 const SETTLE_MS = 3_000;
 /** After a disk was damaged. */
 const LATER_OPERATIONS = 40;
-/** Why a node may end by itself: its disk, no descriptors, or no controllers for a minute. */
-const EXCUSES = /ENOSPC|EIO|EMFILE|no controller responds/;
 /** A mistake in the program that was caught, and logged. */
 const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 
@@ -95,8 +100,7 @@ const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 export async function runStory(options: StoryOptions): Promise<StoryReport> {
   const story = new Story(options);
   const unheard: unknown[] = [];
-  // `millrace serve` ends for these.
-  const hear = (error: unknown) => error instanceof KafkaError || unheard.push(error);
+  const hear = (error: unknown) => unheard.push(error);
   process.on("unhandledRejection", hear);
   const [outcome] = await Promise.allSettled([Promise.try(() => story.run())]);
   await new Promise((resolve) => setImmediate(resolve)); // they are told when the real loop turns
@@ -117,6 +121,9 @@ class Story {
   readonly #filled: readonly Machine[];
   readonly #faults: Faults;
   readonly #history = new History();
+  readonly #output = new TransformOutput();
+  /** Of the group that transforms, once it has finished. */
+  #finalOffsets: readonly number[] = [];
   readonly #invariants = new Invariants();
   /** Clients that have not finished. */
   readonly #busy = new Set<string>();
@@ -200,9 +207,9 @@ class Story {
   get #listeners(): Pick<WholeClusterOptions, "failed" | "gaveUp"> {
     return {
       failed: (error) => this.#fail(error),
-      gaveUp: ({ name }, error) => {
+      gaveUp: ({ injected, name }, error) => {
         this.#tell(`${name} gives up: ${error.message}`);
-        if (!EXCUSES.test(error.message)) this.#wrong ??= error;
+        if (!injected.explains(error.message)) this.#wrong ??= error;
       },
     };
   }
@@ -222,9 +229,13 @@ class Story {
       log(message, fields);
       const line = `${message} ${JSON.stringify(fields)}`;
       const isFalseAlarm = message === DAMAGE_MESSAGE && this.#endsInRot && !this.#hasRotted;
-      if (isFalseAlarm || MISTAKE.test(line)) this.#wrong ??= new Violation(`${name} logs: ${line}`);
+      if (isFalseAlarm || this.#isUnexplained(name, line) || MISTAKE.test(line)) this.#wrong ??= new Violation(`${name} logs: ${line}`);
     };
     return { info, warn, error: warn, debug() {} };
+  }
+
+  #isUnexplained(name: string, line: string): boolean {
+    return codesIn(line).length > 0 && this.#cluster.machines.find((each) => each.name === name)?.injected.explains(line) !== true;
   }
 
   run(): StoryReport {
@@ -251,7 +262,7 @@ class Story {
     this.#comeToRest();
     return {
       operations: this.#history.operations, events: time.events, messages: network.messages, faults: this.#faults.count,
-      elections: this.#whole?.invariants.elections ?? 0, simulatedMs: time.nowMs,
+      elections: this.#whole?.invariants.elections ?? 0, transforms: this.#output.commits, simulatedMs: time.nowMs,
     };
   }
 
@@ -339,7 +350,8 @@ class Story {
     const isShort = this.#world.random("segments").below(3) === 0;
     const caller = this.#caller("founder");
     await createTopic(caller, TOPIC, assignments, { "min.insync.replicas": "2", ...(isShort && SHORT_SEGMENTS) });
-    while (this.#cluster.image.topic(TOPIC) === undefined) await caller.pause();
+    await createTopic(caller, OUTPUT_TOPIC, assignments.slice(-1), { "min.insync.replicas": "2" });
+    while (this.#cluster.image.topic(OUTPUT_TOPIC) === undefined) await caller.pause();
     caller.close();
   }
 
@@ -376,12 +388,31 @@ class Story {
       client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
       client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
+      ...this.#groups(),
       ...moreClients({
         nodes, caller, isOver: () => this.#isDone, filled: this.#filled, replicasMin: this.#replicasMin,
         hasShareGroups: this.#metadataVersion === undefined,
         restart: (id) => this.#faults.restart(nodes[id - 1]!),
       }),
     ];
+  }
+
+  /** One of the groups runs the consume-transform-produce loop. */
+  #groups(): StoryClient[] {
+    const hasFeatures = this.#metadataVersion === undefined;
+    const protocols: GroupProtocol[] = hasFeatures ? ["classic", "consumer"] : ["classic"];
+    const transforming = this.#chance.one(protocols);
+    return protocols.map((protocol) => {
+      const group = new StoryGroup({
+        protocol, partitions: Array.from({ length: PARTITIONS }, (_, index) => index), bumpsEpochs: hasFeatures,
+        history: this.#history, output: protocol === transforming ? this.#output : null,
+        caller: (name) => this.#caller(name), isOver: () => this.#isDone,
+      });
+      const check = async (): Promise<void> => {
+        this.#finalOffsets = await group.offsets();
+      };
+      return { name: `${protocol} group`, act: (chance) => group.run(chance), ...(protocol === transforming && { check }) };
+    });
   }
 
   async #act({ act, goesOn, name }: StoryClient): Promise<void> {
@@ -448,5 +479,6 @@ class Story {
       if (other !== undefined) throw new Violation(`partition ${index} differs between ${leader} and ${other}`);
     }
     this.#history.judge(partitions.map(({ leader }, index) => committedRecords(partitionOn(leader, index))));
+    this.#output.check(this.#cluster, this.#finalOffsets);
   }
 }

@@ -12,7 +12,7 @@ const INIT = { request: initProducerIdRequest, response: initProducerIdResponse 
 export const ADD_PARTITIONS = { request: addPartitionsToTxnRequest, response: addPartitionsToTxnResponse } as const;
 export const END_TXN = { request: endTxnRequest, response: endTxnResponse } as const;
 /** The last versions before KIP-890's epoch bumps. */
-export const OLD_VERSIONS = { produce: 11, addPartitions: 3, endTxn: 4 } as const;
+export const OLD_VERSIONS = { produce: 11, addPartitions: 3, endTxn: 4, txnOffsetCommit: 3 } as const;
 export const STATE_TOPIC = "__transaction_state";
 const RETRY_MS = 20;
 const STEP_MS_MAX = 30_000;
