@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
 import { printable } from "../../core/base/printable.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
@@ -62,6 +63,7 @@ function checkOne(
   const problems = checkDirectory(disk, dir, {
     codecs: new NativeCodecs(),
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
+    isTiered: (topic) => topics.isTiered(topic),
     isOfCluster: topics.areOfCluster,
     ...(topics.areKnown ? { topicIdOf: (topic: string) => topics.of(topic) } : {}),
   });
@@ -114,6 +116,10 @@ class TopicIds {
   /** Also where nothing tells: the metadata may be in another directory. */
   get areOfCluster(): boolean {
     return !this.areKnown || this.#image!.brokers.size > 1;
+  }
+
+  isTiered(topic: string): boolean {
+    return this.#image !== null && isTiered(this.#image, topic);
   }
 
   /** Looks again for one that is not there: a broker may have created it since. */

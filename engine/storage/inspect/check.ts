@@ -54,6 +54,8 @@ export interface CheckOptions {
   readonly topicIdOf?: (topic: string) => Uuid | undefined;
   /** The directory is of one of several brokers: high watermarks and files of epochs may lag behind logs. */
   readonly isOfCluster?: boolean;
+  /** The log of such a topic may start before its first local segment. */
+  readonly isTiered?: (topic: string) => boolean;
   /** What meta.properties must say. Absent: whatever parses. */
   readonly identity?: Pick<MetaProperties, "clusterId" | "nodeId" | "directoryId">;
 }
@@ -221,6 +223,7 @@ class DirectoryChecker {
       recoveryPoint: checkpoints.recoveryPoints.get(topic, partition) ?? (0 as Offset),
       logStart: checkpoints.logStarts.get(topic, partition) ?? null,
       mayLoseSegments: true,
+      isTiered: this.#options.isTiered?.(topic) === true,
       mayHaveGaps: checkpoints.cleaned.get(topic, partition) !== undefined,
       epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
@@ -283,7 +286,8 @@ class DirectoryChecker {
       return null;
     });
     this.#eachLine(LOG_START_FILE, checkpoints.logStarts, (where, offset, extent) => {
-      if (offset > extent.logEnd || (this.#isClean && offset < extent.firstBase)) {
+      const isLocal = this.#options.isTiered?.(where.split(" ")[0]!) !== true;
+      if (offset > extent.logEnd || (this.#isClean && isLocal && offset < extent.firstBase)) {
         return `log start of ${where} is ${offset}, its log spans ${extent.firstBase} to ${extent.logEnd}`;
       }
       return null;

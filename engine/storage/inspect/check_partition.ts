@@ -33,6 +33,8 @@ export interface PartitionCheck {
   readonly recoveryPoint: Offset;
   /** Null: where the first segment starts. */
   readonly logStart: Offset | null;
+  /** Its epochs also cover the remote segments. */
+  readonly isTiered?: boolean;
   /** Appends need not wait for the device: a power cut may leave a segment and not the one before. */
   readonly mayLoseSegments: boolean;
   /** The log was compacted: batches and offsets may be missing between others. */
@@ -403,7 +405,7 @@ class PartitionChecker {
       const message = `epoch ${last.epoch} starts at ${last.startOffset}, the log ends at ${end}`;
       this.#report.error(path, message);
     }
-    const first = this.#epochs?.[0];
+    const first = this.#check.isTiered === true ? undefined : this.#epochs?.[0];
     // Retention leaves the file to the next checkpoint.
     if (isClean && first !== undefined && first.startOffset < start && !this.#check.mayHaveGaps) {
       const path = `${dir}/${EPOCH_CHECKPOINT_FILE}`;

@@ -20,7 +20,6 @@ test("a tiered topic of 651d1347 has its remote records, and goes on tiering", a
   });
 }, 600_000);
 
-// A known defect: `check` takes a log start offset in the remote part for an error.
-test.failing("`millrace check` accepts its directory", async () => {
+test("`millrace check` accepts its directory", async () => {
   expect(await problemsIn(join(golden.dir, "data"))).toBe("");
 }, 600_000);
