@@ -1,4 +1,5 @@
 /** Which place a node has in a cluster: by its flags, its properties, and what its directory remembers. */
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
@@ -6,8 +7,11 @@ import { isLoopback } from "../../core/config/listener.ts";
 import { isMember, parseAddress, quorumPlace } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
 import { isSameData } from "../../core/base/same_data.ts";
+import { isAnyHost } from "../../io/net.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
+import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
 import { directoriesOf, knownCluster, metaOf, takePlace } from "../data/node_directory.ts";
 import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
@@ -30,6 +34,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
   if (target === undefined) {
     if (flags.has("replace")) throw new UsageError("--replace needs --join HOST:PORT: a node that runs");
     if (isMember(config)) return null;
+    await refuseSecondCluster(start);
     return await seatedPlace(start) ?? (isOneOfSeveral(config) ? OPENED : null);
   }
   if (flags.switch("adopt")) throw new UsageError("--adopt is for a node that is alone: leave it out");
@@ -66,6 +71,23 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   if (before === null) takePlace(dirs, { clusterId: null, nodeId });
   if (!isSameData(seat, before)) writeSeat(systemDisk({ readOnly: false }), dirs[0], seat);
   return properties;
+}
+
+/** A new directory would become a cluster of its own, although the properties name another controller. */
+async function refuseSecondCluster({ config, net }: NodeStart): Promise<void> {
+  const { servers: [server], voters } = quorumPlace(config);
+  const [[own], [dir]] = [config.listeners.controllers, directoriesOf(config)];
+  if (server === undefined || own === undefined || voters.size > 0) return;
+  if (existsSync(`${dir}/${META_PROPERTIES_FILE}`)) return;
+  const advertised = controllerEndpoints(config, hostname())[0]!;
+  if (server.host === advertised.host && server.port === advertised.port) return;
+  const addresses = isAnyHost(own.host) ? networkAddresses() : await net.resolve(own.host);
+  const isOwn = (address: string): boolean => addresses.includes(address) || isThisHost(address, own.host);
+  if (server.port === own.port && (await net.resolve(server.host)).some(isOwn)) return;
+  throw new UsageError(
+    `controller.quorum.bootstrap.servers names another node, and ${dir} is not formatted: add --join with ` +
+      "a broker's address, or run `millrace format --no-initial-controllers` with that cluster's id",
+  );
 }
 
 /** Properties that name one controller at most fit a single node, too: then the directory decides. */

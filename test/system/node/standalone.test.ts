@@ -25,6 +25,10 @@ function flagsOf(node: Machine): string[] {
   return ["--config", `${node.dir}.properties`, "--set", `listeners=${listeners}`];
 }
 
+test("an unformatted node that names another controller founds no cluster of its own", async () => {
+  expect(await second.refusal(...flagsOf(second))).toContain("names another node");
+}, TIMEOUT_MS);
+
 test("others join a standalone node by themselves, and one command replaces its disk", async () => {
   await Promise.all(all.map((node) =>
     printed(["format", node === first ? "--standalone" : "-N", "-t", CLUSTER_ID, ...flagsOf(node).slice(0, 2)])));
