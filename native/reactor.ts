@@ -56,6 +56,11 @@ export class Slot {
     this.#words[TARGET_LEFT] = target.length;
   }
 
+  /** The room left in the target. It may be stale while a thread reads. */
+  get targetLeft(): number {
+    return this.#words[TARGET_LEFT]!;
+  }
+
   /** Before Command.SEND. The shard reports the end of a job only if it is watched. */
   setJob(address: number, kind: JobKind, isWatched: boolean): void {
     this.#doubles[JOB_ADDRESS] = address;

@@ -7,6 +7,8 @@ export interface TcpStream {
   write(bytes: Uint8Array): void;
   /** Bytes given to `write` that the system has not taken yet. */
   readonly pendingBytes: number;
+  /** Bytes that have arrived and wait for the rest of their frame. Absent: `onData` gets all at once. */
+  readonly heldBytes?: number;
   /** Resolves at the next moment when nothing is pending, or when the connection ended. */
   drained(): Promise<void>;
   /** After this tick nobody looks at the answer that `bytes` lie in. At most once; never required. */

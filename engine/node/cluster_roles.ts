@@ -88,6 +88,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
       nodeId: options.config.nodeId,
       broker: null,
       controller,
+      znodes: null,
       member: null,
       ready: Promise.resolve(),
       ended: controller.failed.catch((error: Error) => ({ kind: "excluded", error })),
@@ -139,14 +140,14 @@ export function holdForController(platform: Platform, options: NodeOptions): Con
   }
 }
 
-export function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
+function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
   const { clock, hostName, random } = platform;
-  const { config, dirs: [dir], events, logger, requestMeter, secondQuorum } = options;
+  const { config, dirs: [dir], events, logger, requestMeter, znodes } = options;
   const [net, dialer] = [platform.netOf("controller"), platform.dialerOf("controller")];
   const controller = new ControllerNode({
     ...held, clock, random, hostName, net, dialer, config, dir, logger,
     ...(requestMeter !== undefined && { requestMeter }),
-    ...(secondQuorum !== undefined && { secondQuorum }),
+    hasOtherQuorums: znodes !== undefined,
   });
   events?.controllerOpened?.(controller);
   return controller;

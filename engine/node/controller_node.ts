@@ -1,3 +1,5 @@
+import type { QuorumTable } from "../cluster/raft/quorum_table.ts";
+import { topicsWithoutMetadata } from "../cluster/store/lost_metadata.ts";
 import type { Uuid } from "../core/base/uuid.ts";
 import type { RequestMeter } from "../server/kafka/call.ts";
 import type { Client } from "../cluster/client/client.ts";
@@ -27,7 +29,6 @@ import { ControllerRole } from "../cluster/member/controller_role.ts";
 import { DeathWatch } from "../cluster/member/death_watch.ts";
 import { InternalCopies } from "../cluster/member/internal_copies.ts";
 import { quorumApis } from "../server/kafka/quorum_apis.ts";
-import type { SecondQuorum } from "../server/kafka/quorum_apis.ts";
 import { SameCluster } from "../cluster/member/same_cluster.ts";
 import { SelfRegistration } from "../cluster/member/self_registration.ts";
 import { VoteGiver, metadataVoting } from "../cluster/member/vote_giver.ts";
@@ -52,7 +53,7 @@ export interface ControllerNodeOptions {
   readonly requestMeter?: RequestMeter;
   /** What others know this machine by, for a listener without a host. */
   readonly hostName?: string;
-  readonly secondQuorum?: SecondQuorum;
+  readonly hasOtherQuorums?: boolean;
 }
 
 /**
@@ -66,6 +67,8 @@ export interface ControllerNodeOptions {
  */
 export class ControllerNode {
   readonly quorum: MetadataQuorum;
+  /** Its listener serves these too. */
+  readonly otherQuorums: QuorumTable = new Map();
   readonly role: ControllerRole;
   /** To another controller, with this node's credentials. */
   readonly connect: ConnectController;
@@ -136,7 +139,7 @@ export class ControllerNode {
       role,
       store: new ControllerMetadata({ clusterId, nodeId }, role, quorum),
       apis: [
-        ...quorumApis(quorum, options.secondQuorum),
+        ...quorumApis(quorum, options.hasOtherQuorums === true ? this.otherQuorums : null),
         ...controllerApis({
           role,
           watch,
@@ -211,6 +214,8 @@ function openQuorum(options: ControllerNodeOptions, connect: ConnectController):
     servers,
     address: { host: own!.host, port: own!.port },
     joinsAlone: config.effectiveText("controller.quorum.auto.join.enable")?.toLowerCase() === "true",
+    // A new metadata log would know none of the topics in this directory.
+    mayFound: topicsWithoutMetadata(options.environment.disk, dir).length === 0,
     waitsForSilence: !config.flag("fast.failover.enable"),
     listenerName: config.listeners.controllers[0]!.name,
     quorum: {

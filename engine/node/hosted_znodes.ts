@@ -6,9 +6,9 @@ import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
 import type { Plan } from "../cluster/metadata/plan.ts";
 import { configRecord } from "../cluster/metadata/topic_configs.ts";
+import { TREE_CONFIG, TREE_VOTERS_CONFIG, treeOf } from "../cluster/metadata/znode_configs.ts";
 import { makeDirectories } from "../cluster/store/held_directories.ts";
 import { ConnectionLost } from "../cluster/client/connection_lost.ts";
-import { clusterRole } from "../core/config/member_config.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import { DataDirectoryError, DiskFault, KafkaError, UsageError } from "../core/model/errors.ts";
 import type { Cancel } from "../io/clock.ts";
@@ -19,34 +19,24 @@ import type { LogEnvironment } from "../storage/segment/log_environment.ts";
 import { readReplica, writeReplica } from "../zookeeper/quorum/replica_file.ts";
 import type { ZnodeReplica } from "../zookeeper/quorum/replica_file.ts";
 import type { ZooService } from "../zookeeper/zoo_cfg.ts";
-import type { Node, NodeOptions } from "./node.ts";
-import { startNode } from "./start_node.ts";
-import { ZnodeService, znodeQuorum } from "./znode_service.ts";
+import type { Node, NodeOptions, ZnodeRole } from "./node.ts";
+import { VoterPublisher } from "./voter_publisher.ts";
+import { ZnodeService } from "./znode_service.ts";
 
-/** A broker config of the whole cluster. Only the active controller sets it, and so only once. */
-const TREE_CONFIG = "zookeeper.tree.id";
 const LOOK_MS = 100;
 /** A node that was removed from the cluster waits so long for the leader to take its vote. */
 const LEAVING_MS_MAX = 10_000;
 /** What is amiss for so long is logged. */
 const PATIENCE_MS = 15_000;
 
-export interface NodeWithZnodes extends Node {
-  readonly znodes: HostedZnodes;
-}
-
-/** As startNode. A later fault of the znodes ends their service, and not the node. */
-export async function startWithZnodes(
+/** Adds the role to a node that has just started. Stops that node if it fails. */
+export async function withZnodes(
   platform: Platform,
   options: NodeOptions,
   zoo: ZooService,
-): Promise<NodeWithZnodes> {
-  if (clusterRole(options.config) === "broker") {
-    throw new UsageError("--zookeeper-port: the znodes live on controllers, and this node is only a broker");
-  }
+  node: Node,
+): Promise<Node> {
   let znodes = null as HostedZnodes | null;
-  const secondQuorum = znodeQuorum(() => znodes?.service ?? null);
-  const node = await startNode(platform, { ...options, secondQuorum });
   let stopped: Promise<boolean> | null = null;
   const stop = async (handOverMsMax?: number): Promise<boolean> => {
     const isWhole = (await znodes?.stop()) ?? true;
@@ -72,11 +62,9 @@ export async function startWithZnodes(
  *
  * Owner: the node, from `start` to `stop`. Errors: `start` rejects with DataDirectoryError or UsageError.
  */
-export class HostedZnodes {
-  /** Null: the tree is not founded yet, or the service has ended. */
+class HostedZnodes implements ZnodeRole {
   service: ZnodeService | null = null;
   addresses: readonly HostAndPort[] = [];
-  /** Why the service has ended. */
   fault: Error | null = null;
   readonly #platform: Platform;
   readonly #options: NodeOptions;
@@ -88,6 +76,7 @@ export class HostedZnodes {
   readonly #folder: string;
   #replica: ZnodeReplica;
   #votes: VoteGiver | null = null;
+  #publisher: VoterPublisher | null = null;
   #cancelLooks: Cancel = () => {};
   #looking: Promise<void> | null = null;
   #ended: Promise<boolean> | null = null;
@@ -103,8 +92,16 @@ export class HostedZnodes {
     this.#environment = environment;
     this.#dir = (node.controller?.directory ?? node.broker!.store).dir;
     this.#folder = `${this.#dir}/${ZNODE_LOG_DIRECTORY}`;
-    makeDirectories(environment.disk, this.#folder);
     const known = readReplica(environment.disk, this.#folder);
+    if (node.controller === null && known === null && treeOf(this.#image) !== undefined) {
+      throw new DataDirectoryError(
+        "DAMAGED",
+        `${this.#folder} has lost the znodes: restore it. For an empty tree, start without ` +
+          "--zookeeper-port, and run `millrace configs --alter --entity-type brokers --entity-default " +
+          `--delete-config ${TREE_CONFIG}\``,
+      );
+    }
+    makeDirectories(environment.disk, this.#folder);
     this.#replica = known ?? { directoryId: newDirectoryId(platform.random), treeId: null, isFounder: false };
     if (known === null) writeReplica(environment.disk, this.#folder, this.#replica);
   }
@@ -138,6 +135,7 @@ export class HostedZnodes {
     try {
       await this.#agreeOnTree();
       if (this.#replica.treeId !== null && this.service === null && this.#ended === null) this.#open();
+      this.#publisher?.look();
       this.#tellIfLasting(this.#whatIsAmiss());
     } catch (error) {
       if (!(
@@ -153,18 +151,12 @@ export class HostedZnodes {
 
   async #agreeOnTree(): Promise<void> {
     const { directoryId, treeId } = this.#replica;
-    const isAlone = this.#node.controller === null;
-    const named = treeOf(this.#image);
-    if (named === undefined || (isAlone && named !== (treeId ?? directoryId))) {
-      if (named !== undefined && treeId === null)
-        this.#logger.warn("their folder was lost: the tree is empty");
-      await this.#nameTree(treeId ?? directoryId);
-    }
+    if (treeOf(this.#image) === undefined) await this.#nameTree(treeId ?? directoryId);
     const agreed = treeOf(this.#image);
     if (agreed === undefined || agreed === treeId) return;
     if (treeId !== null) {
       const text = `${this.#folder} has tree ${treeId}, but the cluster's ${TREE_CONFIG} is ${agreed}`;
-      throw new DataDirectoryError("FOREIGN", `${text}: delete that folder, or correct the broker config`);
+      throw new DataDirectoryError("FOREIGN", `${text}: move that folder away, or correct the broker config`);
     }
     this.#replica = { directoryId, treeId: agreed, isFounder: agreed === directoryId };
     writeReplica(this.#environment.disk, this.#folder, this.#replica);
@@ -173,7 +165,10 @@ export class HostedZnodes {
   async #nameTree(id: string): Promise<void> {
     const { broker, controller } = this.#node;
     const named: Plan<never> = {
-      records: [configRecord(ConfigResourceType.BROKER, "", TREE_CONFIG, id)],
+      records: [
+        configRecord(ConfigResourceType.BROKER, "", TREE_CONFIG, id),
+        configRecord(ConfigResourceType.BROKER, "", TREE_VOTERS_CONFIG, String(this.#node.nodeId)),
+      ],
       results: [],
     };
     if (controller === null) return void (await broker!.store.change(() => named));
@@ -207,9 +202,12 @@ export class HostedZnodes {
       connect: controller?.connect ?? (() => Promise.reject(new ConnectionLost("this node is alone"))),
     });
     this.service = service;
+    controller?.otherQuorums.set(service.clusterId, service.voter);
     service.voter.failed.catch((error: Error) => this.#fail(error));
     this.addresses = service.start();
-    if (controller !== null) this.#giveVotes(service);
+    if (controller === null) return;
+    this.#giveVotes(service);
+    this.#publisher = new VoterPublisher(this.#platform.clock, this.#logger, controller, service.voter);
   }
 
   #giveVotes({ clusterId, voter }: ZnodeService): void {
@@ -290,10 +288,6 @@ export class HostedZnodes {
 
 /** Stands for a node that is alone. */
 const NOT_LISTENING = { name: "CONTROLLER", host: "127.0.0.1", port: 0 };
-
-function treeOf(image: MetadataImage): string | undefined {
-  return image.configs(ConfigResourceType.BROKER, "").get(TREE_CONFIG);
-}
 
 /** Both quorums log the same lines. */
 function ofZnodes(logger: Logger): Logger {

@@ -3,11 +3,13 @@ import type { ClusterMember } from "../cluster/member/cluster_member.ts";
 import type { Store } from "../cluster/store/store.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
+import type { HostAndPort } from "../core/config/member_config.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Broker, BrokerOptions } from "../server/kafka/broker.ts";
 import type { RequestMeter } from "../server/kafka/call.ts";
-import type { SecondQuorum } from "../server/kafka/quorum_apis.ts";
+import type { ZooConfig, ZooService } from "../zookeeper/zoo_cfg.ts";
 import type { ControllerNode } from "./controller_node.ts";
+import type { ZnodeService } from "./znode_service.ts";
 
 export interface NodeOptions
   extends Pick<StoreOptions, "adopt">, Pick<BrokerOptions, "apis" | "listeners" | "requestBytesMax"> {
@@ -24,8 +26,23 @@ export interface NodeOptions
   /** Counts the requests of a node that is only a controller. */
   readonly requestMeter?: RequestMeter;
   readonly events?: NodeEvents;
-  /** Served on the controller's listener. */
-  readonly secondQuorum?: SecondQuorum;
+  /** The node also serves ZooKeeper's protocol. A later fault of the znodes ends only their service. */
+  readonly znodes?: ZooService;
+}
+
+/** A node that serves only ZooKeeper's protocol. */
+export interface ZooKeeperOptions {
+  readonly zookeeper: ZooConfig;
+  readonly logger: Logger;
+}
+
+export interface ZnodeRole {
+  /** Null: the cluster has no tree yet, or the service has ended. */
+  readonly service: ZnodeService | null;
+  /** In the order of the configuration's ports. */
+  readonly addresses: readonly HostAndPort[];
+  /** Why the service has ended. */
+  readonly fault: Error | null;
 }
 
 /** Moments of a start or a stop, for logs and for the simulation's checks. */
@@ -51,6 +68,7 @@ export interface Node {
   /** Each is null where the node does not have that role. A single node has no separate controller. */
   readonly broker: Broker | null;
   readonly controller: ControllerNode | null;
+  readonly znodes: ZnodeRole | null;
   /** Of a broker among others. */
   readonly member: ClusterMember | null;
   /** Resolves when the cluster has taken the node into service. Rejects if it is excluded before. */

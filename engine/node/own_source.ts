@@ -25,7 +25,7 @@ export class OwnSource implements MetadataSource {
     this.#node = node;
     node.quorum.onImage((image, delta) => this.#committed(image, delta));
     const tell = (leaderId: number, leaderEpoch: number): void => {
-      leader.heard({ leaderId, leaderEpoch, endpoints: [] });
+      leader.heard(leaderEpoch, leaderId);
       const address = node.quorum.leaderAddress;
       if (address === null) leader.lose(NOBODY_LEADS);
       else leader.confirm(address);

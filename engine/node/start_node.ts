@@ -2,25 +2,40 @@ import { makeDirectories } from "../cluster/store/held_directories.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { openAlone } from "../cluster/store/store_opening.ts";
 import { clusterRole } from "../core/config/member_config.ts";
+import { UsageError } from "../core/model/errors.ts";
 import type { Platform } from "../io/platform.ts";
 import { Broker } from "../server/kafka/broker.ts";
 import type * as ClusterRoles from "./cluster_roles.ts";
 import type { Membership } from "./cluster_roles.ts";
 import type * as Growths from "./growth.ts";
-import type { Node, NodeEnd, NodeOptions } from "./node.ts";
+import type * as HostedZnodes from "./hosted_znodes.ts";
+import type { Node, NodeEnd, NodeOptions, ZooKeeperOptions } from "./node.ts";
 import { storeOptionsOf } from "./store_options.ts";
+import type * as ZooKeeperNode from "./zookeeper_node.ts";
 
 /**
  * Starts a node in the roles that its configuration gives it. The command line, the library, the test kit and
  * the simulation all start and stop nodes here.
  *
- *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [unfenced]
- *   stop    [leaderships handed over] -> [no more heartbeats] -> listeners -> store, [controller]
+ *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [znodes], [unfenced]
+ *   stop    [znodes] -> [leaderships handed over] -> [no more heartbeats] -> listeners -> store, [controller]
  *
  * Resolves when the node listens. Rejects with DataDirectoryError, KafkaError or UsageError, with one line
  * that says what to do, and leaves nothing open then.
  */
-export async function startNode(platform: Platform, options: NodeOptions): Promise<Node> {
+export async function startNode(platform: Platform, options: NodeOptions | ZooKeeperOptions): Promise<Node> {
+  if ("zookeeper" in options) {
+    return (require("./zookeeper_node.ts") as typeof ZooKeeperNode).startZooKeeper(platform, options);
+  }
+  if (options.znodes === undefined) return startKafkaRoles(platform, options);
+  if (clusterRole(options.config) === "broker") {
+    throw new UsageError("--zookeeper-port: the znodes live on controllers, and this node is only a broker");
+  }
+  const { withZnodes } = require("./hosted_znodes.ts") as typeof HostedZnodes;
+  return withZnodes(platform, options, options.znodes, await startKafkaRoles(platform, options));
+}
+
+async function startKafkaRoles(platform: Platform, options: NodeOptions): Promise<Node> {
   const role = options.openStore === undefined ? clusterRole(options.config) : "alone";
   if (role === "controller") return clusterRoles().startController(platform, options);
   const membership = role === "alone" ? null : await clusterRoles().join(platform, options);
@@ -85,6 +100,7 @@ function brokerNode(
     nodeId: store.nodeId,
     broker,
     controller: membership?.controller ?? null,
+    znodes: null,
     member: membership?.member ?? null,
     ready: membership?.enterService() ?? Promise.resolve(),
     ended: (membership ?? growth)?.ended ?? new Promise(() => {}),

@@ -1,10 +1,6 @@
 import type { VoterOptions } from "../cluster/raft/raft_voter.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
-import { produceRequest, produceResponse } from "../core/wire/api/00_produce.ts";
-import { findApi } from "../core/wire/apis.ts";
 import type { Platform } from "../io/platform.ts";
-import { sharedApi } from "../server/kafka/call.ts";
-import type { SecondQuorum } from "../server/kafka/quorum_apis.ts";
 import { ZnodeState } from "../zookeeper/quorum/znode_state.ts";
 import { ZnodeVoter } from "../zookeeper/quorum/znode_voter.ts";
 import { ZooServer } from "../zookeeper/server/zoo_server.ts";
@@ -73,21 +69,4 @@ export class ZnodeService {
     await this.server.stop();
     return this.voter.close();
   }
-}
-
-/** For a controller's listener, which may be open before the service is, and afterwards. */
-export function znodeQuorum(serviceNow: () => ZnodeService | null): SecondQuorum {
-  const produce = sharedApi(
-    findApi(produceRequest.apiKey),
-    produceRequest,
-    produceResponse,
-    (request) => serviceNow()?.voter.produce(request) ?? { responses: [] },
-  );
-  return {
-    apis: [produce],
-    requestsFor(clusterId) {
-      const service = serviceNow();
-      return service?.clusterId === clusterId ? service.voter.requests : null;
-    },
-  };
 }

@@ -1,57 +1,48 @@
-/**
- * A node that serves ZooKeeper's protocol. Its data directory is that of a controller, with the znodes in a
- * second quorum. In an ensemble, the controller's listener carries the requests of both.
- */
-import { connectPeer, securityTowardsControllers } from "../cluster/client/peer_security.ts";
+/** The role of `millrace zookeeper` in startNode: the znodes, without a broker or a controller. */
+import { connectPeer } from "../cluster/client/peer_security.ts";
 import { formatDirectory } from "../cluster/metadata/format.ts";
 import { makeDirectories } from "../cluster/store/held_directories.ts";
-import { hasMetadataFiles } from "../cluster/store/lost_metadata.ts";
 import { parseBrokerConfig } from "../core/config/broker_config.ts";
-import type { BrokerConfig } from "../core/config/broker_config.ts";
-import { formatHostAndPort } from "../core/config/listener.ts";
-import type { HostAndPort } from "../core/config/member_config.ts";
-import { UsageError } from "../core/model/errors.ts";
-import type { LeaderEpoch, Offset } from "../core/model/offsets.ts";
+import { DataDirectoryError } from "../core/model/errors.ts";
 import type { Disk } from "../io/disk.ts";
-import type { Logger } from "../io/logger.ts";
 import type { Platform } from "../io/platform.ts";
+import { openTlsIdentity, tlsDialer } from "../io/runtime/tls.ts";
+import { inspectDirectory } from "../storage/directory/directory_state.ts";
 import { META_PROPERTIES_FILE } from "../storage/directory/meta_properties.ts";
 import { ZNODE_LOG_DIRECTORY } from "../storage/log/directory_names.ts";
-import { ENSEMBLE_ID, writeTree } from "../zookeeper/stored_znodes.ts";
-import { readVersion2 } from "../zookeeper/version2.ts";
+import { planData } from "../zookeeper/data_plan.ts";
+import { findData, prepareData } from "../zookeeper/data_start.ts";
+import { checkPort } from "../zookeeper/server/listening.ts";
+import type { Port } from "../zookeeper/server/listening.ts";
+import { PeerServer } from "../zookeeper/server/peer_server.ts";
+import { ENSEMBLE_ID } from "../zookeeper/stored_znodes.ts";
 import type { ZooConfig } from "../zookeeper/zoo_cfg.ts";
-import { holdForController, openController } from "./cluster_roles.ts";
-import type { NodeOptions } from "./node.ts";
-import { ZnodeService, znodeQuorum } from "./znode_service.ts";
+import { holdForController } from "./cluster_roles.ts";
+import type { ControllerDirectory } from "./cluster_roles.ts";
+import type { Node, ZooKeeperOptions } from "./node.ts";
+import { ZnodeService } from "./znode_service.ts";
+import type { ZnodePlace } from "./znode_service.ts";
 
-export interface ZooKeeperNode {
-  /** In the order of the configuration's ports. */
-  readonly addresses: readonly HostAndPort[];
-  readonly dir: string;
-  readonly service: ZnodeService;
-  /** Rejects when the node cannot go on; its owner then calls `stop`. */
-  readonly failed: Promise<never>;
-  /** Resolves to false if the disk did not take all that a clean stop writes. */
-  stop(): Promise<boolean>;
+const SILENCE_MS_MAX = 2_000;
+/** The voter's address of a single server, which does not listen there. */
+const NOT_LISTENING = { host: "127.0.0.1", port: 2888 };
+
+export function zooKeeperDirectory({ logDir }: ZooConfig): string {
+  return `${logDir}/millrace`;
 }
 
-const LISTENER = "CONTROLLER";
-const ANSWER_MS_MAX = 2_000;
-
 /** Throws DataDirectoryError or UsageError, and leaves nothing open then. */
-export async function startZooKeeper(
-  platform: Platform,
-  zoo: ZooConfig,
-  logger: Logger,
-): Promise<ZooKeeperNode> {
-  const dir = `${zoo.logDir}/millrace`;
-  const disk = platform.diskOf(dir);
-  makeDirectories(disk, dir);
-  if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`) && !disk.exists(`${dir}/${ZNODE_LOG_DIRECTORY}`)) {
-    formatDirectory({ ...platform, disk, dir, nodeId: zoo.id, clusterId: ENSEMBLE_ID });
-  }
-  const options: NodeOptions = { config: controllerConfig(zoo), dirs: [dir], logger: problemsOnly(logger) };
-  const directory = holdForController(platform, options);
+export async function startZooKeeper(platform: Platform, options: ZooKeeperOptions): Promise<Node> {
+  const { logger, zookeeper: zoo } = options;
+  const [dir, peerPort] = [zooKeeperDirectory(zoo), peerPortOf(zoo)];
+  const [disk, net] = [platform.diskOf(dir), platform.netOf("controller")];
+  // Before anything is imported: a port in use often means that ZooKeeper still runs.
+  for (const port of peerPort === null ? zoo.ports : [...zoo.ports, peerPort]) checkPort(net, port);
+  const connect = peerConnector(platform, zoo);
+  const found = findData(disk, zoo);
+  const plan = planData(found, zoo);
+  const directory = holdDirectory(platform, disk, options);
+  const { held } = directory;
   const stops: (() => Promise<boolean | void>)[] = [];
   const stop = async (): Promise<boolean> => {
     let isWhole = true;
@@ -59,12 +50,7 @@ export async function startZooKeeper(
     return directory.close(isWhole);
   };
   try {
-    const { held } = directory;
-    importOnce(platform, held.environment.disk, zoo, dir, logger);
-    const { clock } = platform;
-    const dialer = platform.dialerOf("controller");
-    const peer = { clientId: `znodes-${zoo.id}`, clock, dialer, answerMsMax: ANSWER_MS_MAX };
-    const security = securityTowardsControllers(options.config);
+    prepareData({ disk: held.environment.disk, clock: platform.clock, logger, zoo }, found, plan);
     const service = new ZnodeService(platform, zoo, {
       ...held,
       logger,
@@ -72,22 +58,31 @@ export async function startZooKeeper(
       clusterId: `${ENSEMBLE_ID}-znodes`,
       nodeId: zoo.id,
       cleanStop: held.wasCleanlyClosed,
-      voters: serversOf(zoo),
-      listenerName: LISTENER,
-      connect: (address) => connectPeer({ ...address, ...peer }, security),
+      voters: peerPort === null ? new Map([[zoo.id, NOT_LISTENING]]) : zoo.servers,
+      mayFound: plan !== "copy",
+      listenerName: "CONTROLLER",
+      connect,
     });
     stops.push(() => service.stop());
-    const secondQuorum = znodeQuorum(() => service);
-    const controller =
-      zoo.servers.size === 0 ? null : openController(platform, { ...options, secondQuorum }, held);
-    if (controller !== null) stops.push(() => controller.stop());
-    controller?.start();
+    if (peerPort !== null) {
+      const peers = new PeerServer({ net, logger, clock: platform.clock, quorum: service.voter });
+      stops.push(() => peers.stop());
+      peers.listen(peerPort);
+    }
     const addresses = service.start();
     directory.useThreads();
     let stopped: Promise<boolean> | null = null;
-    const failed = Promise.race([service.voter.failed, ...(controller === null ? [] : [controller.failed])]);
-    failed.catch(() => {}); // it is logged, whether or not somebody waits
-    return { addresses, dir, service, failed, stop: () => (stopped ??= stop()) };
+    return {
+      clusterId: ENSEMBLE_ID,
+      nodeId: zoo.id,
+      broker: null,
+      controller: null,
+      member: null,
+      znodes: { service, addresses, fault: null },
+      ready: Promise.resolve(),
+      ended: service.voter.failed.catch((error: Error) => ({ kind: "excluded", error })),
+      stop: () => (stopped ??= stop()),
+    };
   } catch (error) {
     if (stops.length === 0) directory.abandon();
     else await stop();
@@ -95,54 +90,38 @@ export async function startZooKeeper(
   }
 }
 
-function serversOf({ id, servers }: ZooConfig): ReadonlyMap<number, HostAndPort> {
-  // A server alone does not listen there.
-  return servers.size > 0 ? servers : new Map([[id, { host: "127.0.0.1", port: 2888 }]]);
+function peerPortOf({ id, listensEverywhere, quorumTls, servers }: ZooConfig): Port | null {
+  const own = servers.get(id);
+  return own === undefined
+    ? null
+    : { host: listensEverywhere ? "" : own.host, port: own.port, tls: quorumTls };
 }
 
-function controllerConfig(zoo: ZooConfig): BrokerConfig {
-  const servers = serversOf(zoo);
-  const own = servers.get(zoo.id)!;
-  const { config, problems } = parseBrokerConfig(
-    new Map(
-      Object.entries({
-        "process.roles": "controller",
-        "node.id": String(zoo.id),
-        "controller.listener.names": LISTENER,
-        listeners: `${LISTENER}://${formatHostAndPort(zoo.listensEverywhere ? "" : own.host, own.port)}`,
-        "controller.quorum.voters": Array.from(
-          servers,
-          ([id, { host, port }]) => `${id}@${formatHostAndPort(host, port)}`,
-        ).join(),
-      }),
-    ),
-  );
-  if (config === null) throw new UsageError(`the lines server.N cannot be used: ${problems.join("; ")}`);
-  return config;
+/** Throws UsageError for key stores that cannot be read. */
+function peerConnector(platform: Platform, { id, quorumTls }: ZooConfig): ZnodePlace["connect"] {
+  const dialer =
+    quorumTls === null
+      ? platform.dialerOf("controller")
+      : tlsDialer(openTlsIdentity(quorumTls.settings), quorumTls.verifiesHostname);
+  const peer = { clientId: `znodes-${id}`, clock: platform.clock, dialer, answerMsMax: SILENCE_MS_MAX };
+  return (address) => connectPeer({ ...address, ...peer }, {});
 }
 
-/** ZooKeeper's data becomes the first snapshot. Its own files stay as they are. */
-function importOnce({ clock }: Platform, disk: Disk, zoo: ZooConfig, dir: string, logger: Logger): void {
-  const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
-  if (hasMetadataFiles(disk, folder)) return;
-  const imported = readVersion2(disk, zoo.dataDir, zoo.logDir);
-  if (imported === null) return;
-  const { tree, zxid } = imported;
-  makeDirectories(disk, folder);
-  writeTree(disk, folder, tree, { endOffset: zxid as Offset, epoch: 1 as LeaderEpoch }, clock.wallMs());
-  logger.info("imported ZooKeeper's data, without its sessions", {
-    from: `${zoo.dataDir}/version-2`,
-    znodes: tree.size,
-  });
-}
-
-/** The metadata quorum of an ensemble is idle, and its elections concern nobody. */
-function problemsOnly(logger: Logger): Logger {
-  const debug: Logger["debug"] = (...line) => logger.debug(...line);
-  return {
-    debug,
-    info: debug,
-    warn: (...line) => logger.warn(...line),
-    error: (...line) => logger.error(...line),
-  };
+/** It is a data directory with default settings, so that `check`, `backup` and `restore` work on it. */
+function holdDirectory(platform: Platform, disk: Disk, options: ZooKeeperOptions): ControllerDirectory {
+  const { logger, zookeeper: zoo } = options;
+  const dir = zooKeeperDirectory(zoo);
+  makeDirectories(disk, dir);
+  if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`) && !disk.exists(`${dir}/${ZNODE_LOG_DIRECTORY}`)) {
+    formatDirectory({ ...platform, disk, dir, nodeId: zoo.id, clusterId: ENSEMBLE_ID });
+  }
+  const { meta } = inspectDirectory(disk, dir, { clusterId: ENSEMBLE_ID, nodeId: null });
+  if (meta !== null && meta.nodeId !== zoo.id) {
+    const advice =
+      "correct myid and this server's line in zoo.cfg, or move that folder away if it is a clone";
+    const problem = `${dir} belongs to server ${meta.nodeId}, and this is server ${zoo.id}`;
+    throw new DataDirectoryError("FOREIGN", `${problem}: ${advice}`);
+  }
+  const { config } = parseBrokerConfig(new Map([["node.id", String(zoo.id)]]));
+  return holdForController(platform, { config: config!, dirs: [dir], logger });
 }

@@ -1,11 +1,12 @@
 /** The znodes as files, for tools that work without a quorum. Errors: DataDirectoryError, DiskFault. */
+import { readCommitMark } from "../cluster/raft/commit_mark.ts";
 import { findSnapshot } from "../cluster/raft/find_snapshot.ts";
-import { RaftBatchError } from "../cluster/raft/raft_batch.ts";
-import { batchesOfSource, snapshotFileName } from "../cluster/raft/snapshot_file.ts";
-import type { SnapshotId } from "../cluster/raft/snapshot_file.ts";
+import { lossIn, scanSegments, validBatchesIn } from "../cluster/raft/log_damage.ts";
+import { writeSeed } from "../cluster/raft/seed.ts";
+import type { SnapshotId, SnapshotSource } from "../cluster/raft/snapshot_file.ts";
 import { batchesIn } from "../core/model/batch_run.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../core/model/offsets.ts";
-import { lastOffsetOf, maxTimestampOf } from "../core/model/record_batch.ts";
+import { baseOffsetOf, lastOffsetOf, maxTimestampOf } from "../core/model/record_batch.ts";
 import type { Disk } from "../io/disk.ts";
 import { scans } from "../io/scans.ts";
 import { snapshotRecords } from "./quorum/snapshot_records.ts";
@@ -15,23 +16,30 @@ import type { Tree } from "./tree/tree.ts";
 /** zoo.cfg names no cluster, so the directories of `millrace zookeeper` all have this id. */
 export const ENSEMBLE_ID = "ZooKeeperOnMillraceAAA";
 
-/** Clients refuse a server that is behind their zxid, and other servers must give way to the new history. */
+/** Clients refuse a server that is behind their zxid. */
 const ZXIDS_SKIPPED = 2 ** 32;
 const EPOCHS_SKIPPED = 1000;
 
-/** With the end of the log, which may not be committed. Also beside a running server. */
-export function readZnodes(disk: Disk, folder: string): ZnodeState {
+export interface StoredZnodes {
+  readonly state: ZnodeState;
+  /** Which committed records the state lacks, or null. */
+  readonly loss: string | null;
+}
+
+/** Reads the whole log, committed or not, as far as it is intact. Also beside a running server. */
+export function readZnodes(disk: Disk, folder: string): StoredZnodes {
   const state = new ZnodeState();
+  const committedOffset = readCommitMark(disk, folder);
   const { logs, snapshot } = findSnapshot(disk, folder, (bytes, id) => state.prepare(bytes, id));
   snapshot?.();
   for (const name of logs) {
-    try {
-      replay(state, disk.readAll(`${folder}/${name}`) ?? new Uint8Array(0));
-    } catch (error) {
-      if (!(error instanceof RaftBatchError) || name !== logs.at(-1)) throw error; // a torn write
+    // Damage below the snapshot costs nothing.
+    for (const batch of validBatchesIn(disk.readAll(`${folder}/${name}`) ?? new Uint8Array(0))) {
+      if (baseOffsetOf(batch, 0) === state.zxid) state.apply([batch]);
     }
   }
-  return state;
+  const evidence = { committedOffset, snapshotOffset: state.zxid, cleanStop: false };
+  return { state, loss: lossIn(scanSegments(disk, folder), evidence) };
 }
 
 /** Applies the batches that the state lacks. False: it has stopped at one that is later than `untilMs`. */
@@ -50,19 +58,13 @@ export function writeFreshStart(disk: Disk, folder: string, state: ZnodeState, n
   // By the time, so that a second restore of one backup is ahead of the first.
   const endOffset = Math.max(state.zxid + ZXIDS_SKIPPED, Math.floor(nowMs) * 1000) as Offset;
   for (const session of sessions.keys()) tree.deleteEphemerals(session, endOffset);
-  writeTree(
-    disk,
-    folder,
-    tree,
-    { endOffset, epoch: (position.epoch + EPOCHS_SKIPPED) as LeaderEpoch },
-    nowMs,
-  );
+  const id = { endOffset, epoch: (position.epoch + EPOCHS_SKIPPED) as LeaderEpoch };
+  const origin = new TextEncoder().encode(JSON.stringify(position));
+  writeSeed(disk, folder, treeSource(tree, id, nowMs), scans().crc32c(origin, 0, origin.length));
 }
 
-/** As a snapshot. The next start drops a log that ends below it. */
-export function writeTree(disk: Disk, folder: string, tree: Tree, id: SnapshotId, nowMs: TimestampMs): void {
+/** A snapshot of the tree, without sessions. */
+export function treeSource(tree: Tree, id: SnapshotId, nowMs: TimestampMs): SnapshotSource {
   const position = { offset: (id.endOffset - 1) as Offset, epoch: id.epoch, timestamp: nowMs };
-  const source = { position, controls: [], frames: () => snapshotRecords({ tree, sessions: new Map() }) };
-  const bytes = Buffer.concat([...batchesOfSource(source, nowMs, scans().crc32c)]);
-  disk.replaceFile(`${folder}/${snapshotFileName(id)}`, bytes);
+  return { position, controls: [], frames: () => snapshotRecords({ tree, sessions: new Map() }) };
 }

@@ -2,6 +2,7 @@
  * Reads the `version-2` folders of an Apache ZooKeeper: its newest whole snapshot, and the log behind that. A
  * snapshot is fuzzy, so a transaction may find its work done already. Errors: DataDirectoryError.
  */
+import { readInt32, readUint32 } from "../core/base/int64.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import { WireError } from "../core/wire/wire_error.ts";
 import type { Disk } from "../io/disk.ts";
@@ -21,6 +22,11 @@ export interface Imported {
   readonly zxid: number;
 }
 
+interface Snapshot {
+  readonly nodes: Map<string, Znode>;
+  readonly zxid: number;
+}
+
 interface Numbered {
   readonly path: string;
   readonly zxid: number;
@@ -31,11 +37,44 @@ const FILE_HEADER_BYTES = 16;
 const END_OF_TRANSACTION = 0x42;
 const EPHEMERAL = 1;
 
-/** Null: ZooKeeper has stored nothing there. */
-export function readVersion2(disk: Disk, dataDir: string, logDir: string): Imported | null {
+export interface Version2Place {
+  readonly dataDir: string;
+  readonly logDir: string;
+  /** snapshot.trust.empty */
+  readonly trustsEmptySnapshot: boolean;
+}
+
+/** The upper half of a zxid is its epoch. */
+const EPOCH_ZXIDS = 2 ** 32;
+
+/** The zxid of ZooKeeper's last write, without reading its snapshots. 0: it has stored nothing there. */
+export function lastZxidIn(disk: Disk, { dataDir, logDir }: Version2Place): number {
+  const ofSnapshot = filesOf(disk, dataDir, "snapshot").at(-1)?.zxid ?? 0;
+  const logs = [...new Set([dataDir, logDir])].flatMap((dir) => filesOf(disk, dir, "log"));
+  let last = 0;
+  for (const { path } of logs.sort((one, other) => other.zxid - one.zxid)) {
+    for (const reader of transactionsOf(disk.readAll(path)!, path)) last = headerOf(reader).zxid;
+    if (last > 0) break;
+  }
+  return Math.max(ofSnapshot, last);
+}
+
+function headerOf(reader: JuteReader): Record<"op" | "timeMs" | "zxid", number> {
+  const [, , zxid, timeMs, op] = [reader.long(), reader.int(), reader.long(), reader.long(), reader.int()];
+  return { zxid, timeMs, op };
+}
+
+export function readVersion2(disk: Disk, place: Version2Place): Imported {
+  const { dataDir, logDir } = place;
   const [snapshots, logs] = [filesOf(disk, dataDir, "snapshot"), filesOf(disk, logDir, "log")];
-  if (snapshots.length === 0 && logs.length === 0) return null;
-  const { nodes, zxid } = newestSnapshot(disk, snapshots, dataDir);
+  if (disk.realPath(dataDir) !== disk.realPath(logDir) && filesOf(disk, dataDir, "log").length > 0) {
+    throw damaged(`${dataDir}/version-2`, "it has transaction logs: remove dataLogDir, or move them there");
+  }
+  if (!disk.isDirectory(`${logDir}/version-2`)) {
+    throw damaged(`${logDir}/version-2`, "it is missing: check dataLogDir, and that its disk is mounted");
+  }
+  const { nodes, zxid } =
+    snapshots.length === 0 ? emptySnapshot(logs, place) : newestSnapshot(disk, snapshots, dataDir);
   let last = zxid;
   for (const { path } of logs.slice(
     Math.max(
@@ -44,11 +83,10 @@ export function readVersion2(disk: Disk, dataDir: string, logDir: string): Impor
     ),
   )) {
     for (const reader of transactionsOf(disk.readAll(path)!, path)) {
-      const [, , own, timeMs, op] = [reader.long(), reader.int(), reader.long(), reader.long(), reader.int()];
+      const { op, timeMs, zxid: own } = headerOf(reader);
       if (own <= last) continue;
-      // Within an epoch, which is the upper half of a zxid, ZooKeeper counts without gaps.
-      const isSameEpoch = Math.floor(own / 2 ** 32) === Math.floor(last / 2 ** 32);
-      if (isSameEpoch && own !== last + 1)
+      // ZooKeeper counts from 1 in each epoch, without gaps.
+      if (own !== last + 1 && own % EPOCH_ZXIDS > 1)
         throw damaged(path, `the transactions before 0x${own.toString(16)} are missing`);
       replay(nodes, op, reader, (last = own), timeMs);
     }
@@ -77,7 +115,18 @@ function filesOf(disk: Disk, dir: string, kind: string): Numbered[] {
     .sort((one, other) => one.zxid - other.zxid);
 }
 
-function newestSnapshot(disk: Disk, files: readonly Numbered[], dir: string) {
+/** ZooKeeper 3.4 writes its first snapshot only after about 100,000 transactions. */
+function emptySnapshot(logs: readonly Numbered[], { dataDir, trustsEmptySnapshot }: Version2Place): Snapshot {
+  const isWhole = logs[0]?.zxid === 1 || logs[0]?.zxid === EPOCH_ZXIDS + 1;
+  if (!isWhole && !trustsEmptySnapshot) {
+    const advice = "check dataDir, or set snapshot.trust.empty=true if there never was one";
+    throw damaged(`${dataDir}/version-2`, `it has no snapshot, and its log begins late: ${advice}`);
+  }
+  const nodes = Array.from(Tree.initial().frozen(), (node) => newZnode({ ...node, zxid: 0, timeMs: 0 }));
+  return { nodes: new Map(nodes.map((node) => [node.path, node])), zxid: 0 };
+}
+
+function newestSnapshot(disk: Disk, files: readonly Numbered[], dir: string): Snapshot {
   for (const { path, zxid } of files.toReversed()) {
     if (/\.(gz|snappy)$/.test(path)) {
       throw damaged(path, "it is compressed: run ZooKeeper once without snapshot.compression.method");
@@ -127,12 +176,24 @@ function* transactionsOf(bytes: Uint8Array, path: string): Generator<JuteReader>
   const reader = new JuteReader(bytes, FILE_HEADER_BYTES);
   while (reader.end - reader.at > 12) {
     const [checksum, length] = [reader.long(), reader.int()];
-    if (length <= 0 || bytes[reader.at + length] !== END_OF_TRANSACTION) return;
+    if (length <= 0 || bytes[reader.at + length] !== END_OF_TRANSACTION) {
+      if (hasTransactionAfter(bytes, reader.at)) throw damaged(path, `it is damaged at byte ${reader.at}`);
+      return;
+    }
     const transaction = bytes.subarray(reader.at, reader.at + length);
     if (adler32(transaction) !== checksum) throw damaged(path, `the checksum at byte ${reader.at} is wrong`);
     yield new JuteReader(transaction);
     reader.at += length + 1;
   }
+}
+
+function hasTransactionAfter(bytes: Uint8Array, from: number): boolean {
+  for (let at = from; (at = bytes.indexOf(END_OF_TRANSACTION, at) + 1) > 0 && at + 12 < bytes.length; ) {
+    const [start, end] = [at + 12, at + 12 + readInt32(bytes, at + 8)];
+    const isFramed = readInt32(bytes, at) === 0 && end > start && bytes[end] === END_OF_TRANSACTION;
+    if (isFramed && adler32(bytes.subarray(start, end)) === readUint32(bytes, at + 4)) return true;
+  }
+  return false;
 }
 
 function replay(

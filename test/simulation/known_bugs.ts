@@ -141,7 +141,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "early-vote": {
     what: "a vote is told before it is on the device",
     file: "engine/cluster/raft/ballot_box.ts",
-    right: "await this.#writing;",
+    right: "await this.#file.settled();",
     wrong: "",
     also: { file: "engine/cluster/raft/raft_voter.ts", right: "assert(!this.#ballots.isStoring,", wrong: "assert(true," },
   },
@@ -220,9 +220,9 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "silent-controller": {
     what: "brokers wait for a connection to a controller whose machine is silent, and miss its successor",
-    file: "engine/cluster/quorum/connect_attempts.ts",
-    right: "const CONNECT_WAIT_MS = 250;",
-    wrong: "const CONNECT_WAIT_MS = 60_000;",
+    file: "engine/cluster/quorum/quorum_observer.ts",
+    right: "this.#search(); // a silent leader never names its successor",
+    wrong: "",
   },
   "kept-heartbeat-connection": {
     what: "a broker keeps a heartbeat connection that has gone silent",

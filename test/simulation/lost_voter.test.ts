@@ -21,14 +21,6 @@ function afterLoss(hasChangeableVoters: boolean) {
   return { harness, keeper, behind: behind!, emptied: emptied!, allHaveIt };
 }
 
-test("a fixed voter elects one that lacks committed metadata", () => {
-  const { behind, emptied, harness: { caller, cluster, world } } = afterLoss(false);
-  void emptied.start();
-  world.wait(caller.pause(LONG_MS));
-  expect(cluster.active?.id).toBe(behind.id);
-  expect(behind.quorum!.image.topic("t")).toBeUndefined();
-});
-
 test("started when all others have caught up, it loses nothing", () => {
   const { allHaveIt, behind, emptied, harness, keeper } = afterLoss(false);
   void keeper.start();
@@ -37,8 +29,8 @@ test("started when all others have caught up, it loses nothing", () => {
   harness.until(allHaveIt);
 });
 
-test("where voters can change, a new directory has no vote: the cluster waits for who has it all", () => {
-  const { allHaveIt, emptied, harness, keeper } = afterLoss(true);
+test.each([true, false])("a new directory has no vote: the cluster waits for who has it all (dynamic: %p)", (isDynamic) => {
+  const { allHaveIt, emptied, harness, keeper } = afterLoss(isDynamic);
   void emptied.start();
   harness.world.wait(harness.caller.pause(LONG_MS));
   expect(harness.cluster.active?.id).toBeUndefined();

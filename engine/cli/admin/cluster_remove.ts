@@ -17,7 +17,7 @@ import { withCluster } from "../shell/connection_flags.ts";
 import { Progress } from "../shell/progress.ts";
 import type { PartitionName } from "./reassignment_file.ts";
 import { allPartitions, currentReassignments, reassign } from "./reassignments.ts";
-import { checkVotes, planRemoval } from "./removal_plan.ts";
+import { checkVotes, planRemoval, znodeRisk } from "./removal_plan.ts";
 import type { LedPartition, Removal } from "./removal_plan.ts";
 
 const LOOK_MS = 200;
@@ -42,6 +42,8 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
     const unknown = ids.find((id) => !known.has(id));
     if (unknown !== undefined) throw new UsageError(`there is no node ${unknown}: see \`millrace cluster\``);
     checkVotes(quorum, ids);
+    const risk = allowsLoss ? null : znodeRisk(quorum, ids);
+    if (risk !== null) throw new UsageError(`${risk}, or add --lose-records`);
     let moved = await moveReplicas(cluster, removal, terminal);
     await persistently(() => takeVotes(cluster, ids));
     moved += await moveReplicas(cluster, removal, terminal); // of topics that were made meanwhile

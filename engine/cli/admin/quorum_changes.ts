@@ -10,6 +10,7 @@ import { describeQuorum } from "../../cluster/client/described_quorum.ts";
 import { updateFeatures } from "./features.ts";
 import { directoriesOf, metaOf } from "../data/node_directory.ts";
 import { readServerConfig } from "../shell/server_properties.ts";
+import { znodeRisk } from "./removal_plan.ts";
 
 const WAIT_MS = 30_000;
 const UPGRADE = 1;
@@ -43,7 +44,8 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
 export async function removeController(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<void> {
   const id = flags.number("controller-id", 0);
   if (id === undefined) throw new UsageError("--controller-id is missing: the controller to remove");
-  const { clusterId, voters } = await describeQuorum(cluster);
+  const quorum = await describeQuorum(cluster);
+  const { clusterId, voters } = quorum;
   const given = flags.text("controller-directory-id");
   const isWanted = (directoryId: string) => given === undefined || directoryId === given;
   const found = voters.filter((voter) => voter.id === id && isWanted(voter.directoryId));
@@ -56,4 +58,6 @@ export async function removeController(cluster: Cluster, flags: Flags, terminal:
   const answer = await cluster.any(call, { clusterId, voterId: id, voterDirectoryId: found[0]!.directoryId });
   refuseError(answer.errorCode, `controller ${id}`, answer.errorMessage);
   terminal.out(`controller ${id} is no longer a voter\n`);
+  const risk = znodeRisk(quorum, [id]);
+  if (risk !== null) terminal.error(`keep its disk: ${risk}\n`);
 }

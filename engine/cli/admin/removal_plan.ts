@@ -32,6 +32,22 @@ export function checkVotes(quorum: DescribedQuorum, ids: readonly number[]): voi
   throw new UsageError(`too few controllers would run: start ${silent.join(", ")} first, or remove it, too`);
 }
 
+/** Why the znodes, which have a quorum of their own, would be lost with these nodes; or null. */
+export function znodeRisk(quorum: DescribedQuorum, ids: readonly number[]): string | null {
+  const { observers, voters, znodeVoters = [] } = quorum;
+  const leaving = znodeVoters.filter((id) => ids.includes(id));
+  if (leaving.length === 0) return null;
+  if (leaving.length === znodeVoters.length) {
+    const advice = "run other nodes with --zookeeper-port until three of them vote";
+    return `only node ${leaving.join(", ")} is sure to have the znodes: ${advice}`;
+  }
+  const running = [...voters, ...observers].filter((each) => isFollowing(quorum, each));
+  const isDown = (id: number): boolean => running.every((each) => each.id !== id);
+  const staying = znodeVoters.filter((id) => !ids.includes(id));
+  if ([znodeVoters, staying].every((some) => 2 * some.filter(isDown).length < some.length)) return null;
+  return `too few voters of the znodes would run: start ${znodeVoters.filter(isDown).join(", ")} first`;
+}
+
 /**
  * New replicas for the partitions that have some on these nodes: in other racks, and where the fewest are.
  * `inService`: all brokers that are. Throws UsageError.

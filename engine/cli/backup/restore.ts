@@ -1,3 +1,4 @@
+import { NEW_REPLICA, formatHistoryFile, historyPath } from "../../cluster/raft/history_file.ts";
 import { snapshotFileName } from "../../cluster/raft/snapshot_file.ts";
 import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
 import { recordRuns } from "../../server/coordinators/runtime/state_batch.ts";
@@ -198,8 +199,11 @@ class Restore {
     this.#appends.push(result.settled);
   }
 
+  /** The node may have acknowledged more after the backup, so it catches up before it votes. */
   async #copyRaftLog(partition: number, { files, segments }: SavedMetadata): Promise<void> {
-    await this.#writeFiles(this.#destinations[0]!, await this.#writeRaftLog(partition, segments), files);
+    const [destination, folder] = [this.#destinations[0]!, await this.#writeRaftLog(partition, segments)];
+    await this.#writeFiles(destination, folder, files);
+    destination.disk.replaceFile(historyPath(folder), formatHistoryFile(NEW_REPLICA));
   }
 
   /** As a new replica: the old one may have voted, and acknowledged writes, after the backup. */

@@ -1,3 +1,4 @@
+import { readBallotFile } from "../../cluster/raft/ballot_box.ts";
 import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
 import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { pause } from "../../io/clock.ts";
@@ -221,8 +222,8 @@ class Backup {
     const { directories, disk, nodeId } = this.#node;
     const dir = `${directories[0]!.path}/${METADATA_LOG_DIRECTORY}`;
     if (this.#node.clusterId === ENSEMBLE_ID) {
-      // The metadata quorum of `millrace zookeeper` is idle, and only an ensemble has one.
-      const isMember = hasMetadataFiles(disk, dir);
+      const folder = `${directories[0]!.path}/${ZNODE_LOG_DIRECTORY}`;
+      const isMember = (readBallotFile(disk, folder)?.currentVoters ?? []).length > 1;
       return { metadata: { files: [], segments: [] }, image: EMPTY_IMAGE, isMember };
     }
     const snapshots = await this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));

@@ -1,5 +1,5 @@
 /** `millrace dump --znodes`: JSON for the tree, and for the records of its files. No password is printed. */
-import { UsageError } from "../../core/model/errors.ts";
+import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { decodeEntry } from "../../zookeeper/quorum/entries.ts";
@@ -18,9 +18,9 @@ export function* treeLines(disk: Disk, dir: string): Generator<string> {
     (path) => path.endsWith(`/${ZNODE_LOG_DIRECTORY}`) && disk.isDirectory(path),
   );
   if (folder === undefined) throw new UsageError(`${dir} holds no znodes: name a node's data directory`);
-  for (const node of readZnodes(disk, folder).tree.frozen()) {
-    yield json({ ...fieldsOf(node), numChildren: childCount(node) });
-  }
+  const { loss, state } = readZnodes(disk, folder);
+  for (const node of state.tree.frozen()) yield json({ ...fieldsOf(node), numChildren: childCount(node) });
+  if (loss !== null) throw new DataDirectoryError("DAMAGED", `this tree lacks writes: ${loss}`);
 }
 
 export function entryText(value: Uint8Array): string {

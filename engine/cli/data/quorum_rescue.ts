@@ -35,7 +35,7 @@ touch with them last.
 const ZNODES_WARNING = `This begins the znodes anew with the copy that this stopped node has.
 
 All sessions end, and writes that had not reached this node are lost. Before the other nodes start again,
-delete their folders ${ZNODE_LOG_DIRECTORY}.
+move their folders ${ZNODE_LOG_DIRECTORY} out of their data directories. Then start this node first.
 
 If there is any hope for the others, wait. Else run this again with --force.
 `;
@@ -82,7 +82,8 @@ function rescueZnodes(options: StoreOptions): number {
   const expected = { clusterId: null, nodeId: config.nodeId };
   const { directory } = holdAll({ ...options, expected, configNow: () => config });
   try {
-    const [state, replica] = [readZnodes(disk, folder), readReplica(disk, folder)];
+    const [{ loss, state }, replica] = [readZnodes(disk, folder), readReplica(disk, folder)];
+    if (loss !== null) options.logger.warn("only the intact part of the log is used", { loss });
     writeFreshStart(disk, folder, state, clock.wallMs());
     const directoryId = newDirectoryId(random);
     if (replica !== null) writeReplica(disk, folder, { ...replica, directoryId, isFounder: true });

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { loadNative, nativeFailures } from "../../../native/native.ts";
-import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Clock } from "../../io/clock.ts";
 import { GatheringLogger } from "../../io/gathering_logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
@@ -14,7 +14,6 @@ import { releaseVersion } from "../../io/system/version.ts";
 /** More than of what clients cause: a script that makes twenty topics is no flood. */
 const LINES_OF_A_KIND_MAX = 30;
 const SWEEP_MS = 2_000;
-const LEADERLESS_MS = 5_000;
 
 /** For all parts of a node, as long as the process lives. */
 export function withoutFloods(lines: Logger, clock: Clock): Logger {
@@ -26,20 +25,6 @@ export function withoutFloods(lines: Logger, clock: Clock): Logger {
   clock.every(SWEEP_MS, () => logger.sweep());
   process.on("exit", () => logger.end());
   return logger;
-}
-
-/** An election takes a moment. One that does not end means that nothing in the cluster can change. */
-export function tellOfQuorum(quorum: ControllerNode["quorum"], logger: Logger, clock: Clock): void {
-  let cancel: Cancel | null = null;
-  const follow = (leaderId: number) => {
-    if (leaderId >= 0) cancel?.();
-    cancel = leaderId >= 0 ? null : cancel ?? clock.after(LEADERLESS_MS, () => {
-      const voters = [...quorum.controllers.keys()].join();
-      logger.warn("the quorum has no leader: most of its voters must run and reach each other", { voters });
-    });
-  };
-  quorum.onLeader(follow);
-  follow(quorum.leaderId);
 }
 
 /** Before `dir` is opened. One that is only formatted has no mark of a clean stop, and had no crash. */

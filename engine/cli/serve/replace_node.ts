@@ -35,7 +35,7 @@ export async function checkReplaceable(target: JoinTarget, found: FoundCluster, 
     throw refuse(`${waiting.topic}-${waiting.partition} has no leader, and would begin empty: ${advice}`);
   }
   if (voter === undefined || !hasFixedVoters(found)) return;
-  // A fixed voter votes at once, without the records that it has promised to keep.
+  // The silent voter may be the only other one with records that the lost disk had.
   const silent = found.voters.find((each) => each !== voter && !isFollowing(found, each));
   if (silent !== undefined) throw refuse(`start controller ${silent.id} first, or metadata could be lost`);
 }

@@ -24,7 +24,7 @@ import { checkZooKeeperMode } from "./zookeeper_mode.ts";
 import type * as ZooSources from "./zoo_sources.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
-import { isUnused, tellOfController, tellOfQuorum, tellOfStore, withoutFloods } from "./node_log.ts";
+import { isUnused, tellOfController, tellOfStore, withoutFloods } from "./node_log.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
@@ -184,8 +184,8 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const pagePlan = planPage(flags, probe);
   const status = new NodeStatus(platform.clock, config);
   const options = { ...nodeOptions(config, dirs, run), ...status.nodeOptions };
-  const znodes = run.zoo === null ? null : await loadZooKeeperPort().start(platform, options, run.zoo);
-  const node = znodes?.node ?? await startNode(platform, options);
+  const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
+  const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
   const { broker } = node;
   let health: Pick<Listener, "stop"> | null = null;
   try {
@@ -231,7 +231,6 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
   cancelled.catch(() => {}); // also when it comes later
   const events: NodeEvents = {
     controllerOpened(controller) {
-      tellOfQuorum(controller.quorum, logger, clock);
       if (clusterRole(config) === "controller") tellOfController(controller, config, dirs[0], logger, clock);
     },
     storeOpened(store) {

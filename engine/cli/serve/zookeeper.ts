@@ -7,8 +7,9 @@ import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Listener } from "../../io/net.ts";
 import type { Platform } from "../../io/platform.ts";
 import { releaseVersion } from "../../io/system/version.ts";
-import { startZooKeeper } from "../../node/zookeeper_node.ts";
-import type { ZooKeeperNode } from "../../node/zookeeper_node.ts";
+import { startNode } from "../../node/start_node.ts";
+import type { ZnodeService } from "../../node/znode_service.ts";
+import { zooKeeperDirectory } from "../../node/zookeeper_node.ts";
 import { Exposition } from "../../server/metrics/exposition.ts";
 import { ProcessMetrics } from "../../server/metrics/process_metrics.ts";
 import type { Health } from "../../server/net/health.ts";
@@ -56,28 +57,27 @@ async function serveZooKeeper(
   // Before anything is made: a port in use should not leave a new directory behind.
   startHttp(places, platform.netOf("broker"), () => ({ ok: false, details: {} }), {}).stop();
   const signals = new Signals(clock);
-  const node = await startZooKeeper(
-    platform,
-    { ...zoo, dataDir: resolve(zoo.dataDir), logDir: resolve(zoo.logDir) },
-    logger,
-  );
-  const status = places.length === 0 ? null : serveStatus(platform, node, places);
+  const zookeeper = { ...zoo, dataDir: resolve(zoo.dataDir), logDir: resolve(zoo.logDir) };
+  const node = await startNode(platform, { zookeeper, logger });
+  const [znodes, dir] = [node.znodes!, zooKeeperDirectory(zookeeper)];
+  const status = places.length === 0 ? null : serveStatus(platform, znodes.service!, places);
   tellSystemd(`zookeeper ${zoo.id}`, logger);
-  const addresses = node.addresses.map(({ host, port }) => formatHostAndPort(host || "0.0.0.0", port));
-  terminal.out(`millrace zookeeper ready on ${addresses.join(" and ")}, data in ${node.dir}\n`);
-  const end = await Promise.race([signals.first, node.failed.catch((error: Error) => error)]);
-  logger.info("stopping", { signal: typeof end === "string" ? end : end.message });
+  const addresses = znodes.addresses.map(({ host, port }) => formatHostAndPort(host || "0.0.0.0", port));
+  terminal.out(`millrace zookeeper ready on ${addresses.join(" and ")}, data in ${dir}\n`);
+  const end = await Promise.race([signals.first, node.ended]);
+  const error = typeof end !== "string" && end.kind === "excluded" ? end.error : null;
+  logger.info("stopping", { signal: typeof end === "string" ? end : error?.message });
   // Without its listeners, nothing else holds the process while it writes its last snapshot.
   const isWhole = await node.stop().finally(keepProcessAlive());
   status?.stop();
-  if (typeof end !== "string") throw end;
+  if (error !== null) throw error;
   return isWhole ? 0 : 1;
 }
 
 /** Throws UsageError. */
 function serveStatus(
   platform: Platform,
-  { service }: ZooKeeperNode,
+  service: ZnodeService,
   places: readonly HttpPlace[],
 ): Pick<Listener, "stop"> {
   const ofProcess = new ProcessMetrics(platform.clock);

@@ -3,8 +3,7 @@ import { formatHostAndPort } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Platform } from "../../io/platform.ts";
-import { startWithZnodes } from "../../node/hosted_znodes.ts";
-import type { Node, NodeOptions } from "../../node/node.ts";
+import type { ZnodeRole } from "../../node/node.ts";
 import { isFree } from "../../node/seat.ts";
 import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
 import { readHostedConfig } from "../../zookeeper/zoo_cfg.ts";
@@ -16,8 +15,7 @@ import { addressOf } from "./serve_health.ts";
 import type { StatusPart } from "./serve_health.ts";
 import { ZOO_DEFAULTS, tellOfSettings, textOrNull } from "./zoo_settings.ts";
 
-export interface StartedWithZnodes {
-  readonly node: Node;
+export interface ZnodeReport {
   readonly status: StatusPart;
   /** For whoever started the node. */
   readonly line: string;
@@ -43,13 +41,7 @@ export function planZnodes(flags: Flags, platform: Platform, logger: Logger): Zo
   );
 }
 
-export async function start(
-  platform: Platform,
-  options: NodeOptions,
-  zoo: ZooService,
-): Promise<StartedWithZnodes> {
-  const node = await startWithZnodes(platform, options, zoo);
-  const { znodes } = node;
+export function reportOn(znodes: ZnodeRole, zoo: ZooService): ZnodeReport {
   const addresses = (znodes.service === null ? zoo.ports : znodes.addresses).map(({ host, port }) =>
     formatHostAndPort(host, port),
   );
@@ -59,5 +51,5 @@ export async function start(
     }),
     addMetrics: (page) => addZooMetrics(page, znodes.service?.server.status() ?? null),
   };
-  return { node, status, line: `zookeeper: ${addresses.join(" and ")}\n` };
+  return { status, line: `zookeeper: ${addresses.join(" and ")}\n` };
 }

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { Clock } from "../../io/clock.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
@@ -44,8 +44,8 @@ export interface ClientOptions {
   /** Absent: the system's. */
   readonly dialer?: Dialer;
   /**
-   * With a clock: a connection on which an answer takes longer is given up. A machine that lost its power
-   * does not say goodbye.
+   * With a clock: a connection that is silent for longer while a response is due is given up. A machine that
+   * lost its power does not say goodbye.
    */
   readonly answerMsMax?: number;
   /** Absent: the listener asks nobody. With a clock, the login is renewed before it ends. */
@@ -58,7 +58,11 @@ const LOGIN_SHARE = 0.85;
 /** A broker that is busy recovering answers within this. */
 const CONNECT_MS_MAX = 10_000;
 
+/** Half a megabit. */
+const UPLOAD_BYTES_PER_SECOND_MIN = 64 * 1024;
+
 interface Waiting {
+  readonly requestBytes: number;
   readonly answered: (reader: Reader) => void;
   readonly failed: (error: Error) => void;
   readonly headerVersion: number;
@@ -90,6 +94,8 @@ export class Client {
   readonly #serverVersions = new Map<number, VersionRange>();
   #stream: TcpStream | null = null;
   #nextCorrelationId = 1;
+  #receivedBytes = 0;
+  #activeAtMs = 0;
   #lost: Error | null = null;
   /** It has sent requests without a response, which only an orderly close delivers. */
   #hasTold = false;
@@ -213,21 +219,44 @@ export class Client {
     if (version < 0) throw new ConnectionLost(`the broker does not serve ${api.name}`);
     if (this.#lost !== null) throw this.#lost;
     const correlationId = this.#nextCorrelationId++;
-    this.#send(call.request, version, value, correlationId);
+    const requestBytes = this.#send(call.request, version, value, correlationId);
     const answered = new Promise<ValueOfFields<S>>((resolve, reject) => {
       this.#waiting.set(correlationId, {
         answered: (reader) => resolve(decodeFrom(call.response, version, reader)),
         failed: reject,
+        requestBytes,
         headerVersion: responseHeaderVersion(api, version),
       });
     });
     return this.#answerMsMax === Infinity ? answered : this.#inTime(answered);
   }
 
+  /** Also counts the part of a response that is still arriving. */
+  get receivedBytes(): number {
+    return this.#receivedBytes + (this.#stream?.heldBytes ?? 0);
+  }
+
+  /** The kernel does not tell how much of a request has arrived, so a long one gets time for its size. */
+  get #silenceMsMax(): number {
+    const [oldest] = this.#waiting.values();
+    return this.#answerMsMax + Math.floor((oldest?.requestBytes ?? 0) / UPLOAD_BYTES_PER_SECOND_MIN) * 1000;
+  }
+
+  /** The deadline measures silence: it starts again whenever bytes arrive. */
   async #inTime<Answer>(answered: Promise<Answer>): Promise<Answer> {
-    const cancel = this.#clock!.after(this.#answerMsMax, () => {
-      this.#abort(new Error(`no response within ${this.#answerMsMax} ms`));
-    });
+    const clock = this.#clock!;
+    let cancel!: Cancel;
+    const watch = (ms: number): void => {
+      const heldBytes = this.#stream!.heldBytes ?? 0;
+      cancel = clock.after(ms, () => {
+        if ((this.#stream!.heldBytes ?? 0) > heldBytes) this.#activeAtMs = clock.monotonicMs();
+        const restMs = this.#activeAtMs + this.#silenceMsMax - clock.monotonicMs();
+        if (restMs >= 1) watch(restMs);
+        else this.#abort(new Error(`no response within ${this.#answerMsMax} ms`));
+      });
+    };
+    if (this.#waiting.size === 1) this.#activeAtMs = clock.monotonicMs();
+    watch(this.#answerMsMax);
     try {
       return await answered;
     } finally {
@@ -282,7 +311,7 @@ export class Client {
     version: number,
     value: InputOfFields<Q>,
     correlationId: number,
-  ): void {
+  ): number {
     const api = findApi(request.apiKey)!;
     const writer = new Writer();
     writer.beginFrame();
@@ -296,14 +325,17 @@ export class Client {
     writer.endFrame();
     const isOfLogin = request.apiKey === saslHandshakeRequest.apiKey ||
       request.apiKey === saslAuthenticateRequest.apiKey;
-    if (isOfLogin) return this.#stream!.write(writer.take());
-    const isDue = this.#renewAt < Infinity && this.#clock!.monotonicMs() >= this.#renewAt;
+    const bytes = writer.take();
+    const isDue = !isOfLogin && this.#renewAt < Infinity && this.#clock!.monotonicMs() >= this.#renewAt;
     if (isDue) void this.#renewLogin(this.#login!);
-    if (this.#held === null) this.#stream!.write(writer.take());
-    else this.#held.push(writer.take());
+    if (isOfLogin || this.#held === null) this.#stream!.write(bytes);
+    else this.#held.push(bytes);
+    return bytes.length;
   }
 
   #received(bytes: Uint8Array): void {
+    this.#receivedBytes += bytes.length;
+    if (this.#answerMsMax !== Infinity) this.#activeAtMs = this.#clock!.monotonicMs();
     try {
       this.#splitter.push(bytes);
       for (;;) {

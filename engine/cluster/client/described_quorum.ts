@@ -47,6 +47,7 @@ export async function describeQuorum(cluster: Pick<Cluster, "any">) {
     highWatermark: partition.highWatermark,
     voters: partition.currentVoters.map(viewOf),
     observers: partition.observers.map(viewOf),
+    ...(answer.znodeVoters.length > 0 && { znodeVoters: answer.znodeVoters }),
   };
 }
 

@@ -96,7 +96,7 @@ class ClusterConnection {
   readonly #clusterId: string;
   readonly #towardsControllers: () => ClientSecurity;
   readonly #towardsBrokers: () => ClientSecurity;
-  readonly #leader: QuorumLeader;
+  readonly #leader = new QuorumLeader();
   #source: MetadataSource | null = null;
   #controller: RemoteController | null = null;
   #assignments: DirectoryAssignments | null = null;
@@ -109,8 +109,6 @@ class ClusterConnection {
     const configNow = () => (this.#source === null ? config : withDynamicConfigs(config, this.#source.image));
     this.#towardsControllers = followSecurity(securityTowardsControllers, config, configNow);
     this.#towardsBrokers = followSecurity(securityTowardsBrokers, config, configNow);
-    const { servers, voters } = quorumPlace(config);
-    this.#leader = new QuorumLeader(servers, voters);
   }
 
   get failed(): Promise<never> {
@@ -176,6 +174,7 @@ class ClusterConnection {
   #observe({ directory, directoryId, environment }: Joining): QuorumObserver {
     const { clock, config, dir, logger } = this.#options;
     return new QuorumObserver({
+      ...quorumPlace(config),
       environment,
       logger,
       clock,
@@ -189,7 +188,7 @@ class ClusterConnection {
       observer: {
         fetchBytesMax: memberNumber(config, "controller.quorum.fetch.max.bytes"),
         snapshotBytesMax: memberNumber(config, "controller.quorum.fetch.snapshot.max.bytes"),
-        backoffMs: memberNumber(config, "controller.quorum.retry.backoff.ms"),
+        retryMs: memberNumber(config, "controller.quorum.retry.backoff.ms"),
       },
       connect: (address) => {
         const answerMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");

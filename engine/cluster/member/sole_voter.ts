@@ -40,6 +40,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
       dir: first.dir,
       cleanStop: first.wasCleanlyClosed,
       settings: metadataLogSettings(config),
+      replica: { id: nodeId, directoryId, configuredVoterIds: [], acceptsLoss: true },
       onFault: (error) => faults.push(error),
     }, () => {});
     const [listenerName = "CONTROLLER"] = config.listeners.controllers.map(({ name }) => name);
@@ -58,6 +59,8 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     await log.flush();
     ballots.keep({ epoch, leaderId: NOBODY, voted: null }, { version: 1, voterIds: [nodeId] });
     await ballots.settled();
+    log.history.setStanding("member");
+    log.commitTo(log.endOffset);
     await log.close();
     if (faults[0] !== undefined) throw faults[0];
     return { nodeId, others: idsIn(before).filter((id) => id !== nodeId) };

@@ -3,7 +3,11 @@ import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
-import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import {
+  COMMIT_MARK_FILE,
+  METADATA_LOG_DIRECTORY,
+  RAFT_HISTORY_FILE,
+} from "../../storage/log/directory_names.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
@@ -12,6 +16,9 @@ import type { Crc32c } from "../../core/model/records.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { kRaftVersionRecord, votersRecord } from "../../core/wire/records/control_records.ts";
 import { scans } from "../../io/scans.ts";
+import { CommitMark, readCommitMark } from "../raft/commit_mark.ts";
+import { lossIn, scanSegments } from "../raft/log_damage.ts";
+import { truncateAtBreak } from "../raft/set_aside.ts";
 import type { MetadataImage } from "./image.ts";
 import type { ImageDelta } from "./image_delta.ts";
 import { LedMetadata } from "./led_metadata.ts";
@@ -36,6 +43,8 @@ export interface MetadataLogOptions {
   readonly nodeId: number;
   /** The data directory was closed cleanly. */
   readonly cleanStop: boolean;
+  /** The operator has chosen to go on with what precedes any damage. */
+  readonly acceptsLoss?: boolean;
   /** Throws DataDirectoryError when this metadata cannot be served. */
   readonly check: (image: MetadataImage) => void;
   readonly settings: MetadataLogSettings;
@@ -67,6 +76,7 @@ export class MetadataLog {
   readonly #crc32c: Crc32c;
   readonly #controls: readonly ControlRecord[];
   readonly #keeper: SnapshotKeeper;
+  readonly #mark: CommitMark;
   readonly #epoch: LeaderEpoch;
   readonly #quorum: QuorumState;
   readonly #led: LedMetadata;
@@ -91,7 +101,9 @@ export class MetadataLog {
     const quorum = stored === null ? null : parseQuorumState(stored);
     checkVoters(options.nodeId, quorum, loaded.controls);
     options.check(loaded.image);
-    const files = { ...options, dir, flushMode: "commit" } as const;
+    const isTruncated = recoverOnlyCopy(options, dir, loaded.snapshotEndOffset);
+    const cleanStop = options.cleanStop && !isTruncated;
+    const files = { ...options, dir, cleanStop, flushMode: "commit" } as const;
     let log = openMetadataFiles(files, 0 as Offset);
     if (loaded.snapshotEndOffset > log.logEndOffset) {
       // The snapshot reaches beyond the log: it says all that the log did, and more.
@@ -114,6 +126,7 @@ export class MetadataLog {
   ) {
     this.#options = options;
     this.#log = log;
+    this.#mark = new CommitMark(options.environment.disk, log.dir);
     this.#crc32c = scans().crc32c;
     this.#controls = loaded.controls;
     this.#image = loaded.image;
@@ -229,6 +242,7 @@ export class MetadataLog {
     await this.#storeQuorum();
     await this.#keeper.close();
     await this.#log.close();
+    await this.#mark.close();
   }
 
   /** For a directory that is let go without a word: nothing is written any more. */
@@ -236,6 +250,7 @@ export class MetadataLog {
     this.#snapshotTimer?.();
     this.#quorumTimer?.();
     this.#log.discard();
+    void this.#mark.close();
   }
 
   #appendBatch(batch: Uint8Array) {
@@ -257,8 +272,25 @@ export class MetadataLog {
   #apply({ bytes, delta, image }: Change): void {
     this.#image = image;
     this.#listener?.(image, delta);
+    this.#mark.advance(image.position.offset + 1);
     this.#keeper.grow(bytes);
   }
+}
+
+const DAMAGE_ADVICE = "restore it from a backup, or keep what is intact with `millrace serve --adopt`";
+
+/** Sets a torn tail aside, and returns whether there was one. Throws DataDirectoryError for lost records. */
+function recoverOnlyCopy(options: MetadataLogOptions, dir: string, snapshotOffset: Offset): boolean {
+  const { acceptsLoss = false, cleanStop, environment: { disk }, logger } = options;
+  const scanned = scanSegments(disk, dir);
+  const loss = lossIn(scanned, { cleanStop, snapshotOffset, committedOffset: readCommitMark(disk, dir) });
+  if (loss !== null) {
+    if (!acceptsLoss) throw new DataDirectoryError("DAMAGED", `${dir}: ${loss}: ${DAMAGE_ADVICE}`);
+    for (const name of [COMMIT_MARK_FILE, RAFT_HISTORY_FILE]) disk.remove(`${dir}/${name}`);
+    disk.syncDirectory(dir);
+  }
+  if (scanned.broken !== null) truncateAtBreak(disk, dir, scanned.broken, logger);
+  return scanned.broken !== null;
 }
 
 /**
@@ -277,8 +309,7 @@ function loadedUpTo(endOffset: Offset, disk: Disk, dir: string, first: LoadedMet
   }
   const what = damage === null ? "" : ` (${damage.message})`;
   const where = `${dir} ends at ${endOffset}, but is damaged at ${first.endOffset}${what}`;
-  const advice = "restore it from a backup, or keep what is intact with `millrace serve --adopt`";
-  throw new DataDirectoryError("DAMAGED", `${where}: ${advice}`, damage);
+  throw new DataDirectoryError("DAMAGED", `${where}: ${DAMAGE_ADVICE}`, damage);
 }
 
 /** kraft.version 1: the voters stand in the log, and quorum-state has its second format. */

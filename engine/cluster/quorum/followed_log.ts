@@ -66,6 +66,7 @@ export class FollowedLog extends RaftLog {
 
 class MetadataState implements ReplicatedState {
   readonly partition = 0;
+  readonly rescueCommand = "millrace quorum rescue";
   image = EMPTY_IMAGE;
   replay = new MetadataReplay({ image: EMPTY_IMAGE, controls: [] });
   readonly #listener: ImageListener;

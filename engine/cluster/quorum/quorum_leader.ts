@@ -1,56 +1,22 @@
-import { assert } from "../../core/base/assert.ts";
 import type { ServerAddress } from "../raft/peers.ts";
-
-/** What controllers say of who leads them. */
-export interface LeaderNews {
-  readonly leaderId: number;
-  readonly leaderEpoch: number;
-  /** Some of the controllers; newer ones tell where they listen. */
-  readonly endpoints: readonly (ServerAddress & { readonly nodeId: number })[];
-}
 
 /**
  * QuorumLeader: which controller is the active one, as far as this node has heard.
- *
- *   unknown -- asks one controller after the other --> named by one -- answers as the leader --> known
- *      ^------------------------------- does not answer, leads no more -------------------------'
  *
  * Owner: the connection to one cluster; the observer of the metadata log finds out, everybody else waits
  * for that. Errors: none.
  */
 export class QuorumLeader {
-  readonly #servers: readonly ServerAddress[];
-  /** Where controllers listen, by their ids. */
-  readonly #voters: Map<number, ServerAddress>;
-  #turn = 0;
   #epoch = 0;
   #leaderId = -1;
-  #named: ServerAddress | null = null;
   #known: ServerAddress | null = null;
   #whyUnknown = "none was asked yet";
   #waiting: ((address: ServerAddress) => void)[] = [];
   readonly #listeners: ((address: ServerAddress) => void)[] = [];
 
-  /** `voters` where they are fixed, `servers` for all whom one may ask. */
-  constructor(servers: readonly ServerAddress[], voters: ReadonlyMap<number, ServerAddress>) {
-    assert(servers.length > 0, "a quorum that nobody can ask");
-    this.#servers = servers;
-    this.#voters = new Map(voters);
-  }
-
   /** The highest epoch of the quorum that was heard of. */
   get epoch(): number {
     return this.#epoch;
-  }
-
-  /** Who leads in that epoch; -1: nobody knows. */
-  get leaderId(): number {
-    return this.#leaderId;
-  }
-
-  /** The controllers that were heard of. */
-  get voterIds(): readonly number[] {
-    return [...this.#voters.keys()];
   }
 
   /** For people, while nobody is known to lead. */
@@ -63,22 +29,11 @@ export class QuorumLeader {
     return this.#known;
   }
 
-  /** Whom a controller has named, and nobody has asked yet. */
-  get named(): ServerAddress | null {
-    return this.#named;
-  }
-
-  /** Who is asked next. */
-  next(): ServerAddress {
-    return this.#known ?? this.#named ?? this.#servers[this.#turn++ % this.#servers.length]!;
-  }
-
-  heard({ endpoints, leaderEpoch, leaderId }: LeaderNews): void {
-    for (const { host, nodeId, port } of endpoints) this.#voters.set(nodeId, { host, port });
-    if (leaderEpoch < this.#epoch) return;
-    this.#epoch = leaderEpoch;
-    this.#leaderId = leaderId;
-    this.#named = this.#voters.get(leaderId) ?? null;
+  /** Returns whether that is news: a later epoch, or the leader of the current one. */
+  heard(epoch: number, leaderId: number): boolean {
+    const isNews = epoch > this.#epoch || (epoch === this.#epoch && this.#leaderId < 0 && leaderId >= 0);
+    if (isNews) [this.#epoch, this.#leaderId] = [epoch, leaderId];
+    return isNews;
   }
 
   /** It answers as the leader does. */
@@ -96,22 +51,10 @@ export class QuorumLeader {
     this.#listeners.push(listener);
   }
 
-  /** Who was taken for the leader says that it is not. */
-  deny(): void {
-    this.#known = null;
-  }
-
   /** Who was asked last does not answer: neither is it known who leads, nor where. */
   lose(why: string): void {
     this.#whyUnknown = why;
     this.#known = null;
-    this.#named = null;
-  }
-
-  /** Whoever was to be asked is slow to connect: the others are asked meanwhile. */
-  skip(): void {
-    this.#known = null;
-    this.#named = null;
   }
 
   /** Resolves once there is one. */

@@ -1,39 +1,40 @@
-import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { scans } from "../../io/scans.ts";
 import type { Client } from "../client/client.ts";
-import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { hasChangeableVoters } from "../metadata/metadata_log.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
-import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
-import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
-import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
-import type { ValueOf } from "../../core/wire/schema.ts";
+import { NOBODY } from "../raft/election.ts";
+import { Following } from "../raft/following.ts";
+import { FOREIGN_HISTORY, HistoryGuard } from "../raft/history_guard.ts";
+import { Peers } from "../raft/peers.ts";
 import type { ServerAddress } from "../raft/peers.ts";
-import type { SnapshotId } from "../raft/snapshot_file.ts";
-import { ConnectAttempts } from "./connect_attempts.ts";
+import { Searching } from "../raft/searching.ts";
 import { FollowedLog } from "./followed_log.ts";
 import type { RaftLogOptions } from "../raft/raft_log.ts";
 import type { MetadataSource } from "./metadata_source.ts";
 import type { QuorumLeader } from "./quorum_leader.ts";
-import { takeSnapshot } from "../raft/take_snapshot.ts";
 
 export interface ObserverSettings {
   /** controller.quorum.fetch.max.bytes and controller.quorum.fetch.snapshot.max.bytes */
   readonly fetchBytesMax: number;
   readonly snapshotBytesMax: number;
   /** controller.quorum.retry.backoff.ms */
-  readonly backoffMs: number;
+  readonly retryMs: number;
 }
 
 export interface ObserverOptions extends RaftLogOptions {
   readonly clock: Clock;
   readonly leader: QuorumLeader;
+  /** The controllers that may be asked, and the voters among them if those are static. */
+  readonly servers: readonly ServerAddress[];
+  readonly voters: ReadonlyMap<number, ServerAddress>;
   readonly clusterId: string;
   readonly nodeId: number;
   readonly directoryId: Uuid;
@@ -47,16 +48,7 @@ interface Waiting {
   readonly resolve: () => void;
 }
 
-type PartitionAnswer = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
-
-/** How long the leader may hold an answer back while nothing happens. */
-const WAIT_MS_MAX = 500;
-/** Before that a replica only says its id. */
-const REPLICA_STATE_SINCE = 15;
-/** Nobody was reached, or nobody leads: the others are asked a little later. */
-const ASK_AGAIN_MS = 100;
-
-/** What is asked of who does not lead, or leads in another epoch. */
+/** What a controller responds that does not lead, or leads in another epoch. */
 const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.FENCED_LEADER_EPOCH,
@@ -65,10 +57,8 @@ const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * QuorumObserver: follows the metadata log of a cluster without a vote in it (KIP-595, KIP-630).
- *
- *   Fetch from the leader -> records: into the log -> high watermark: replayed into the image
- *     `-> other records than ours: cut | too far behind: take its snapshot | not the leader: find it
+ * QuorumObserver: a broker's replica of the metadata log, which has no vote (KIP-595, KIP-630). It follows
+ * the latest leader that it has heard of, and asks all controllers for as long as that one does not respond.
  *
  * Owner: a broker on its way into a cluster, from `start` to `close`. Errors: `failed`; whatever
  * may pass is tried again.
@@ -76,21 +66,28 @@ const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
 export class QuorumObserver implements MetadataSource {
   readonly #options: ObserverOptions;
   readonly #log: FollowedLog;
-  readonly #attempts: ConnectAttempts;
-  #client: { readonly connection: Client; readonly address: ServerAddress } | null = null;
+  readonly #peers: Peers;
+  readonly #guard: HistoryGuard;
+  #searching: Searching | null = null;
+  #following: Following | null = null;
+  #logWork: Promise<void> = Promise.resolve();
+  /** The configured address at which this epoch's leader has responded. It may advertise another. */
+  #reachedAt: ServerAddress | null = null;
+  #hasWarned = false;
   #listener: (image: MetadataImage, delta: ImageDelta) => void = () => {};
   #waiting: Waiting[] = [];
   readonly #failure = Promise.withResolvers<never>();
   #isStopped = false;
   #notedEpoch = -1;
-  #ended: Promise<void> = Promise.resolve();
-  /** Told once for each time that nobody leads. */
-  #isLost = false;
 
   constructor(options: ObserverOptions) {
+    const { connect, servers, voters } = options;
     this.#options = options;
-    this.#log = new FollowedLog(options, (image, delta) => this.#committed(image, delta));
-    this.#attempts = new ConnectAttempts(options.clock, options.connect);
+    const log = this.#log = new FollowedLog(options, (image, delta) => this.#committed(image, delta));
+    this.#peers = new Peers(connect, (id) => this.#reachedAt ?? voters.get(id) ?? null);
+    const failed = (error: Error): void => this.#giveUp(error);
+    this.#guard = new HistoryGuard({ ...options, log, failed, voterCount: () => servers.length });
+    options.leader.heard(log.lastEpoch, NOBODY);
     this.failed.catch(() => {}); // it is logged, whether or not somebody waits
   }
 
@@ -112,7 +109,7 @@ export class QuorumObserver implements MetadataSource {
   }
 
   start(): void {
-    this.#ended = this.#run();
+    this.#search();
   }
 
   /** Called after every commit from now on. One listener. */
@@ -133,10 +130,8 @@ export class QuorumObserver implements MetadataSource {
 
   /** Resolves to false when not all could be written. */
   async close(): Promise<boolean> {
-    this.#isStopped = true;
-    this.#client?.connection.close();
-    await this.#ended;
-    this.#attempts.discard();
+    this.#stop();
+    await this.#logWork;
     return this.#log.close();
   }
 
@@ -150,156 +145,112 @@ export class QuorumObserver implements MetadataSource {
     }
   }
 
-  async #run(): Promise<void> {
-    while (!this.#isStopped) {
-      try {
-        await this.#fetch();
-      } catch (error) {
-        if (error instanceof DataDirectoryError || isForGood(error)) return this.#giveUp(error);
-        if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
-        await this.#lost(error);
-      }
-    }
+  #search(): void {
+    if (this.#searching !== null || this.#isStopped) return;
+    const { leader, observer } = this.#options;
+    this.#searching = new Searching({
+      ...this.#options,
+      ...observer,
+      epoch: () => leader.epoch,
+      peers: this.#peers,
+      guard: this.#guard,
+      heard: (epoch, leaderId) => this.#heard(epoch, leaderId),
+      asked: (server, outcome) => this.#asked(server, outcome),
+    });
+    this.#searching.run().catch((error: Error) => this.#giveUp(error));
+  }
+
+  #asked(server: ServerAddress, outcome: ErrorCode | Error): void {
+    const { clusterId, leader, logger } = this.#options;
+    if (outcome === ErrorCode.NONE) this.#reachedAt = server;
+    if (typeof outcome === "number" && (outcome === ErrorCode.NONE || LEADER_ELSEWHERE.has(outcome))) return;
+    const reason = typeof outcome === "number" ? refusalText(server, outcome, clusterId) : outcome.message;
+    if (outcome === ErrorCode.INCONSISTENT_CLUSTER_ID) return this.#giveUp(new KafkaError(outcome, reason));
+    if (!this.#hasWarned) logger.warn("no controller to fetch metadata from: trying the others", { reason });
+    this.#hasWarned = true;
+    leader.lose(reason);
+  }
+
+  #heard(epoch: number, leaderId: number): void {
+    const { leader } = this.#options;
+    if (!leader.heard(epoch, leaderId)) return;
+    this.#following?.end();
+    this.#reachedAt = null;
+    leader.lose("an election is under way");
+    this.#search();
+    if (leaderId !== NOBODY) this.#follow(epoch, leaderId).catch((error: Error) => this.#giveUp(error));
+  }
+
+  async #follow(epoch: number, leaderId: number): Promise<void> {
+    const { directoryId, environment, leader, nodeId, observer } = this.#options;
+    await this.#logWork;
+    if (this.#isStopped || leader.epoch !== epoch) return;
+    this.#following = new Following({
+      ...this.#options,
+      ...observer,
+      crc32c: scans().crc32c,
+      self: { id: nodeId, directoryId },
+      leaderId,
+      epoch: epoch as LeaderEpoch,
+      log: this.#log,
+      peers: this.#peers,
+      guard: this.#guard,
+      stall: environment.stall,
+      epochStored: null,
+      exclusively: (work) => {
+        const done = work();
+        this.#logWork = done.catch(() => {}); // Following handles it
+        return done;
+      },
+      served: () => this.#served(leaderId),
+      caughtUp: () => this.#noteLeader(epoch, leaderId),
+      interrupted: ({ message }) => {
+        leader.lose(message);
+        this.#search(); // a silent leader never names its successor
+      },
+      heard: (heardEpoch, id) => this.#heard(heardEpoch, id),
+      failed: (error) => this.#giveUp(error),
+    });
+    await this.#following.run();
+  }
+
+  #served(leaderId: number): void {
+    this.#searching?.end();
+    this.#searching = null;
+    this.#hasWarned = false;
+    this.#options.leader.confirm(this.#peers.addressOf(leaderId)!);
+  }
+
+  #noteLeader(epoch: number, leaderId: number): void {
+    const { voters } = this.#options;
+    if (epoch === this.#notedEpoch) return;
+    if (this.#log.noteLeader(leaderId, epoch, [...voters.keys()])) this.#notedEpoch = epoch;
   }
 
   #giveUp(error: Error): void {
+    if (this.#isStopped) return;
     const fields = { reason: error.message };
     this.#options.logger.error("this node has stopped fetching the cluster's metadata", fields);
+    this.#stop();
     this.#failure.reject(error);
   }
 
-  async #lost(error: Error): Promise<void> {
-    const { clock, leader, logger } = this.#options;
-    if (!this.#isLost && !this.#isStopped) {
-      logger.warn("no controller to fetch metadata from: trying the others", { reason: error.message });
-    }
-    this.#isLost = true;
-    this.#client?.connection.close();
-    this.#client = null;
-    leader.lose(error.message);
-    if (!this.#isStopped) await new Promise<void>((resolve) => clock.after(ASK_AGAIN_MS, resolve));
-  }
-
-  async #fetch(): Promise<void> {
-    const { clusterId, directoryId, leader, nodeId, observer } = this.#options;
-    const { connection, address } = await this.#connected();
-    const isStateful = connection.versionOf(fetchRequest) >= REPLICA_STATE_SINCE;
-    const answer = await connection.call({ request: fetchRequest, response: fetchResponse }, {
-      clusterId,
-      ...(isStateful ? { replicaState: { replicaId: nodeId, replicaEpoch: -1 } } : { replicaId: nodeId }),
-      maxWaitMs: WAIT_MS_MAX,
-      minBytes: 0,
-      maxBytes: observer.fetchBytesMax,
-      topics: [{
-        topic: METADATA_TOPIC_NAME,
-        topicId: METADATA_TOPIC_ID,
-        partitions: [{
-          partition: 0,
-          // Older ones than that of our last record cannot be.
-          currentLeaderEpoch: Math.max(leader.epoch, this.#log.lastEpoch),
-          fetchOffset: this.#log.endOffset,
-          lastFetchedEpoch: this.#log.lastEpoch,
-          logStartOffset: -1,
-          partitionMaxBytes: 0,
-          replicaDirectoryId: directoryId,
-          highWatermark: this.image.position.offset + 1,
-        }],
-      }],
-      forgottenTopicsData: [],
-    });
-    const name = formatHostAndPort(address.host, address.port);
-    if (answer.errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) {
-      const text = `the controller at ${name} belongs to another cluster than this directory, ${clusterId}`;
-      throw new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text);
-    }
-    refuse(answer.errorCode, `the controller at ${name} refuses this node's metadata fetch`);
-    const partition = answer.responses[0]?.partitions[0];
-    if (partition === undefined) throw unexpected("a response without metadata");
-    const { currentLeader: { leaderEpoch, leaderId }, errorCode } = partition;
-    const endpoints = answer.nodeEndpoints;
-    if (leaderEpoch >= 0) leader.heard({ leaderId, leaderEpoch, endpoints });
-    if (LEADER_ELSEWHERE.has(errorCode)) return this.#goElsewhere(address, errorCode);
-    if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
-      const text = `${name} is a broker: give the address of the controllers' own listener`;
-      throw new KafkaError(errorCode, text);
-    }
-    refuse(errorCode, `the controller at ${name} does not return its metadata`);
-    leader.confirm(address);
-    this.#attempts.discard();
-    this.#isLost = false;
-    await this.#take(partition);
-    if (leader.epoch === this.#notedEpoch) return;
-    if (this.#log.noteLeader(leader.leaderId, leader.epoch, leader.voterIds)) this.#notedEpoch = leader.epoch;
-  }
-
-  /** To the leader that was named; it may be the one that was asked, which only told its epoch. */
-  async #goElsewhere(asked: ServerAddress, errorCode: number): Promise<void> {
-    const { clock, leader, observer } = this.#options;
-    leader.deny();
-    const { named } = leader;
-    const isSame = named?.host === asked.host && named.port === asked.port;
-    if (isSame && errorCode === ErrorCode.FENCED_LEADER_EPOCH) return;
-    this.#client?.connection.close();
-    this.#client = null;
-    await new Promise<void>((resolve) => clock.after(observer.backoffMs, resolve));
-  }
-
-  async #take({ divergingEpoch, highWatermark, records, snapshotId }: PartitionAnswer): Promise<void> {
-    if (snapshotId.endOffset >= 0) {
-      return this.#fetchSnapshot({
-        endOffset: snapshotId.endOffset as Offset,
-        epoch: snapshotId.epoch as LeaderEpoch,
-      });
-    }
-    if (divergingEpoch.endOffset >= 0) {
-      const { endOffset, epoch } = divergingEpoch;
-      return this.#log.cutAt({ endOffset: endOffset as Offset, epoch: epoch as LeaderEpoch });
-    }
-    if (records !== null) this.#log.append(records as Uint8Array);
-    this.#log.commitTo(highWatermark as Offset);
-  }
-
-  async #fetchSnapshot(snapshotId: SnapshotId): Promise<void> {
-    const { clusterId, directoryId, leader, logger, nodeId, observer } = this.#options;
-    logger.info("metadata is too far behind: fetching a snapshot", { endOffset: snapshotId.endOffset });
-    const bytes = await takeSnapshot({
-      connected: async () => (await this.#connected()).connection,
-      clusterId,
-      replica: { id: nodeId, directoryId },
-      leaderEpoch: () => leader.epoch,
-      snapshotId,
-      bytesMax: observer.snapshotBytesMax,
-    });
-    await this.#log.beginWith(snapshotId, bytes);
-  }
-
-  async #connected() {
-    if (this.#client !== null && !this.#client.connection.isLost) return this.#client;
-    const { leader } = this.#options;
-    while (!this.#isStopped) {
-      const address = leader.next();
-      const connection = await this.#attempts.take(address);
-      if (connection !== null) {
-        if (this.#isStopped) connection.close();
-        this.#client = { address, connection };
-        return this.#client;
-      }
-      leader.skip();
-    }
-    throw new ConnectionLost("this broker is stopping");
+  #stop(): void {
+    this.#isStopped = true;
+    this.#searching?.end();
+    this.#following?.end();
+    this.#peers.close();
   }
 }
 
-function unexpected(what: string): KafkaError {
-  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, `the controller sent ${what}`);
-}
-
-function refuse(errorCode: number, text: string): void {
-  if (errorCode === ErrorCode.NONE) return;
-  throw new KafkaError(errorCode as ErrorCode, `${text} (${errorName(errorCode as ErrorCode)})`);
-}
-
-/** Asked again, the answer would be the same. */
-function isForGood(error: unknown): error is KafkaError {
-  return error instanceof KafkaError && error.errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID;
+function refusalText({ host, port }: ServerAddress, errorCode: ErrorCode, clusterId: string): string {
+  const name = formatHostAndPort(host, port);
+  if (errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) {
+    return `the controller at ${name} belongs to another cluster than this directory, ${clusterId}`;
+  }
+  if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
+    return `${name} is a broker: give the address of the controllers' own listener`;
+  }
+  if (errorCode === FOREIGN_HISTORY) return `the controller at ${name} has a different history`;
+  return `the controller at ${name} refuses this node's metadata fetch (${errorName(errorCode)})`;
 }

@@ -20,7 +20,7 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
   constructor(options: VoterOptions) {
     const listeners: ImageListener[] = [];
     const tell: ImageListener = (image, delta) => listeners.forEach((listener) => listener(image, delta));
-    super(options, 0, (ofLog) => new FollowedLog(ofLog, tell));
+    super(options, (ofLog) => new FollowedLog(ofLog, tell));
     this.#options = options;
     this.#imageListeners = listeners;
   }

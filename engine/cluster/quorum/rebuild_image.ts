@@ -1,4 +1,3 @@
-import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import { EMPTY_IMAGE } from "../metadata/image.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -9,9 +8,8 @@ import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Crc32c } from "../../core/model/records.ts";
-import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
-import type { ValueOf } from "../../core/wire/schema.ts";
+import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "../raft/fetch_log.ts";
+import type { FetchedPartition } from "../raft/fetch_log.ts";
 import type { SnapshotId } from "../raft/snapshot_file.ts";
 import { takeSnapshot } from "../raft/take_snapshot.ts";
 
@@ -23,12 +21,7 @@ export interface Rebuilding {
   readonly crc32c: Crc32c;
 }
 
-type PartitionAnswer = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
-
-const FETCH = { request: fetchRequest, response: fetchResponse };
 const FETCH_BYTES_MAX = 1024 * 1024;
-/** Not this node's id, or the leader would take the fetch offsets for its progress. */
-const NO_REPLICA = { id: -1, directoryId: ZERO_UUID };
 
 /**
  * The image at `offset`, the end of a committed batch, built in memory from the active controller's snapshot
@@ -72,22 +65,10 @@ async function fetchFrom(
   { client, clusterId, leaderEpoch }: Rebuilding,
   fetchOffset: number,
   lastFetchedEpoch: number,
-): Promise<PartitionAnswer> {
-  const wanted = { partition: 0, currentLeaderEpoch: leaderEpoch, fetchOffset, lastFetchedEpoch };
-  const answer = await client.call(FETCH, {
-    clusterId,
-    maxWaitMs: 0,
-    minBytes: 0,
-    maxBytes: FETCH_BYTES_MAX,
-    topics: [{
-      topic: METADATA_TOPIC_NAME,
-      topicId: METADATA_TOPIC_ID,
-      partitions: [{ ...wanted, partitionMaxBytes: FETCH_BYTES_MAX }],
-    }],
-    forgottenTopicsData: [],
-  });
-  const partition = answer.responses[0]?.partitions[0];
-  const errorCode = (answer.errorCode || (partition?.errorCode ?? ErrorCode.INVALID_REQUEST)) as ErrorCode;
-  if (errorCode === ErrorCode.NONE) return partition!;
+): Promise<FetchedPartition> {
+  const from = { clusterId, leaderEpoch, fetchOffset, lastFetchedEpoch };
+  const response = await fetchLog(client, { ...from, replica: NO_REPLICA, maxBytes: FETCH_BYTES_MAX });
+  const errorCode = errorOf(response);
+  if (errorCode === ErrorCode.NONE) return partitionOf(response)!;
   throw new KafkaError(errorCode, `the controller refuses the fetch (${errorName(errorCode)})`);
 }

@@ -1,9 +1,12 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { QUORUM_STATE_FILE, formatQuorumState, parseQuorumState } from "./quorum_state.ts";
+import type { QuorumState } from "./quorum_state.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { NOBODY } from "./election.ts";
 import type { Ballot } from "./election.ts";
+import { ReplacedFile } from "./replaced_file.ts";
 
 /** How the quorum is written down beside the ballot. */
 export interface BallotFormat {
@@ -11,32 +14,39 @@ export interface BallotFormat {
   readonly voterIds: readonly number[];
 }
 
+/** Null: there is none. Throws DataDirectoryError. */
+export function readBallotFile(disk: Disk, dir: string): QuorumState | null {
+  const path = `${dir}/${QUORUM_STATE_FILE}`;
+  const bytes = disk.readAll(path);
+  try {
+    return bytes === null ? null : parseQuorumState(bytes);
+  } catch (error) {
+    if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
+    const advice = "delete it, and start this node while the other voters, if there are any, have a leader";
+    throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`, error);
+  }
+}
+
 /**
  * BallotBox: the ballot of one voter on its device. Whatever follows from a ballot is told to others when
  * `settled` has resolved: after a loss of power the node would vote anew.
  *
- * Owner: one RaftVoter. Concurrency: one write at a time; ballots that come meanwhile are written as one,
- * for the last says all that the others said. Errors: `settled` rejects with a DiskFault, for good.
+ * Owner: one RaftVoter. Errors: `settled` rejects with a DiskFault, for good.
  */
 export class BallotBox {
   readonly #disk: Disk;
-  readonly #path: string;
-  #next: Uint8Array | null = null;
-  #writing: Promise<void> | null = null;
+  readonly #dir: string;
+  readonly #file: ReplacedFile;
 
-  /** The directory `dir` is made, should it not be there. */
   constructor(disk: Disk, dir: string) {
     this.#disk = disk;
-    this.#path = `${dir}/${QUORUM_STATE_FILE}`;
-    if (disk.exists(dir)) return;
-    disk.makeDirectory(dir);
-    disk.syncDirectory(dir.slice(0, dir.lastIndexOf("/")));
+    this.#dir = dir;
+    this.#file = new ReplacedFile(disk, `${dir}/${QUORUM_STATE_FILE}`);
   }
 
   /** `lastEpoch`: that of the log, which may have been written where the file was lost. */
   read(lastEpoch: number): Ballot {
-    const bytes = this.#disk.readAll(this.#path);
-    const stored = bytes === null ? null : parseQuorumState(bytes);
+    const stored = readBallotFile(this.#disk, this.#dir);
     if (stored === null || stored.leaderEpoch < lastEpoch) {
       return { epoch: lastEpoch, leaderId: NOBODY, voted: null };
     }
@@ -46,33 +56,22 @@ export class BallotBox {
   }
 
   keep({ epoch, leaderId, voted }: Ballot, { version, voterIds }: BallotFormat): void {
-    this.#next = formatQuorumState({
+    this.#file.replace(formatQuorumState({
       leaderId,
       leaderEpoch: epoch as LeaderEpoch,
       votedId: voted?.id ?? NOBODY,
       votedDirectoryId: voted?.directoryId ?? ZERO_UUID,
       currentVoters: voterIds,
       version,
-    });
-    this.#writing ??= this.#write();
-    this.#writing.catch(() => {}); // whoever waits hears of it
+    }));
   }
 
   get isStoring(): boolean {
-    return this.#writing !== null;
+    return this.#file.isWriting;
   }
 
   /** Resolves when the last ballot that was given is on the device. */
   async settled(): Promise<void> {
-    await this.#writing;
-  }
-
-  async #write(): Promise<void> {
-    while (this.#next !== null) {
-      const bytes = this.#next;
-      this.#next = null;
-      await this.#disk.replaceFileLater(this.#path, bytes);
-    }
-    this.#writing = null;
+    await this.#file.settled();
   }
 }

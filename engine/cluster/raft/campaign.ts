@@ -3,6 +3,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
+import type { HistoryGuard } from "./history_guard.ts";
 import { isOfPeer } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 
@@ -18,6 +19,7 @@ export interface CampaignOptions {
   /** The other voters. */
   readonly others: readonly ReplicaKey[];
   readonly peers: Peers;
+  readonly guard: HistoryGuard;
   readonly retryMs: number;
   readonly take: (event: ElectionEvent) => void;
 }
@@ -63,7 +65,7 @@ export class Campaign {
 
   /** Null: it cannot say now. */
   async #votes(voter: ReplicaKey): Promise<boolean | null> {
-    const { clusterId, endOffset, epoch, isPreVote, lastEpoch, peers, self, take } = this.#options;
+    const { clusterId, endOffset, epoch, guard, isPreVote, lastEpoch, peers, self, take } = this.#options;
     const client = await peers.connected(voter.id, "elections");
     if (this.#isOver) return null;
     if (isPreVote && client.versionOf(voteRequest) < PRE_VOTE_SINCE) return true;
@@ -78,7 +80,13 @@ export class Campaign {
       preVote: isPreVote,
     };
     const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
-    const answer = await client.call(VOTE, { clusterId, voterId: voter.id, topics });
+    const answer = await client.call(VOTE, {
+      clusterId,
+      voterId: voter.id,
+      topics,
+      history: guard.encoded(),
+    });
+    guard.responded(client, answer.errorCode);
     peers.learn(answer.nodeEndpoints);
     const part = answer.topics[0]?.partitions[0];
     if (part === undefined) return null;

@@ -28,15 +28,20 @@ export function findSnapshot<Read>(
   metadataDir: string,
   decode: (bytes: Uint8Array, id: SnapshotId) => Read,
 ): FoundSnapshot<Read> {
-  const names = disk.exists(metadataDir) ? disk.list(metadataDir) : [];
+  const { logs, rests, snapshots } = listLogFiles(disk, metadataDir);
+  const notes: string[] = [];
+  const logStart = logs.length === 0 ? null : parseSegmentFileName(logs[0]!)!.baseOffset;
+  const snapshot = newestSnapshot(disk, metadataDir, { snapshots, decode, logStart, notes });
+  return { snapshot, snapshots, logs, notes, rests };
+}
+
+export function listLogFiles(disk: Disk, dir: string): Omit<FoundSnapshot<never>, "notes" | "snapshot"> {
+  const names = disk.exists(dir) ? disk.list(dir) : [];
   const files = names.map(parseSnapshotName).filter((file) => file !== null);
   const snapshots = files.filter((file) => !file.isRest)
     .sort((one, other) => one.endOffset - other.endOffset || one.epoch - other.epoch);
-  const notes: string[] = [];
   const logs = names.filter((name) => name.endsWith(LOG_SUFFIX) && parseSegmentFileName(name) !== null);
-  const logStart = logs.length === 0 ? null : parseSegmentFileName(logs[0]!)!.baseOffset;
-  const snapshot = newestSnapshot(disk, metadataDir, { snapshots, decode, logStart, notes });
-  return { snapshot, snapshots, logs, notes, rests: names.filter((name) => isRest(name)) };
+  return { snapshots, logs, rests: names.filter((name) => isRest(name)) };
 }
 
 /** Snapshots that are not whole, and what replaceFile had not yet put in their place. */

@@ -1,7 +1,13 @@
-import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
-import type { Clock } from "../../io/clock.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
+import type { EpochEnd } from "../../storage/log/epoch_history.ts";
 import type { StallWatch } from "../../storage/segment/stall_watch.ts";
+import type { Client } from "../client/client.ts";
+import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "./fetch_log.ts";
+import type { FetchedPartition } from "./fetch_log.ts";
+import type { History } from "./history.ts";
+import { decodeHistory } from "./history_file.ts";
+import type { HistoryGuard } from "./history_guard.ts";
 import { RaftBatchError, readRawBatches } from "./raft_batch.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
@@ -9,14 +15,13 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import { baseOffsetOf, leaderEpochOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
-import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
-import type { ValueOf } from "../../core/wire/schema.ts";
-import type { ElectionEvent, ReplicaKey } from "./election.ts";
+import type { ReplicaKey } from "./election.ts";
 import type { RaftLog } from "./raft_log.ts";
 import { isOfPeer, isRefused } from "./peers.ts";
 import type { Peers } from "./peers.ts";
-import { takeSnapshot } from "./take_snapshot.ts";
+import type { SnapshotId } from "./snapshot_file.ts";
+import type { Standing } from "./standing.ts";
+import { sendHeartbeat, takeSnapshot } from "./take_snapshot.ts";
 
 export interface FollowingOptions {
   readonly clock: Clock;
@@ -28,9 +33,10 @@ export interface FollowingOptions {
   readonly epoch: LeaderEpoch;
   readonly log: RaftLog;
   readonly peers: Peers;
+  readonly guard: HistoryGuard;
   readonly stall: StallWatch;
-  /** Resolves when this voter's knowledge of `epoch` is durable. */
-  readonly epochStored: Promise<void>;
+  /** Resolves when this voter's knowledge of `epoch` is durable. Null for a broker, which awaits no fsync. */
+  readonly epochStored: Promise<void> | null;
   readonly fetchBytesMax: number;
   readonly snapshotBytesMax: number;
   readonly retryMs: number;
@@ -40,41 +46,44 @@ export interface FollowingOptions {
   readonly served: () => void;
   /** True: it has applied all that the leader had committed. False: it needs a snapshot. */
   readonly caughtUp: (isCaughtUp: boolean) => void;
-  /** The leader's process has died: others may be elected at once. */
-  readonly deserted: () => void;
-  readonly heard: (event: ElectionEvent) => void;
+  /** A fetch has failed, and is retried. `isDead`: the leader's process has just been found dead. */
+  readonly interrupted: (error: Error, isDead: boolean) => void;
+  readonly heard: (epoch: number, leaderId: number) => void;
   /** This node cannot follow that leader, whatever it does. */
   readonly failed: (error: Error) => void;
 }
 
-type PartitionAnswer = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
-
-const FETCH = { request: fetchRequest, response: fetchResponse };
 /** How long the leader may hold an answer back while nothing happens. */
 const WAIT_MS_MAX = 500;
 /** A leader that was there and turns away so many connections in a row is dead. */
 const REFUSALS_MIN = 2;
-/** Before that a replica only says its id. */
-const REPLICA_STATE_SINCE = 15;
-const ANONYMOUS = -1;
+/** How often a response that is still arriving counts as a sign of life. */
+const PROGRESS_MS = 300;
 
 /**
- * Following: a voter that copies the log of its leader.
+ * Following: a replica, with or without a vote, that copies the log of its leader.
  *
  *   Fetch -> on the device -> the next Fetch says so -> the leader counts it
  *
  * Invariants:
  *  F1  a fetch offset acknowledges everything below it: it is on this device
  *  F2  nothing is taken from a leader after its epoch
+ *  F3  nothing is taken on a connection before the leader has compared both histories on it
+ *  F4  a replica is durably "copying" while it has part of the log, and a "member" before a commit counts it
  *
  * While the disk is stalled the voter fetches without its id, which acknowledges nothing. Its broker then
  * still learns who leads its partitions, and does not send clients back to itself.
  *
- * Owner: one RaftVoter, for one leader, until `end`. Errors: whatever may pass is tried again until the
- * owner has waited long enough.
+ * Owner: one RaftVoter or QuorumObserver, for one leader, until `end`. Errors: whatever may pass is tried
+ * again until the owner has waited long enough.
  */
 export class Following {
   readonly #options: FollowingOptions;
+  readonly #cancelProgress: Cancel;
+  #client: Client | null = null;
+  #seenBytes = 0;
+  /** The connection on which the leader has accepted this replica's history. */
+  #verified: Client | null = null;
   #isOver = false;
   #hasWarned = false;
   /** Resolves when the epoch and the whole log are durable. Null: they are. */
@@ -82,11 +91,12 @@ export class Following {
 
   constructor(options: FollowingOptions) {
     this.#options = options;
-    this.#store(options.epochStored);
+    if (this.#mayVote) this.#store(options.epochStored);
+    this.#cancelProgress = options.clock.every(PROGRESS_MS, () => this.#reportProgress());
   }
 
   async run(): Promise<void> {
-    const { clock, deserted, failed, retryMs } = this.#options;
+    const { clock, failed, interrupted, retryMs } = this.#options;
     let refusals = 0;
     while (!this.#isOver) {
       try {
@@ -96,7 +106,7 @@ export class Following {
         if (this.#isOver) return;
         if (!isOfPeer(error) && !(error instanceof RaftBatchError)) return failed(error as Error);
         refusals = isRefused(error) ? refusals + 1 : 0;
-        if (refusals === REFUSALS_MIN) deserted();
+        interrupted(error, refusals === REFUSALS_MIN);
         if (error instanceof RaftBatchError) this.#warn(error);
         if (this.#isOver) return;
         await new Promise<void>((resolve) => clock.after(retryMs, resolve));
@@ -114,69 +124,70 @@ export class Following {
 
   end(): void {
     this.#isOver = true;
+    this.#cancelProgress();
   }
 
   async #fetch(): Promise<void> {
-    const { clusterId, epoch, fetchBytesMax, heard, leaderId, log, peers, self, served } = this.#options;
+    const { clusterId, epoch, fetchBytesMax, guard, heard, leaderId, log, peers, self } = this.#options;
     await this.#storedOrStalled();
     if (this.#isOver) return;
-    const client = await peers.connected(leaderId, "log");
+    const client = await this.#connected();
     if (this.#isOver) return;
-    const replicaId = this.#storing === null ? self.id : ANONYMOUS; // F1
-    const isStateful = client.versionOf(fetchRequest) >= REPLICA_STATE_SINCE;
-    const answer = await client.call(FETCH, {
+    const response = await fetchLog(client, {
       clusterId,
-      ...(isStateful ? { replicaState: { replicaId, replicaEpoch: -1 } } : { replicaId }),
-      maxWaitMs: WAIT_MS_MAX,
-      minBytes: 0,
+      replica: this.#storing === null ? self : NO_REPLICA, // F1
+      leaderEpoch: epoch,
+      fetchOffset: log.endOffset, // F1
+      lastFetchedEpoch: log.lastEpoch,
+      highWatermark: log.appliedOffset,
       maxBytes: fetchBytesMax,
-      topics: [{
-        topic: METADATA_TOPIC_NAME,
-        topicId: METADATA_TOPIC_ID,
-        partitions: [{
-          partition: 0,
-          currentLeaderEpoch: epoch,
-          fetchOffset: log.endOffset, // F1
-          lastFetchedEpoch: log.lastEpoch,
-          logStartOffset: -1,
-          partitionMaxBytes: 0,
-          replicaDirectoryId: self.directoryId,
-          highWatermark: log.appliedOffset,
-        }],
-      }],
-      forgottenTopicsData: [],
+      maxWaitMs: WAIT_MS_MAX,
+      history: client === this.#verified ? null : guard.encoded(), // F3
     });
+    this.#seenBytes = client.receivedBytes;
     if (this.#isOver) return; // F2
-    peers.learn(answer.nodeEndpoints);
-    const partition = answer.responses[0]?.partitions[0];
-    const partitionError = partition?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR;
-    const errorCode = (answer.errorCode || partitionError) as ErrorCode;
-    if (partition !== undefined) {
-      const { currentLeader } = partition;
-      heard({ kind: "heard", epoch: currentLeader.leaderEpoch, leaderId: currentLeader.leaderId });
-    }
+    guard.responded(client, response.errorCode);
+    peers.learn(response.nodeEndpoints);
+    const [partition, errorCode] = [partitionOf(response), errorOf(response)];
+    if (partition !== undefined) heard(partition.currentLeader.leaderEpoch, partition.currentLeader.leaderId);
     if (this.#isOver) return;
     if (partition === undefined || errorCode !== ErrorCode.NONE) {
       throw new KafkaError(errorCode, `node ${leaderId} answers ${errorName(errorCode)}`);
     }
-    served();
+    this.#options.served();
+    if (log.history.standing === "new") await this.#setStanding("copying"); // F4
+    if (this.#isOver) return;
+    const snapshotId = partition.snapshotId as SnapshotId;
+    if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, decodeHistory(response.history));
+    this.#verified = client;
     await this.#take(partition);
   }
 
-  async #take({ divergingEpoch, highWatermark, records, snapshotId }: PartitionAnswer): Promise<void> {
-    const { caughtUp, exclusively, log } = this.#options;
-    if (snapshotId.endOffset >= 0) {
-      caughtUp(false);
-      return this.#takeSnapshot(snapshotId.endOffset as Offset, snapshotId.epoch as LeaderEpoch);
-    }
-    if (divergingEpoch.endOffset >= 0) {
-      const { endOffset, epoch } = divergingEpoch;
-      return exclusively(() => log.cutAt({ endOffset: endOffset as Offset, epoch: epoch as LeaderEpoch }));
-    }
+  async #connected(): Promise<Client> {
+    const client = await this.#options.peers.connected(this.#options.leaderId, "log");
+    this.#client = client;
+    this.#seenBytes = client.receivedBytes;
+    return client;
+  }
+
+  /** On a slow link one response can outlast the timeouts of both sides, although neither is silent. */
+  #reportProgress(): void {
+    const { clusterId, epoch, leaderId, peers, self, served } = this.#options;
+    const receivedBytes = this.#client?.receivedBytes ?? 0;
+    if (receivedBytes === this.#seenBytes) return;
+    this.#seenBytes = receivedBytes;
+    served();
+    const connected = (): Promise<Client> => peers.connected(leaderId, "elections");
+    void sendHeartbeat({ connected, clusterId, replica: self, leaderEpoch: () => epoch });
+  }
+
+  async #take({ divergingEpoch, highWatermark, records }: FetchedPartition): Promise<void> {
+    const { caughtUp, epoch, exclusively, log } = this.#options;
+    if (divergingEpoch.endOffset >= 0) return exclusively(() => log.cutAt(divergingEpoch as EpochEnd));
     const batches = records === null ? NO_RECORDS : this.#wholeBatches(records as Uint8Array);
     return exclusively(async () => {
-      if (batches.length > 0) {
-        log.append(batches);
+      if (batches.length > 0) log.append(batches);
+      if (batches.length > 0 && this.#mayVote) {
         this.#store(this.#storing);
         // Clients of this node may wait for what is committed: that need not wait for the new batches.
         log.commitTo(Math.min(highWatermark, log.syncedOffset) as Offset);
@@ -184,7 +195,22 @@ export class Following {
       }
       log.commitTo(highWatermark as Offset);
       if (highWatermark >= 0 && log.appliedOffset >= highWatermark) caughtUp(true);
+      const hasAll = log.lastEpoch === epoch && log.endOffset >= highWatermark;
+      if (hasAll && log.history.standing !== "member") await this.#setStanding("member"); // F4
     });
+  }
+
+  get #mayVote(): boolean {
+    return this.#options.epochStored !== null;
+  }
+
+  async #setStanding(standing: Standing): Promise<void> {
+    if (!this.#mayVote) return;
+    const { history } = this.#options.log;
+    await this.#storing;
+    if (this.#isOver) return;
+    history.setStanding(standing);
+    await history.settled();
   }
 
   #store(earlier: Promise<void> | null): void {
@@ -217,20 +243,20 @@ export class Following {
     return whole;
   }
 
-  async #takeSnapshot(endOffset: Offset, epoch: LeaderEpoch): Promise<void> {
-    const { clusterId, exclusively, leaderId, log, logger, peers, self, served } = this.#options;
-    logger.info("metadata is too far behind: fetching a snapshot", { endOffset });
-    const snapshotId = { endOffset, epoch };
+  async #takeSnapshot(snapshotId: SnapshotId, theirs: History | null): Promise<void> {
+    const { caughtUp, clusterId, exclusively, log, logger, self, served } = this.#options;
+    caughtUp(false);
+    logger.info("the log is too far behind: fetching a snapshot", { endOffset: snapshotId.endOffset });
     const bytes = await takeSnapshot({
-      connected: () => peers.connected(leaderId, "log"),
+      connected: () => this.#connected(),
       clusterId,
       replica: self,
       leaderEpoch: () => this.#options.epoch,
       snapshotId,
       bytesMax: this.#options.snapshotBytesMax,
-      progressed: served,
+      progressed: () => this.#isOver || served(),
     });
-    if (!this.#isOver) await exclusively(() => log.beginWith(snapshotId, bytes));
+    if (!this.#isOver) await exclusively(() => log.beginWith(snapshotId, bytes, theirs));
   }
 }
 

@@ -1,4 +1,5 @@
 import { isError } from "../../core/base/is_error.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Call, Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -40,6 +41,8 @@ export class Peers {
   /** What others have said; it counts where nobody knows better. */
   readonly #heardOf = new Map<number, ServerAddress>();
   readonly #clients = new Map<string, Promise<Client>>();
+  /** Why the latest connection to each address has failed. */
+  readonly #failures = new Map<string, string>();
   #isClosed = false;
 
   constructor(
@@ -59,6 +62,18 @@ export class Peers {
     for (const { host, nodeId, port } of nodes) this.#heardOf.set(nodeId, { host, port });
   }
 
+  /** For the log. */
+  get failures(): string {
+    return [...this.#failures.values()].join("; ");
+  }
+
+  /** A new connection, which the caller owns. */
+  dial(address: ServerAddress): Promise<Client> {
+    const [name, client] = [formatHostAndPort(address.host, address.port), this.#connect(address)];
+    client.then(() => this.#failures.delete(name), ({ message }: Error) => this.#failures.set(name, message));
+    return client;
+  }
+
   async connected(id: number, lane: Lane): Promise<Client> {
     const name = `${id} ${lane}`;
     const known = this.#clients.get(name);
@@ -68,7 +83,7 @@ export class Peers {
     const address = this.addressOf(id);
     if (address === null) throw new ConnectionLost(`it is not known where node ${id} listens`);
     // Another may have connected meanwhile.
-    if (this.#clients.get(name) === known) this.#clients.set(name, this.#connect(address));
+    if (this.#clients.get(name) === known) this.#clients.set(name, this.dial(address));
     return this.#clients.get(name)!;
   }
 

@@ -148,14 +148,20 @@ export function readRawBatches(
 
 /** The size of the batch at `at`. */
 function checkBatch(bytes: Uint8Array, at: number, end: number, crc32c: Crc32c): number {
-  if (end - at < BATCH_HEADER_BYTES) throw new RaftBatchError(at, "its header is truncated");
+  const flaw = flawOfBatch(bytes, at, end, crc32c);
+  if (flaw !== null) throw new RaftBatchError(at, flaw);
+  return batchBytesOf(bytes, at);
+}
+
+/** Why there is no valid batch at `at`, or null. */
+export function flawOfBatch(bytes: Uint8Array, at: number, end: number, crc32c: Crc32c): string | null {
+  if (end - at < BATCH_HEADER_BYTES) return "its header is truncated";
   const size = batchBytesOf(bytes, at);
-  if (size < BATCH_HEADER_BYTES || size > end - at) throw new RaftBatchError(at, `${size} bytes long`);
-  if (magicOf(bytes, at) !== MAGIC_V2) throw new RaftBatchError(at, `magic ${magicOf(bytes, at)}`);
+  if (size < BATCH_HEADER_BYTES || size > end - at) return `${size} bytes long`;
+  if (magicOf(bytes, at) !== MAGIC_V2) return `magic ${magicOf(bytes, at)}`;
   const crc = crc32c(bytes, at + ATTRIBUTES_AT, at + size);
-  if (crc !== readUint32(bytes, at + CRC_AT)) throw new RaftBatchError(at, "its checksum is wrong");
-  if ((attributesOf(bytes, at) & CODEC_MASK) !== 0) throw new RaftBatchError(at, "it is compressed");
-  return size;
+  if (crc !== readUint32(bytes, at + CRC_AT)) return "its checksum is wrong";
+  return (attributesOf(bytes, at) & CODEC_MASK) === 0 ? null : "it is compressed";
 }
 
 function readBatch<Value>(

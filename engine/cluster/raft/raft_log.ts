@@ -7,11 +7,18 @@ import type { Log } from "../../storage/log/log.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { removeSegments, truncateFiles } from "../../storage/log/truncate_files.ts";
-import { findSnapshot } from "./find_snapshot.ts";
+import { listLogFiles } from "./find_snapshot.ts";
+import { hasUnusedSeed, relate } from "./history.ts";
+import type { History } from "./history.ts";
+import { HistoryKeeper } from "./history_keeper.ts";
 import { openMetadataFiles } from "./log_files.ts";
 import type { MetadataLogSettings } from "./log_files.ts";
-import { isOfVoters, readRawBatches } from "./raft_batch.ts";
+import { controlsOf } from "./log_outline.ts";
+import { isOfVoters } from "./raft_batch.ts";
 import type { ControlRecord } from "./raft_batch.ts";
+import { recoverReplica } from "./replica_recovery.ts";
+import type { Replica } from "./replica_recovery.ts";
+import { recordFilesIn, setAside } from "./set_aside.ts";
 import { snapshotFileName } from "./snapshot_file.ts";
 import type { SnapshotFile, SnapshotId } from "./snapshot_file.ts";
 import { SnapshotKeeper } from "./snapshot_keeper.ts";
@@ -41,6 +48,8 @@ export interface RaftLogOptions {
    * goes on in memory.
    */
   readonly onFault?: (error: Error) => void;
+  /** Absent for a broker, which never votes. */
+  readonly replica?: Replica;
 }
 
 /** A part of a snapshot file. */
@@ -66,6 +75,7 @@ interface Uncommitted {
  *  O1  the state holds committed records only, and never goes back
  *  O2  batches are kept as they came, so that an Apache Kafka can go on with the directory
  *  O3  without a vote the files may lag behind, or fail: what is missing at the next start is fetched again
+ *  O4  no record that was known to be committed is truncated or replaced, even after a restart
  *
  * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `cutAt`, `beginWith` and `close`
  * are awaited.
@@ -73,6 +83,7 @@ interface Uncommitted {
  * on in memory.
  */
 export class RaftLog {
+  readonly history: HistoryKeeper;
   readonly #dir: string;
   readonly #options: RaftLogOptions;
   readonly #crc32c: Crc32c;
@@ -94,11 +105,21 @@ export class RaftLog {
     this.#state = state;
     this.#dir = raftLogDirectory(options.dir, state.partition);
     this.#crc32c = scans().crc32c;
-    const { snapshot, ...files } = findSnapshot(disk, this.#dir, (bytes, id) => state.prepare(bytes, id));
-    for (const note of files.notes) options.logger.warn("metadata snapshot skipped", { note });
-    snapshot?.(true);
+    if (!disk.exists(this.#dir)) {
+      disk.makeDirectory(this.#dir);
+      disk.syncDirectory(options.dir);
+    }
+    const recovered = recoverReplica({
+      ...options,
+      disk,
+      state,
+      folder: this.#dir,
+      replica: options.replica ?? null,
+      mendEpochs: () => this.#openLog(0 as Offset, false).discard(),
+    });
+    this.history = new HistoryKeeper(disk, this.#dir, recovered, (error) => this.#failed(error));
     const endOffset = this.appliedOffset;
-    this.#log = this.#openLog(0 as Offset, options.cleanStop);
+    this.#log = this.#openLog(0 as Offset, options.cleanStop && !recovered.isChanged);
     this.#dropOtherHistory(state.position.epoch);
     if (endOffset > this.#log.logEndOffset) {
       // The snapshot reaches beyond the log, and says all that the log did.
@@ -107,6 +128,7 @@ export class RaftLog {
     }
     this.#endOffset = endOffset;
     this.#lastEpoch = Math.max(state.position.epoch, 0) as LeaderEpoch;
+    const files = listLogFiles(disk, this.#dir);
     let bytesSinceSnapshot = 0;
     const isPast = (name: string): boolean => parseSegmentFileName(name)!.baseOffset <= endOffset;
     for (const name of files.logs.slice(Math.max(0, files.logs.findLastIndex(isPast)))) {
@@ -115,6 +137,14 @@ export class RaftLog {
     }
     this.#keeper = this.#newKeeper({ ...files, bytesSinceSnapshot });
     this.#cancelWatch = this.#keeper.watch();
+  }
+
+  get folder(): string {
+    return this.#dir;
+  }
+
+  get rescueCommand(): string {
+    return this.#state.rescueCommand;
   }
 
   /** Everything below is known to be committed, and is in the state. */
@@ -202,7 +232,10 @@ export class RaftLog {
 
   /** Takes the whole batches in `bytes`, which belong to the log from then on. */
   append(bytes: Uint8Array): void {
-    for (const { end, start } of batchesIn(bytes, 0, bytes.length)) this.#store(bytes.subarray(start, end));
+    for (const { end, start } of batchesIn(bytes, 0, bytes.length)) {
+      this.#store(bytes.subarray(start, end));
+      this.history.appended(bytes, start);
+    }
     this.#remember(bytes, Infinity as Offset);
   }
 
@@ -223,7 +256,11 @@ export class RaftLog {
     const after = this.appliedOffset;
     assert(after <= highWatermark, "uncommitted records are applied", after, highWatermark); // O1
     assert(after >= before, "the state goes back", after, before); // O1
-    if (this.#fault === null) this.#keeper.grow(bytes);
+    if (this.#fault !== null) return;
+    // A voter's mark also vouches for the fsync. A broker fetches again whatever it has lost (O3).
+    const marked = this.#options.replica === undefined ? after : Math.min(after, this.syncedOffset);
+    this.history.committed(marked, this.controls);
+    this.#keeper.grow(bytes);
   }
 
   /** For a change of the state that is in no record, so that it survives a restart. */
@@ -233,7 +270,7 @@ export class RaftLog {
 
   /** Replaces a file beside the log. False: there is no log yet, or the disk has failed. */
   protected storeFile(name: string, bytes: Uint8Array): boolean {
-    if (!this.#log.isOnDisk || this.#fault !== null) return false;
+    if (this.#endOffset === 0 || this.#fault !== null) return false;
     const stored = this.#options.environment.disk.replaceFileLater(`${this.#dir}/${name}`, bytes);
     stored.catch((error: unknown) => this.#failed(error));
     return true;
@@ -245,12 +282,8 @@ export class RaftLog {
    */
   async cutAt(theirs: EpochEnd): Promise<void> {
     const offset = cutOffset(this.#log.epochs, this.#endOffset, theirs);
-    const committed = this.appliedOffset;
-    if (offset < committed) {
-      const text = `the controllers have lost committed metadata, from ${offset} to ${committed}`;
-      const advice = "were they restored from an older backup? Then a broker must start empty";
-      throw new DataDirectoryError("FOREIGN", `${text}: ${advice}`);
-    }
+    this.#requireCommittedBelow(offset);
+    this.history.truncated(offset);
     this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) < offset);
     this.#controls = null;
     this.#endOffset = offset;
@@ -261,14 +294,19 @@ export class RaftLog {
     await this.#reopen(() => truncateFiles(disk, scanner, this.#dir, offset), this.#log.logStartOffset);
   }
 
-  /** Goes on from a snapshot of the leader's. Throws DataDirectoryError when it is not whole. */
-  async beginWith(id: SnapshotId, bytes: Uint8Array): Promise<void> {
+  /**
+   * Goes on from a snapshot of the leader, whose history is `theirs` if it has sent one. Throws
+   * DataDirectoryError when the snapshot is not whole, or would undo committed records.
+   */
+  async beginWith(id: SnapshotId, bytes: Uint8Array, theirs: History | null = null): Promise<void> {
     const replaceState = this.#state.prepare(bytes, id);
-    assert(id.endOffset >= this.appliedOffset, "a snapshot of the past", id.endOffset);
+    const own = this.history.current;
+    const replacesSeed = theirs !== null && hasUnusedSeed(own) && relate(own, theirs) === "other seed";
+    if (!replacesSeed) this.#requireCommittedBelow(id.endOffset);
     const { disk } = this.#options.environment;
     const path = `${this.#dir}/${snapshotFileName(id)}`;
     await this.#reopen(async () => {
-      if (!disk.exists(this.#dir)) disk.makeDirectory(this.#dir);
+      if (replacesSeed) await this.#setSeedAside(theirs);
       await disk.replaceFileLater(path, bytes);
       await removeSegments(disk, this.#dir);
     }, id.endOffset);
@@ -276,7 +314,27 @@ export class RaftLog {
     this.#endOffset = id.endOffset;
     this.#lastEpoch = id.epoch;
     this.#controls = null;
+    this.history.restarted(id, theirs);
     replaceState(false);
+  }
+
+  /** O4 */
+  #requireCommittedBelow(offset: Offset): void {
+    const committed = Math.max(this.appliedOffset, Math.min(this.history.committedOffset, this.#endOffset));
+    if (offset >= committed) return;
+    throw foreignHistory(this.#dir, `the leader lacks the committed offsets ${offset} to ${committed - 1}`);
+  }
+
+  async #setSeedAside(chosen: History): Promise<void> {
+    const { environment: { disk }, logger } = this.#options;
+    this.history.setStanding("copying");
+    await this.history.settled();
+    const [ownOffset, chosenOffset] = [this.history.committedOffset, chosen.committed[0]!.endOffset];
+    const keptIn = setAside(disk, this.#dir, recordFilesIn(disk, this.#dir));
+    const text = "the quorum began with the data that another node imported or restored: copying that";
+    logger[ownOffset > chosenOffset ? "warn" : "info"](text, { ownOffset, chosenOffset, keptIn });
+    this.history.forget();
+    await this.history.settled();
   }
 
   /** Resolves to false when not all could be written. */
@@ -285,6 +343,7 @@ export class RaftLog {
     try {
       if (this.#fault === null) await this.#keeper.close();
       if (this.#log.isOpen) await this.#log.close(); // a cut that failed leaves it closed
+      await this.history.close();
       return this.#fault === null;
     } catch (error) {
       this.#failed(error);
@@ -328,9 +387,7 @@ export class RaftLog {
   }
 
   #uncommittedControls(): readonly ControlRecord[] {
-    return this.#uncommitted.filter(({ bytes, span }) => isControlBatch(bytes, span))
-      .flatMap(({ bytes, span }) => [...readRawBatches(bytes.subarray(span.start, span.end), this.#crc32c)])
-      .flatMap(({ controls }) => controls.filter(isOfVoters));
+    return this.#uncommitted.flatMap(({ bytes, span }) => controlsOf(bytes, span.start).filter(isOfVoters));
   }
 
   /** Keeps batches for the time when they are committed. Returns how many bytes they have. */
@@ -365,7 +422,7 @@ export class RaftLog {
       await this.#options.environment.syncer.retire();
       await change();
       this.#log = this.#openLog(logStartOffset, false);
-      const files = findSnapshot(this.#options.environment.disk, this.#dir, () => null);
+      const files = listLogFiles(this.#options.environment.disk, this.#dir);
       this.#keeper = this.#newKeeper({ ...files, bytesSinceSnapshot: this.#log.sizeBytes });
       this.#cancelWatch = this.#keeper.watch();
     } catch (error) {
@@ -383,6 +440,15 @@ export class RaftLog {
     if (this.#options.onFault !== undefined) return this.#options.onFault(error);
     this.#options.logger.error("metadata is kept in memory only", { reason: error.message });
   }
+}
+
+export function foreignHistory(folder: string, evidence: string): DataDirectoryError {
+  return new DataDirectoryError(
+    "FOREIGN",
+    `${folder} has a different history than its quorum: ${evidence}. Its records are unchanged. ` +
+      "To keep them, restore this node's former configuration, or stop the other voters, move their data " +
+      "away and start this node first. To give them up, move this node's data away",
+  );
 }
 
 export function raftLogDirectory(dataDir: string, partition: number): string {

@@ -1,8 +1,13 @@
 import { assert } from "../../core/base/assert.ts";
+import { isSameData } from "../../core/base/same_data.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Client } from "../client/client.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
+import { latestVoterIds, spansOf } from "./history.ts";
+import { HistoryGuard } from "./history_guard.ts";
+import { LeaderlessWatch } from "./leaderless_watch.ts";
 import type { ControlRecord } from "./raft_batch.ts";
 import type { LeaderEpoch, MonotonicMs } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
@@ -11,7 +16,7 @@ import { BallotBox } from "./ballot_box.ts";
 import { Campaign } from "./campaign.ts";
 import { isUpToDate } from "./log_agreement.ts";
 import { NOBODY, answerVote, assertLegalStep, hasVote, restored, step } from "./election.ts";
-import type { Election, ElectionEvent, Electorate, ReplicaKey, VoteRequest } from "./election.ts";
+import type { Ballot, Election, ElectionEvent, Electorate, ReplicaKey, VoteRequest } from "./election.ts";
 import { Following } from "./following.ts";
 import { Introducing } from "./introducing.ts";
 import { Leading } from "./leading.ts";
@@ -19,10 +24,11 @@ import type { Leader, WriteBatch } from "./leading.ts";
 import { Peers } from "./peers.ts";
 import type { ServerAddress } from "./peers.ts";
 import type { QuorumRequests } from "./quorum_requests.ts";
-import { raftLogDirectory } from "./raft_log.ts";
 import type { RaftLog, RaftLogOptions } from "./raft_log.ts";
 import { Searching } from "./searching.ts";
+import { mayStand } from "./standing.ts";
 import { announceEpoch, endEpoch } from "./tell_epoch.ts";
+import type { LedEpoch } from "./tell_epoch.ts";
 import { VoterChanges } from "./voter_changes.ts";
 import { VoterRequests } from "./voter_requests.ts";
 import type { AskedVoter } from "./voter_requests.ts";
@@ -42,7 +48,7 @@ export interface QuorumSettings {
   readonly snapshotBytesMax: number;
 }
 
-export interface VoterOptions extends Omit<RaftLogOptions, "onFault"> {
+export interface VoterOptions extends Omit<RaftLogOptions, "onFault" | "replica"> {
   readonly clock: Clock;
   readonly random: Random;
   readonly clusterId: string;
@@ -58,6 +64,8 @@ export interface VoterOptions extends Omit<RaftLogOptions, "onFault"> {
   readonly address?: ServerAddress;
   /** controller.quorum.auto.join.enable */
   readonly joinsAlone?: boolean;
+  /** False: the quorum is known to exist, so an empty log waits for its leader. */
+  readonly mayFound?: boolean;
   /** A leader whose port refuses connections is not taken for dead. */
   readonly waitsForSilence?: boolean;
   /** The listener by which controllers are reached. */
@@ -99,6 +107,7 @@ const GOODBYE_MS_MAX = 1000;
  *  V1  an epoch and a vote are on the device before anybody hears of them, or of what follows from them
  *  V2  the log is changed by one part at a time: a leader begins when the follower it was has finished
  *  V3  a node whose disk has refused something has no part in the quorum any more
+ *  V4  a node votes and stands only as standing.ts allows, and hears no epoch of another history
  *
  * Owner: a controller, from `start` to `close`. Errors: `failed`.
  */
@@ -109,12 +118,13 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   readonly #log: Log;
   readonly #ballots: BallotBox;
   readonly #peers: Peers;
+  readonly #guard: HistoryGuard;
+  readonly #leaderless: LeaderlessWatch;
   readonly #self: ReplicaKey;
   readonly #fixed: VoterSet;
   readonly #changes: VoterChanges;
   #controls: readonly ControlRecord[] | null = null;
   #voterSet: VoterSet;
-  #electorate: Electorate;
   readonly #failure = Promise.withResolvers<never>();
   readonly #leaderListeners: LeaderListener[] = [];
   #election: Election;
@@ -131,20 +141,31 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #hasCaughtUp = false;
   #timer: Cancel = () => {};
   #cancelStallWatch: Cancel = () => {};
+  #cancelAsking: Cancel = () => {};
+  /** The log names this node as a voter, possibly in an uncommitted record. */
+  #isNamed = false;
   #state: "new" | "running" | "stopped" = "new";
 
   /** Reads the directory. Throws DataDirectoryError, DiskFault. */
-  constructor(options: VoterOptions, partition: number, openLog: (options: RaftLogOptions) => Log) {
+  constructor(options: VoterOptions, openLog: (options: RaftLogOptions) => Log) {
     const { connect, directoryId, environment: { disk }, nodeId, voters } = options;
     this.#options = options;
     this.#crc32c = scans().crc32c;
     this.#failure.promise.catch(() => {}); // it is logged, whether or not somebody waits
-    this.#ballots = new BallotBox(disk, raftLogDirectory(options.dir, partition));
-    this.#log = openLog({ ...options, onFault: (error) => this.#fail(error) });
-    this.#peers = new Peers(connect, (id) => this.#addressOf(id));
     this.#self = { id: nodeId, directoryId };
+    const failed = (error: Error): void => this.#fail(error);
+    const replica = { ...this.#self, configuredVoterIds: [...voters.keys()] };
+    const log = this.#log = openLog({ ...options, replica, onFault: failed });
+    this.#ballots = new BallotBox(disk, log.folder);
+    const peers = this.#peers = new Peers(connect, (id) => this.#addressOf(id));
+    const voterCount = (): number => this.#voters.voters.length;
+    const guard = this.#guard = new HistoryGuard({ ...options, log, failed, voterCount });
+    this.#leaderless = new LeaderlessWatch({
+      ...options, guard, peers,
+      rescueCommand: log.rescueCommand,
+      voterIds: () => this.voters.map(({ id }) => id),
+    });
     this.#fixed = this.#voterSet = fixedVoters(voters, options.listenerName);
-    this.#electorate = { self: this.#self, voters: [], mayStand: false };
     this.#changes = new VoterChanges({
       ...options, self: this.#self, voters: () => this.#voters, leading: () => this.#leading,
     });
@@ -215,6 +236,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#log;
   }
 
+  /** Null unless this node leads. */
+  protected get leading(): Leading | null {
+    return this.#leading;
+  }
+
   protected get peers(): Peers {
     return this.#peers;
   }
@@ -244,12 +270,21 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#cancelStallWatch = this.#options.environment.stall.onStall(() => {
       if (this.#election.role === "leader" && !this.#isAlone) this.#take({ kind: "resign" });
     });
+    const { clock, quorum: { fetchMs } } = this.#options;
+    const { standing } = this.#log.history;
     if (this.#election.epoch === 0) this.#hasten();
+    this.#leaderless.lost();
     this.#enter(null);
-    // Nobody else could lead.
-    if (this.#isAlone) {
-      while (this.#election.role !== "leader") this.#take({ kind: "timeout" });
-    }
+    if (standing === "member" || this.#otherServers.length === 0) this.#peersAsked();
+    else this.#cancelAsking = clock.after(fetchMs, () => this.#peersAsked());
+  }
+
+  /** From now on a new replica may help to found the quorum, unless a peer has data. */
+  #peersAsked(): void {
+    this.#cancelAsking();
+    this.#guard.hasAskedPeers = true;
+    const isUnopposed = this.isRunning && this.#isAlone && this.#electorate.mayStand;
+    while (isUnopposed && !this.isLeader) this.#take({ kind: "timeout" });
   }
 
   async close(): Promise<boolean> {
@@ -270,13 +305,14 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       this.#controls = controls;
       this.#voterSet = votersOf(controls, this.#fixed);
       const sets = possibleVoters(committedControls, controls, this.#fixed);
-      this.#electorate = {
-        self: this.#self,
-        voters: this.#voterSet.voters.map(({ key }) => key),
-        mayStand: sets.some((set) => isVoter(set, this.#self)),
-      };
+      this.#isNamed = sets.some((set) => isVoter(set, this.#self));
     }
     return this.#voterSet;
+  }
+
+  get #electorate(): Electorate {
+    const { voters } = this;
+    return { self: this.#self, voters, mayStand: this.#isNamed && mayStand(this.#guard.facts) }; // V4
   }
 
   get #isAlone(): boolean {
@@ -298,6 +334,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       self: this.#self,
       log: this.#log,
       changes: this.#changes,
+      guard: this.#guard,
       peers: this.#peers,
       settled: () => this.#settled(),
       take: (event) => this.#take(event),
@@ -319,7 +356,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #take(event: ElectionEvent): void {
     if (this.#state !== "running") return;
     const before = this.#election;
-    void this.#voters; // brings the electorate up to date
+    if (event.kind === "timeout") {
+      const silent = before.role === "leader" ? "a majority of the voters" : "the leader";
+      this.#leaderless.lost(`${silent} has stopped or cannot be reached`);
+    }
     this.#become(step(before, event, this.#electorate));
     const goesOn = event.kind === "served" || event.kind === "timeout" && this.#election === before;
     if (goesOn) this.#waitFor(this.#patienceMs());
@@ -366,15 +406,20 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     assertLegalStep(before, next, this.#electorate);
     this.#election = next;
     const isSameEpoch = next.epoch === before.epoch && next.leaderId === before.leaderId;
-    if (!isSameEpoch || next.voted !== before.voted) {
-      const { version, voters } = this.#voters;
-      this.#ballots.keep(next, { version, voterIds: voters.map(({ key }) => key.id) });
-    }
+    if (!isSameEpoch || next.voted !== before.voted) this.#keepBallot(next);
     if (next.isServed || !isSameEpoch && next.leaderId !== NOBODY) this.#hastyUntilMs = -Infinity;
     if (!isSameEpoch) this.#tellLeader(next);
     if (!isSameEpoch || next.role !== before.role) this.#enter(before);
     // Who got the vote is to have the time to win.
     else if (next.voted !== before.voted) this.#waitFor(this.#electionMs());
+  }
+
+  /** The directory of a single node stays one that opens alone, until a larger quorum has a leader. */
+  #keepBallot(ballot: Ballot): void {
+    const before = latestVoterIds(spansOf(this.#log.history.current));
+    const isStillSingle = ballot.leaderId === NOBODY && isSameData(before, [this.#self.id]);
+    const voterIds = isStillSingle ? [this.#self.id] : this.voters.map(({ id }) => id);
+    this.#ballots.keep(ballot, { version: this.#voters.version, voterIds });
   }
 
   #tellLeader({ epoch, leaderId }: Election): void {
@@ -427,13 +472,17 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (election.role === "follower") await this.#options.environment.stall.unlessStalled(epochStored);
     else await epochStored;
     await this.#logWork; // V2
+    if (election === this.#election && this.isLeader && this.#log.history.standing !== "member") {
+      this.#log.history.setStanding("member");
+      await this.#log.history.settled();
+    }
     const { epoch, role } = this.#election;
     const isOver = epoch !== election.epoch || role !== election.role || this.#part !== null;
     if (isOver || this.#leading !== null || this.#state !== "running") return;
     if (role === "follower") this.#follow(election, epochStored);
     else if (role === "leader") this.#lead(election);
     else if (role === "prospective" || role === "candidate") this.#campaign(election);
-    else if (role === "unattached" && !this.#electorate.mayStand) this.#search(election);
+    else if (role === "unattached" && !this.#electorate.mayStand) this.#search();
   }
 
   #campaign({ epoch, role }: Election): void {
@@ -446,19 +495,31 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       isPreVote: role === "prospective",
       others: this.#electorate.voters.filter(({ id }) => id !== this.#options.nodeId),
       peers: this.#peers,
+      guard: this.#guard,
       take: (event) => this.#take(event),
     });
     campaign.run().catch((error: Error) => this.#fail(error));
   }
 
-  #search({ epoch }: Election): void {
-    const { moreServers, servers: named = [] } = this.#options;
-    const servers = [...this.controllers.values(), ...named, ...moreServers?.() ?? []];
+  get #otherServers(): ServerAddress[] {
+    const { moreServers, servers = [] } = this.#options;
+    const nameOf = ({ host, port }: ServerAddress): string => formatHostAndPort(host, port);
+    const all = [...this.controllers.values(), ...servers, ...moreServers?.() ?? []];
+    const byName = new Map(all.map((address) => [nameOf(address), address]));
+    for (const own of this.#listeners) byName.delete(nameOf(own));
+    return [...byName.values()];
+  }
+
+  #search(): void {
+    const servers = this.#otherServers;
+    const unasked = new Set(servers);
     const searching = this.#part = new Searching({
-      ...this.#options, epoch, servers,
-      self: this.#self,
+      ...this.#options, ...this.#options.quorum, servers,
+      epoch: () => this.epoch,
       peers: this.#peers,
-      take: (event) => this.#take(event),
+      guard: this.#guard,
+      heard: (epoch, leaderId) => this.#take({ kind: "heard", epoch, leaderId }),
+      asked: (server) => unasked.delete(server) && unasked.size === 0 && this.#peersAsked(),
     });
     searching.run().catch((error: Error) => this.#fail(error));
   }
@@ -473,14 +534,16 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       epoch: epoch as LeaderEpoch,
       log: this.#log,
       peers: this.#peers,
+      guard: this.#guard,
       exclusively: (work) => this.#exclusively(work),
       served: () => {
         this.#predecessor = { id: leaderId, heardMs: clock.monotonicMs() };
+        this.#leaderless.found();
         this.#take({ kind: "served" });
       },
       caughtUp: (isCaughtUp) => this.#hasCaughtUp = isCaughtUp,
-      deserted: () => this.#deserted(),
-      heard: (event) => this.#take(event),
+      interrupted: (_, isDead) => isDead && this.#deserted(),
+      heard: (heardEpoch, id) => this.#take({ kind: "heard", epoch: heardEpoch, leaderId: id }),
       failed: (error) => this.#fail(error),
     });
     const introducing = this.#introduce(epoch, leaderId);
@@ -522,8 +585,9 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #lead({ epoch, granting }: Election): void {
     assert(!this.#ballots.isStoring, "a leader begins before its vote is durable", epoch); // V1
     assert(epoch > this.#log.lastEpoch, "a leader reuses an epoch of its log", epoch, this.#log.lastEpoch);
-    const { clock, clusterId, quorum: { fetchMs } } = this.#options;
-    const told = { clusterId, leaderId: this.#options.nodeId, epoch, leaderEndpoints: this.#listeners };
+    const { clock, quorum: { fetchMs } } = this.#options;
+    const told = this.#ledEpoch(epoch);
+    this.#leaderless.found();
     this.#leading = new Leading({
       clock,
       crc32c: this.#crc32c,
@@ -542,14 +606,19 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   /** So that the others need not wait until they miss their leader. They know of its epoch already. */
   #sayGoodbye(epoch: number, successors: readonly ReplicaKey[]): void {
-    const { clusterId } = this.#options;
-    const told = { clusterId, leaderId: this.#options.nodeId, epoch, leaderEndpoints: this.#listeners };
-    this.#goodbye = endEpoch(this.#peers, successors, told);
+    this.#goodbye = endEpoch(this.#peers, successors, this.#ledEpoch(epoch));
+  }
+
+  #ledEpoch(epoch: number): LedEpoch {
+    const { clusterId, nodeId } = this.#options;
+    return { clusterId, leaderId: nodeId, epoch, leaderEndpoints: this.#listeners, guard: this.#guard };
   }
 
   #stop(): void {
     this.#state = "stopped";
     this.#cancelStallWatch();
+    this.#cancelAsking();
+    this.#leaderless.stop();
     this.#timer();
     this.#part?.end();
     this.#part = null;

@@ -6,6 +6,8 @@ import type { SnapshotId, SnapshotSource } from "./snapshot_file.ts";
 export interface ReplicatedState {
   /** Its log is this partition of `__cluster_metadata`. */
   readonly partition: number;
+  /** The command that makes one replica's copy the truth. Messages name it. */
+  readonly rescueCommand: string;
   /** Of the last record that was applied; offset -1: none. */
   readonly position: LogPosition;
   /** Raft's kraft.version and voters, the latest of each. */

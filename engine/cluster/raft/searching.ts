@@ -1,94 +1,101 @@
-import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
-import type { Client } from "../client/client.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 import type { Clock } from "../../io/clock.ts";
-import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
-import type { ElectionEvent, ReplicaKey } from "./election.ts";
+import type { Client } from "../client/client.ts";
+import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "./fetch_log.ts";
+import { decodeHistory } from "./history_file.ts";
+import type { HistoryGuard } from "./history_guard.ts";
 import { isOfPeer } from "./peers.ts";
 import type { Peers, ServerAddress } from "./peers.ts";
 
 export interface SearchingOptions {
   readonly clock: Clock;
   readonly clusterId: string;
-  readonly self: ReplicaKey;
-  readonly epoch: number;
+  readonly epoch: () => number;
   /** Controllers that may be asked. */
   readonly servers: readonly ServerAddress[];
-  readonly connect: (address: ServerAddress) => Promise<Client>;
   readonly peers: Peers;
-  readonly take: (event: ElectionEvent) => void;
+  readonly guard: HistoryGuard;
+  readonly retryMs: number;
+  readonly heard: (epoch: number, leaderId: number) => void;
+  /** Gets each server's error code, which is NONE from the leader, or the reason why it gave none. */
+  readonly asked: (server: ServerAddress, outcome: ErrorCode | Error) => void;
 }
 
-const FETCH = { request: fetchRequest, response: fetchResponse };
-const ASK_AGAIN_MS = 100;
+const RETRY_MS_MIN = 50;
+const RECONNECT_MS = 200;
 
 /**
- * Searching: a node without a vote asks one controller after the other who leads them: nobody tells it.
+ * Searching: a node without a vote asks the controllers for their leader and their history.
  *
- * Owner: one RaftVoter, until `end`. Errors: none.
+ * Owner: one RaftVoter or QuorumObserver, until `end`. Errors: none.
  */
 export class Searching {
   readonly #options: SearchingOptions;
+  readonly #clients = new Set<Client>();
   #isOver = false;
 
   constructor(options: SearchingOptions) {
     this.#options = options;
   }
 
+  /** Each server has a loop of its own, so that a silent one does not delay the others. */
   async run(): Promise<void> {
-    await Promise.all(this.#options.servers.map((server, turn) => this.#keepAsking(server, turn)));
+    await Promise.all(this.#options.servers.map((server) => this.#keepConnecting(server)));
   }
 
   end(): void {
     this.#isOver = true;
+    for (const client of this.#clients) client.close();
   }
 
-  /** Each server has a loop of its own, so that a silent one does not delay the others. */
-  async #keepAsking(server: ServerAddress, turn: number): Promise<void> {
-    const { clock, servers } = this.#options;
-    const waitTurns = (turns: number): Promise<void> =>
-      new Promise((resolve) => clock.after(turns * ASK_AGAIN_MS, resolve));
-    if (turn > 0) await waitTurns(turn);
+  async #keepConnecting(server: ServerAddress): Promise<void> {
+    const { asked, peers } = this.#options;
     while (!this.#isOver) {
       try {
-        await this.#ask(server);
+        await this.#keepAsking(server, await peers.dial(server));
       } catch (error) {
         if (!isOfPeer(error)) throw error;
+        if (!this.#isOver) asked(server, error);
       }
-      if (!this.#isOver) await waitTurns(servers.length);
+      await this.#pause(RECONNECT_MS);
     }
   }
 
-  /** A fetch of nothing: whoever does not lead says who does. */
-  async #ask(server: ServerAddress): Promise<void> {
-    const { clusterId, connect, epoch, peers, self, take } = this.#options;
-    const client = await connect(server);
+  async #keepAsking(server: ServerAddress, client: Client): Promise<void> {
+    this.#clients.add(client);
     try {
-      const answer = await client.call(FETCH, {
-        clusterId,
-        replicaState: { replicaId: self.id, replicaEpoch: -1 },
-        maxWaitMs: 0,
-        minBytes: 0,
-        topics: [{
-          topic: METADATA_TOPIC_NAME,
-          topicId: METADATA_TOPIC_ID,
-          partitions: [{
-            partition: 0,
-            currentLeaderEpoch: epoch,
-            fetchOffset: 0,
-            lastFetchedEpoch: 0,
-            partitionMaxBytes: 0,
-            replicaDirectoryId: self.directoryId,
-          }],
-        }],
-        forgottenTopicsData: [],
-      });
-      if (this.#isOver) return;
-      peers.learn(answer.nodeEndpoints);
-      const leader = answer.responses[0]?.partitions[0]?.currentLeader;
-      if (leader !== undefined) take({ kind: "heard", epoch: leader.leaderEpoch, leaderId: leader.leaderId });
+      while (!this.#isOver) {
+        await this.#ask(server, client);
+        await this.#pause(Math.max(RETRY_MS_MIN, this.#options.retryMs));
+      }
     } finally {
+      this.#clients.delete(client);
       client.close();
     }
+  }
+
+  async #ask(server: ServerAddress, client: Client): Promise<void> {
+    const { asked, clusterId, epoch, guard, heard, peers } = this.#options;
+    const response = await fetchLog(client, {
+      clusterId,
+      replica: NO_REPLICA,
+      leaderEpoch: epoch(),
+      fetchOffset: 0,
+      lastFetchedEpoch: 0,
+      maxBytes: 1,
+      history: guard.encoded(),
+    });
+    if (this.#isOver) return;
+    guard.responded(server, response.errorCode);
+    guard.compare(decodeHistory(response.history));
+    peers.learn(response.nodeEndpoints);
+    const leader = partitionOf(response)?.currentLeader;
+    if (leader !== undefined) heard(leader.leaderEpoch, leader.leaderId);
+    const isDeposed = errorOf(response) === ErrorCode.NONE && leader!.leaderEpoch < epoch();
+    asked(server, isDeposed ? ErrorCode.FENCED_LEADER_EPOCH : errorOf(response));
+  }
+
+  async #pause(ms: number): Promise<void> {
+    if (!this.#isOver) await new Promise<void>((resolve) => this.#options.clock.after(ms, resolve));
   }
 }

@@ -1,9 +1,11 @@
+import type { ValueOf } from "../../core/wire/schema.ts";
 import type { Client } from "../client/client.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
 import type { ReplicaKey } from "./election.ts";
+import { isOfPeer } from "./peers.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
 
 export interface SnapshotTaking {
@@ -23,23 +25,9 @@ const FETCH_SNAPSHOT = { request: fetchSnapshotRequest, response: fetchSnapshotR
 
 /** Resolves to the bytes of a snapshot of the leader's. Rejects with ConnectionLost, KafkaError. */
 export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> {
-  const { bytesMax, clusterId, connected, leaderEpoch, progressed, replica, snapshotId } = taking;
   const pieces: Uint8Array[] = [];
   for (let position = 0, size = Infinity; position < size;) {
-    const client = await connected();
-    const partition = {
-      partition: 0,
-      currentLeaderEpoch: leaderEpoch(),
-      snapshotId,
-      position,
-      replicaDirectoryId: replica.directoryId,
-    };
-    const answer = await client.call(FETCH_SNAPSHOT, {
-      clusterId,
-      replicaId: replica.id,
-      maxBytes: bytesMax,
-      topics: [{ name: METADATA_TOPIC_NAME, partitions: [partition] }],
-    });
+    const answer = await fetchPiece(taking, position);
     const part = answer.topics[0]?.partitions[0];
     const errorCode = answer.errorCode || (part?.errorCode ?? ErrorCode.SNAPSHOT_NOT_FOUND);
     if (part === undefined || errorCode !== ErrorCode.NONE) {
@@ -51,10 +39,39 @@ export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> 
       const text = "the controller sent a piece of a snapshot that was not asked for";
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, text);
     }
-    progressed?.();
+    taking.progressed?.();
     pieces.push(bytes);
     position += bytes.length;
     size = part.size;
   }
   return Buffer.concat(pieces);
+}
+
+/** Tells the leader that the replica is alive, by asking for a snapshot that is never served. */
+export async function sendHeartbeat(sender: Omit<SnapshotTaking, "bytesMax" | "snapshotId">): Promise<void> {
+  try {
+    await fetchPiece({ ...sender, snapshotId: { endOffset: 0, epoch: 0 } as SnapshotId, bytesMax: 1 }, 0);
+  } catch (error) {
+    if (!isOfPeer(error)) throw error;
+  }
+}
+
+async function fetchPiece(
+  { bytesMax, clusterId, connected, leaderEpoch, replica, snapshotId }: SnapshotTaking,
+  position: number,
+): Promise<ValueOf<typeof fetchSnapshotResponse>> {
+  const client = await connected();
+  const partition = {
+    partition: 0,
+    currentLeaderEpoch: leaderEpoch(),
+    snapshotId,
+    position,
+    replicaDirectoryId: replica.directoryId,
+  };
+  return client.call(FETCH_SNAPSHOT, {
+    clusterId,
+    replicaId: replica.id,
+    maxBytes: bytesMax,
+    topics: [{ name: METADATA_TOPIC_NAME, partitions: [partition] }],
+  });
 }

@@ -1,9 +1,11 @@
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import {
-  beginQuorumEpochRequest, beginQuorumEpochResponse,
+  beginQuorumEpochRequest,
+  beginQuorumEpochResponse,
 } from "../../core/wire/api/53_begin_quorum_epoch.ts";
 import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
+import type { HistoryGuard } from "./history_guard.ts";
 import { isOfPeer } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import type { VoterListener } from "./voter_set.ts";
@@ -15,6 +17,7 @@ export interface LedEpoch {
   readonly epoch: number;
   /** Where it listens: a voter whose log is behind may not know. */
   readonly leaderEndpoints: readonly VoterListener[];
+  readonly guard: HistoryGuard;
 }
 
 const BEGIN = { request: beginQuorumEpochRequest, response: beginQuorumEpochResponse };
@@ -24,14 +27,16 @@ const END = { request: endQuorumEpochRequest, response: endQuorumEpochResponse }
 export async function announceEpoch(
   peers: Peers,
   voter: ReplicaKey,
-  { clusterId, epoch, leaderEndpoints, leaderId }: LedEpoch,
+  { clusterId, epoch, guard, leaderEndpoints, leaderId }: LedEpoch,
   take: (event: ElectionEvent) => void,
 ): Promise<void> {
   const partition = { partitionIndex: 0, voterDirectoryId: voter.directoryId, leaderId, leaderEpoch: epoch };
   const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
   try {
-    const request = { clusterId, voterId: voter.id, topics, leaderEndpoints };
-    const answer = await peers.call(voter.id, "elections", BEGIN, request);
+    const request = { clusterId, voterId: voter.id, topics, leaderEndpoints, history: guard.encoded() };
+    const client = await peers.connected(voter.id, "elections");
+    const answer = await client.call(BEGIN, request);
+    guard.responded(client, answer.errorCode);
     peers.learn(answer.nodeEndpoints);
     const part = answer.topics[0]?.partitions[0];
     if (part !== undefined) take({ kind: "heard", epoch: part.leaderEpoch, leaderId: part.leaderId });
@@ -44,22 +49,31 @@ export async function announceEpoch(
 export async function endEpoch(
   peers: Peers,
   successors: readonly ReplicaKey[],
-  { clusterId, epoch, leaderEndpoints, leaderId }: LedEpoch,
+  { clusterId, epoch, guard, leaderEndpoints, leaderId }: LedEpoch,
 ): Promise<void> {
   const partition = {
     partitionIndex: 0,
     leaderId,
     leaderEpoch: epoch,
     preferredSuccessors: successors.map(({ id }) => id),
-    preferredCandidates: successors.map(({ directoryId, id }) =>
-      ({ candidateId: id, candidateDirectoryId: directoryId })),
+    preferredCandidates: successors.map(({ directoryId, id }) => ({
+      candidateId: id,
+      candidateDirectoryId: directoryId,
+    })),
   };
   const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
-  await Promise.all(successors.map(async ({ id }) => {
-    try {
-      await peers.call(id, "elections", END, { clusterId, topics, leaderEndpoints });
-    } catch (error) {
-      if (!isOfPeer(error)) throw error; // it will miss its leader by itself
-    }
-  }));
+  await Promise.all(
+    successors.map(async ({ id }) => {
+      try {
+        await peers.call(id, "elections", END, {
+          clusterId,
+          topics,
+          leaderEndpoints,
+          history: guard.encoded(),
+        });
+      } catch (error) {
+        if (!isOfPeer(error)) throw error; // it will miss its leader by itself
+      }
+    }),
+  );
 }

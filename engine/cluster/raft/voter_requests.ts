@@ -26,12 +26,17 @@ import type {
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { NOBODY, isSameReplica } from "./election.ts";
 import type { Election, ElectionEvent, ReplicaKey } from "./election.ts";
+import { hasUnusedSeed } from "./history.ts";
+import { decodeHistory } from "./history_file.ts";
+import { FOREIGN_HISTORY } from "./history_guard.ts";
+import type { HistoryGuard } from "./history_guard.ts";
 import type { RaftLog } from "./raft_log.ts";
 import type { FollowerAnswer, Leading } from "./leading.ts";
 import type { QuorumAnswer, QuorumRequests } from "./quorum_requests.ts";
 import type { Peers } from "./peers.ts";
 import type { Progress } from "./replica_progress.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
+import { PeerData, dataOf, mayVoteFor } from "./standing.ts";
 import type { VoterChanges } from "./voter_changes.ts";
 
 /** The voter that is asked. */
@@ -45,6 +50,7 @@ export interface AskedVoter {
   readonly log: RaftLog;
   readonly changes: VoterChanges;
   readonly peers: Peers;
+  readonly guard: HistoryGuard;
   /** Resolves when what is known now may be told: it is on the device. False: the disk is stalled. */
   settled(): Promise<boolean>;
   take(event: ElectionEvent): void;
@@ -88,11 +94,12 @@ export class VoterRequests implements QuorumRequests {
   }
 
   async vote(
-    { clusterId, topics, voterId }: ValueOf<typeof voteRequest>,
+    { clusterId, history, topics, voterId }: ValueOf<typeof voteRequest>,
     version: number,
   ): Promise<QuorumAnswer<typeof voteResponse>> {
     const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
-    const refused = this.#refuse(clusterId, asked);
+    const theirs = decodeHistory(history);
+    const refused = this.#refuse(clusterId, asked) || this.#voter.guard.checkLeader(theirs);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     const { lastOffset, lastOffsetEpoch, preVote, replicaDirectoryId, replicaEpoch, replicaId } = asked!;
     const answer = (errorCode: ErrorCode, voteGranted = false) =>
@@ -102,17 +109,20 @@ export class VoterRequests implements QuorumRequests {
     const fenced = this.#hear(replicaId, replicaEpoch, NOBODY);
     if (fenced !== ErrorCode.NONE) return answer(fenced);
     if (!this.#isMeant(voterId, asked!.voterDirectoryId)) return answer(ErrorCode.INVALID_VOTER_KEY);
+    // The records of a candidate that sends no history may be a quorum's.
+    const data = theirs !== null ? dataOf(theirs) : lastOffset > 0 ? PeerData.REPLICATED : PeerData.NONE;
+    if (!mayVoteFor(this.#voter.guard.facts, data)) return answer(ErrorCode.NONE);
     const candidate = { id: replicaId, directoryId: replicaDirectoryId };
     const log = { endOffset: lastOffset, lastEpoch: lastOffsetEpoch };
     return answer(ErrorCode.NONE, this.#voter.vote(candidate, preVote, log));
   }
 
   async beginQuorumEpoch(
-    { clusterId, leaderEndpoints, topics, voterId }: ValueOf<typeof beginQuorumEpochRequest>,
+    { clusterId, history, leaderEndpoints, topics, voterId }: ValueOf<typeof beginQuorumEpochRequest>,
     version: number,
   ): Promise<QuorumAnswer<typeof beginQuorumEpochResponse>> {
     const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
-    const refused = this.#refuse(clusterId, asked);
+    const refused = this.#refuse(clusterId, asked) || this.#voter.guard.checkLeader(decodeHistory(history));
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     const { listenerName } = this.#options;
     const address = leaderEndpoints.find(({ name }) => name === listenerName) ?? leaderEndpoints[0];
@@ -124,11 +134,11 @@ export class VoterRequests implements QuorumRequests {
   }
 
   async endQuorumEpoch(
-    { clusterId, topics }: ValueOf<typeof endQuorumEpochRequest>,
+    { clusterId, history, topics }: ValueOf<typeof endQuorumEpochRequest>,
     version: number,
   ): Promise<QuorumAnswer<typeof endQuorumEpochResponse>> {
     const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
-    const refused = this.#refuse(clusterId, asked);
+    const refused = this.#refuse(clusterId, asked) || this.#voter.guard.checkLeader(decodeHistory(history));
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     const { leaderEpoch, leaderId, preferredCandidates, preferredSuccessors } = asked!;
     const errorCode = this.#hear(leaderId, leaderEpoch, leaderId);
@@ -153,6 +163,12 @@ export class VoterRequests implements QuorumRequests {
     if (refused !== ErrorCode.NONE) return { errorCode: refused, responses: [] };
     const unavailable = { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, responses: [] };
     if (!await this.#voter.settled()) return unavailable;
+    const { guard } = this.#voter;
+    const theirs = decodeHistory(request.history);
+    const relation = guard.compare(theirs);
+    const needsSeed = relation === "other seed" && hasUnusedSeed(theirs!);
+    if (relation === "foreign") return { errorCode: FOREIGN_HISTORY, responses: [] };
+    if (relation === "other seed" && !needsSeed) return unavailable;
     const { currentLeaderEpoch, fetchOffset, highWatermark, lastFetchedEpoch, replicaDirectoryId } = asked!;
     const isImpossible = request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 ||
       lastFetchedEpoch > currentLeaderEpoch;
@@ -162,7 +178,7 @@ export class VoterRequests implements QuorumRequests {
       const { replicaId, replicaState } = request;
       answer = await this.#voter.leading()!.fetch({
         replica: { id: Math.max(replicaId, replicaState.replicaId), directoryId: replicaDirectoryId },
-        endOffset: fetchOffset as Offset,
+        endOffset: (needsSeed ? 0 : fetchOffset) as Offset,
         lastEpoch: lastFetchedEpoch as LeaderEpoch,
         highWatermark,
         maxBytes: request.maxBytes,
@@ -177,6 +193,7 @@ export class VoterRequests implements QuorumRequests {
         topicId: METADATA_TOPIC_ID,
         partitions: [this.#partitionAnswer(errorCode, answer)],
       }],
+      history: theirs !== null || answer?.place.kind === "snapshot" ? guard.encoded() : null,
       ...(version >= FETCH_ENDPOINTS_SINCE && { nodeEndpoints: this.#leaderEndpoints() }),
     };
     return await this.#voter.settled() ? response : unavailable;
@@ -200,7 +217,7 @@ export class VoterRequests implements QuorumRequests {
       piece = snapshotId.endOffset === 0 ? null : log.readSnapshot(snapshotId, position, maxBytes);
       if (piece === null) errorCode = ErrorCode.SNAPSHOT_NOT_FOUND;
       else if (position < 0 || position >= piece.size) errorCode = ErrorCode.POSITION_OUT_OF_RANGE;
-      else this.#voter.leading()!.heardOf({ id: replicaId, directoryId: replicaDirectoryId });
+      this.#voter.leading()!.heardOf({ id: replicaId, directoryId: replicaDirectoryId });
     }
     const isGiven = errorCode === ErrorCode.NONE;
     const partition = {

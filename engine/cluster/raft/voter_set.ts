@@ -62,6 +62,12 @@ export function votersOf(controls: readonly ControlRecord[], fixed: VoterSet): V
   };
 }
 
+/** Null: the configuration names the voters. */
+export function dynamicVoterIds(controls: readonly ControlRecord[]): number[] | null {
+  const { version, voters } = votersOf(controls, { version: 0, voters: [] });
+  return version === 0 ? null : voters.map(({ key }) => key.id);
+}
+
 /** All sets of voters that may be in force: the committed one, and those that were written since. */
 export function possibleVoters(
   committed: readonly ControlRecord[],

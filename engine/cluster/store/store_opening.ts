@@ -49,6 +49,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
       nodeId: identity.nodeId,
       // Whoever adopts goes on behind damage: recovery cuts it off.
       cleanStop: (config.isMetadataApart ? directory : first).wasCleanlyClosed && adopt === undefined,
+      acceptsLoss: adopt !== undefined,
       settings: metadataLogSettings(config),
       check: (image) => {
         const directoryId = config.isMetadataApart ? null : identity.directoryId; // not registered then

@@ -43,6 +43,11 @@ export class FrameReceiver {
     return this.#long?.subarray(this.#filled) ?? null;
   }
 
+  /** The size of the long frame that is under way, or 0. */
+  get longBytes(): number {
+    return this.#long?.length ?? 0;
+  }
+
   /** What was `missing` is there. */
   filled(): void {
     const long = this.#long!;

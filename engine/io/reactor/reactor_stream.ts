@@ -89,6 +89,11 @@ export class ReactorStream implements TcpStream, Member {
     reactor.command(this.#lane, Command.READ, this.#slot);
   }
 
+  get heldBytes(): number {
+    const { longBytes } = this.#receiver;
+    return longBytes === 0 || this.#stops !== null ? 0 : longBytes - this.#slot.targetLeft;
+  }
+
   #filled(): void {
     if (this.#lane.shard.isThread) {
       this.#lane = this.#reactor.loop;

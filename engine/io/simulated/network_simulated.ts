@@ -31,12 +31,16 @@ type Item = Uint8Array | "end" | "reset";
 
 type Timers = Pick<Clock, "after">;
 
+const TRICKLE_BYTES = 16 * 1024;
+
 /** What is wrong with one host. */
 interface HostState {
   isOff: boolean;
   frozenUntilMs: number;
   refusesUntilMs: number;
   dropsSynsUntilMs: number;
+  /** The bandwidth of each of its connections. Absent: unlimited. */
+  bytesPerMs?: number;
   /** Whom it does not reach. */
   readonly cuts: Set<HostState>;
 }
@@ -257,7 +261,9 @@ class Lane {
     this.#network.messages++;
     const { random, settings: { splitOneIn } } = this.#network;
     const mayBeSplit = item instanceof Uint8Array && item.length > 1 && splitOneIn > 0;
-    if (mayBeSplit && random.below(splitOneIn) === 0) {
+    const bytesPerMs = this.#from.bytesPerMs ?? this.#to.bytesPerMs;
+    if (bytesPerMs !== undefined && item instanceof Uint8Array) this.#trickle(item, bytesPerMs);
+    else if (mayBeSplit && random.below(splitOneIn) === 0) {
       const at = 1 + random.below(item.length - 1);
       this.#put(item.subarray(0, at));
       this.#put(item.subarray(at));
@@ -289,6 +295,14 @@ class Lane {
     const stopped = this.#stopped;
     this.#stopped = 0;
     for (let count = 0; count < stopped; count++) this.#plan();
+  }
+
+  #trickle(bytes: Uint8Array, bytesPerMs: number): void {
+    for (let at = 0; at < bytes.length; at += TRICKLE_BYTES) {
+      const piece = bytes.subarray(at, at + TRICKLE_BYTES);
+      this.#lastMs = Math.max(this.#lastMs, this.#network.time.nowMs) + piece.length / bytesPerMs;
+      this.#put(piece);
+    }
   }
 
   #put(item: Item): void {

@@ -8,7 +8,12 @@ import type { CheckReport } from "./check_report.ts";
 import { LogContinuity } from "./check_state.ts";
 import { FileWindow } from "./check_window.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../log/epoch_checkpoint.ts";
-import { ZNODE_REPLICA_FILE } from "../log/directory_names.ts";
+import {
+  COMMIT_MARK_FILE,
+  RAFT_HISTORY_FILE,
+  SET_ASIDE_FOLDER,
+  ZNODE_REPLICA_FILE,
+} from "../log/directory_names.ts";
 
 /** Beside the metadata log: the vote and epoch of this node, one line of JSON. */
 const QUORUM_STATE_FILE = "quorum-state";
@@ -26,7 +31,8 @@ export interface SnapshotCheck {
 }
 
 export function isMetadataFile(name: string): boolean {
-  return name === QUORUM_STATE_FILE || name === ZNODE_REPLICA_FILE || SNAPSHOT_NAME.test(name);
+  const own = [ZNODE_REPLICA_FILE, RAFT_HISTORY_FILE, COMMIT_MARK_FILE, SET_ASIDE_FOLDER];
+  return name === QUORUM_STATE_FILE || own.includes(name.replace(/\.tmp$/, "")) || SNAPSHOT_NAME.test(name);
 }
 
 /** Where the metadata log starts: at its first segment, or at the end of a snapshot (null: the former). */

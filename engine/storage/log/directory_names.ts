@@ -28,6 +28,10 @@ export const METADATA_LOG_DIRECTORY = "__cluster_metadata-0";
 export const ZNODE_LOG_DIRECTORY = "__cluster_metadata-1";
 /** In that folder, on a node of a Kafka cluster: which tree it holds, and as which replica. */
 export const ZNODE_REPLICA_FILE = "replica.properties";
+/** In the folder of each Raft log. Apache Kafka ignores them. */
+export const RAFT_HISTORY_FILE = "quorum-history";
+export const COMMIT_MARK_FILE = "committed-offset";
+export const SET_ASIDE_FOLDER = "set-aside";
 /** Tiered storage's cache, ignored. */
 export const REMOTE_INDEX_DIRECTORY = "remote-log-index-cache";
 

@@ -5,6 +5,8 @@ import type { ZnodeVoter } from "./znode_voter.ts";
 const RETRY_MS = 20;
 /** An entry that is the oldest for so long may have overtaken, or been dropped by a leader that lived on. */
 const STUCK_MS = 1_000;
+/** Entries come back through the log at least this fast. */
+const SLOW_BYTES_PER_MS = 64;
 
 /**
  * Proposals: the entries of this server's clients, from their requests until they are applied. Whenever some
@@ -20,6 +22,7 @@ export class Proposals {
   #unsent: Uint8Array[] = [];
   #oldest: Uint8Array | undefined;
   #isSendPlanned = false;
+  #sending = 0;
   /** Counts repetitions: the failure of an earlier round needs no new one. */
   #round = 0;
 
@@ -27,10 +30,16 @@ export class Proposals {
     this.#clock = clock;
     this.#voter = voter;
     voter.onNewLeader = () => this.#repeat();
+    let stuckMs = 0;
     this.#cancelWatch = clock.every(STUCK_MS, () => {
       const [oldest] = this.#pending;
-      if (oldest !== undefined && oldest === this.#oldest) this.#repeat();
+      // On a slow link, repetitions would queue up behind the originals and make them later still.
+      const isStuck = oldest !== undefined && oldest === this.#oldest && this.#sending === 0;
       this.#oldest = oldest;
+      stuckMs = isStuck ? stuckMs + STUCK_MS : 0;
+      if (!isStuck || stuckMs < this.#pendingBytes / SLOW_BYTES_PER_MS) return;
+      stuckMs = 0;
+      this.#repeat();
     });
   }
 
@@ -56,6 +65,10 @@ export class Proposals {
     this.#pending.clear();
   }
 
+  get #pendingBytes(): number {
+    return this.#pending.values().reduce((sum, { length }) => sum + length, 0);
+  }
+
   #repeat(): void {
     this.#round++;
     this.#unsent = [...this.#pending];
@@ -73,7 +86,10 @@ export class Proposals {
 
   async #send(entries: readonly Uint8Array[]): Promise<void> {
     const round = this.#round;
-    if (await this.#voter.submit(entries)) return;
+    this.#sending++;
+    const isTaken = await this.#voter.submit(entries);
+    this.#sending--;
+    if (isTaken) return;
     this.#clock.after(RETRY_MS, () => {
       if (round === this.#round) this.#repeat();
     });

@@ -1,6 +1,7 @@
 import { encodeFrames } from "../../cluster/raft/raft_batch.ts";
 import type { WriteBatch } from "../../cluster/raft/leading.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
 import { scans } from "../../io/scans.ts";
 import { hasExpired } from "../tree/znode.ts";
 import { encodeEntry } from "./entries.ts";
@@ -15,6 +16,7 @@ export interface LeaderTimes {
 
 export interface ZnodeLeaderOptions extends LeaderTimes {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly state: ZnodeState;
   readonly write: WriteBatch;
   /** How long an earlier leader that is cut off may go on serving its clients. */
@@ -90,7 +92,7 @@ export class ZnodeLeader {
   }
 
   #sweep(): void {
-    const { clock, state, sweepMs } = this.#options;
+    const { clock, logger, state, sweepMs } = this.#options;
     const nowMs = clock.monotonicMs();
     const lateMs = nowMs - this.#sweptAtMs - sweepMs;
     this.#sweptAtMs = nowMs;
@@ -103,6 +105,7 @@ export class ZnodeLeader {
       if (lateMs > LATE_MS && heard.atMs < nowMs) heard.atMs = Math.min(nowMs, heard.atMs + lateMs);
       if (nowMs - heard.atMs <= timeoutMs || this.#mayBeServed(heard.atMs, timeoutMs, nowMs)) continue;
       heard.atMs = Infinity;
+      logger.info("a session has expired", { session: `0x${id.toString(16)}`, timeoutMs });
       this.append(encodeEntry({ kind: "expire", session: id }));
     }
   }

@@ -48,6 +48,7 @@ export interface StateListener {
  */
 export class ZnodeState implements ReplicatedState, Contents {
   readonly partition = ZNODE_PARTITION;
+  readonly rescueCommand = "millrace quorum rescue --znodes";
   position: LogPosition = NO_POSITION;
   controls: readonly ControlRecord[] = [];
   tree = Tree.initial();

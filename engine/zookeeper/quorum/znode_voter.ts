@@ -4,6 +4,7 @@ import { isOfPeer } from "../../cluster/raft/peers.ts";
 import { RaftLog } from "../../cluster/raft/raft_log.ts";
 import { QUORUM_TIMES, RaftVoter } from "../../cluster/raft/raft_voter.ts";
 import type { VoterOptions } from "../../cluster/raft/raft_voter.ts";
+import type { Progress } from "../../cluster/raft/replica_progress.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
@@ -23,6 +24,13 @@ export interface ZnodeVoterOptions extends VoterOptions, LeaderTimes {
   readonly state: ZnodeState;
 }
 
+/** The other servers, as the leader counts them. */
+export interface Followers {
+  readonly connected: number;
+  readonly syncedVoters: number;
+  readonly syncedObservers: number;
+}
+
 const PRODUCE = { request: produceRequest, response: produceResponse };
 /** The last that names its topic. */
 const PRODUCE_VERSION = 12;
@@ -39,13 +47,28 @@ export class ZnodeVoter extends RaftVoter {
   #leader: ZnodeLeader | null = null;
 
   constructor(options: ZnodeVoterOptions) {
-    super(options, ZNODE_PARTITION, (ofLog) => new RaftLog(ofLog, options.state));
+    super(options, (ofLog) => new RaftLog(ofLog, options.state));
     this.#options = options;
     this.onLeader(() => this.onNewLeader());
   }
 
   get isLeading(): boolean {
     return this.#leader !== null;
+  }
+
+  /** Null unless this server leads. */
+  get followers(): Followers | null {
+    if (this.leading === null) return null;
+    const { clock, nodeId, quorum } = this.#options;
+    const sinceMs = clock.wallMs() - quorum.fetchMs;
+    const { observers, voters } = this.leading.progress;
+    const count = (replicas: readonly Progress[], time: "lastCaughtUpMs" | "lastFetchMs"): number =>
+      replicas.filter((replica) => replica.key.id !== nodeId && replica[time] >= sinceMs).length;
+    return {
+      connected: count([...voters, ...observers], "lastFetchMs"),
+      syncedVoters: count(voters, "lastCaughtUpMs"),
+      syncedObservers: count(observers, "lastCaughtUpMs"),
+    };
   }
 
   /** True: a leader has taken them, which commits nothing yet. Never rejects for a fault of the network. */

@@ -1,5 +1,6 @@
 /** The four-letter words. Tools parse these texts, so their lines and order are ZooKeeper's. */
 import { releaseVersion } from "../../io/system/version.ts";
+import type { Followers } from "../quorum/znode_voter.ts";
 import type { Tree } from "../tree/tree.ts";
 import type { Traffic } from "./traffic.ts";
 
@@ -14,6 +15,8 @@ export interface ServerStatus {
   readonly outstanding: number;
   readonly uptimeMs: number;
   readonly voterCount: number;
+  /** Null unless this server leads. */
+  readonly followers: Followers | null;
   readonly clients: readonly { readonly address: string; readonly inFlight: number }[];
   readonly settings: readonly (readonly [string, string | number])[];
 }
@@ -98,7 +101,7 @@ function summary({ clients, mode, outstanding, traffic, tree, zxid }: ServerStat
 
 /** By the names that ZooKeeper gives them, in `mntr` and for Prometheus. */
 export function measures(status: ServerStatus): Record<string, string | number | null> {
-  const { traffic, tree } = status;
+  const { followers, traffic, tree } = status;
   const { average, max, min } = traffic.latency;
   return {
     version: VERSION,
@@ -117,5 +120,13 @@ export function measures(status: ServerStatus): Record<string, string | number |
     global_sessions: status.sessionCount,
     quorum_size: status.voterCount,
     uptime: Math.round(status.uptimeMs),
+    ...(followers !== null && {
+      learners: followers.connected,
+      followers: followers.connected, // its name before ZooKeeper 3.6
+      synced_followers: followers.syncedVoters,
+      synced_non_voting_followers: 0,
+      synced_observers: followers.syncedObservers,
+      pending_syncs: 0, // a sync is an ordinary entry
+    }),
   };
 }

@@ -1,5 +1,5 @@
 /** What a server answers from its own tree, and the watches that it sets on the way. */
-import { permits, shownAcl } from "../tree/acl.ts";
+import { SASL_SUPER, permits, shownAcl } from "../tree/acl.ts";
 import { ROOT, nameOf } from "../tree/paths.ts";
 import type { Tree, TreeEvent } from "../tree/tree.ts";
 import { endResults, writeFailure } from "../tree/writes.ts";
@@ -73,7 +73,9 @@ export function executeRead(read: Read, context: ReadContext): ZkError {
     }
     case "whoAmI":
       out.identities(
-        identities.map(({ id, scheme }) => ({ scheme, id: scheme === "digest" ? id.split(":", 1)[0]! : id })),
+        identities
+          .filter((identity) => identity !== SASL_SUPER)
+          .map(({ id, scheme }) => ({ scheme, id: scheme === "digest" ? id.split(":", 1)[0]! : id })),
       );
       return ZkError.OK;
   }

@@ -28,6 +28,8 @@ import type { Watches } from "./watches.ts";
 export interface SessionRules extends LoginRules {
   readonly timeoutMsMin: number;
   readonly timeoutMsMax: number;
+  /** syncLimit times tickTime: a server that reaches no leader for so long closes its connections. */
+  readonly syncLimitMs: number;
   readonly allowsTtl: boolean;
 }
 
@@ -129,9 +131,10 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
    * hearing of it: see ZnodeLeader. True: the connection is closed.
    */
   closeIfUnsafe(nowMs: number): boolean {
+    const silenceMsMax = Math.min(this.#timeoutMs / 3, this.#zoo.rules.syncLimitMs);
     const isUnsafe = this.session === 0
       ? nowMs - this.openedAt > Math.min(HANDSHAKE_MS_MAX, (this.#connect?.timeoutMs ?? Infinity) / 3)
-      : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > this.#timeoutMs / 3;
+      : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > silenceMsMax;
     if (isUnsafe) this.abort(this.session === 0 ? "it has no session in time" : "this server has no leader");
     return isUnsafe;
   }
@@ -294,7 +297,8 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     const token = op === Op.SASL ? login.stepSasl(proof) : null;
     if (op === Op.SASL ? token === null : !login.authenticate(scheme, proof)) {
       this.#host.logger.warn("a ZooKeeper client failed to authenticate", { peer: this.remoteAddress });
-      return this.#refuse(call, ZkError.AUTH_FAILED);
+      const isRequired = op === Op.SASL && login.lacksSasl;
+      return this.#refuse(call, isRequired ? ZkError.SASL_REQUIRED : ZkError.AUTH_FAILED);
     }
     this.#inTurn(call, () =>
       responseFrame(call.xid, 0, ZkError.OK, token === null ? body : body.buffer(token)),

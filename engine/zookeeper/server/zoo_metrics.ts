@@ -18,6 +18,9 @@ const HELP: Readonly<Record<string, string>> = {
   global_sessions: "Sessions of all servers",
   quorum_size: "Voters of the znodes' quorum",
   uptime: "Milliseconds since the start",
+  learners: "Servers that fetch from this leader",
+  synced_followers: "Voters that have caught up with this leader",
+  synced_observers: "Servers without a vote that have caught up with this leader",
 };
 
 /** `status` null: the znodes are not served here at the moment. */
@@ -29,5 +32,7 @@ export function addZooMetrics(page: Exposition, status: ServerStatus | null): vo
   if (status === null) return;
   page.gauge("millrace_zookeeper_zxid", "The last zxid that this server has applied").add(status.zxid);
   const values = measures(status);
-  for (const [name, help] of Object.entries(HELP)) page.gauge(name, help).add(Number(values[name]));
+  for (const [name, help] of Object.entries(HELP)) {
+    if (name in values) page.gauge(name, help).add(Number(values[name]));
+  }
 }

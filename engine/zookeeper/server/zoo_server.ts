@@ -1,15 +1,10 @@
-import { parseBrokerConfig } from "../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
-import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
-import { UsageError } from "../../core/model/errors.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
-import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Net } from "../../io/net.ts";
 import type { Random } from "../../io/random.ts";
 import { Server } from "../../server/net/server.ts";
-import type * as ListenerTlses from "../../server/security/listener_tls.ts";
 import type { Request } from "../quorum/entries.ts";
 import { Proposals } from "../quorum/proposals.ts";
 import type { Attached, StateListener, ZnodeState } from "../quorum/znode_state.ts";
@@ -20,23 +15,18 @@ import type { ZkError } from "../wire/protocol.ts";
 import { eventFrame } from "./call.ts";
 import { runCommand } from "./commands.ts";
 import type { ServerStatus } from "./commands.ts";
+import { connectionLimits, listenOn } from "./listening.ts";
+import type { Port, PortLimits } from "./listening.ts";
 import type { Watcher } from "./reads.ts";
 import { Traffic } from "./traffic.ts";
 import { Watches } from "./watches.ts";
 import { ZooConnection } from "./zoo_connection.ts";
 import type { SessionRules, ZooHost } from "./zoo_connection.ts";
 
-export interface ClientPort extends HostAndPort {
-  readonly tls: TlsRules | null;
-}
+export type ClientPort = Port;
 
-export interface ZooSettings extends SessionRules {
+export interface ZooSettings extends SessionRules, PortLimits {
   readonly ports: readonly ClientPort[];
-  /** jute.maxbuffer */
-  readonly requestBytesMax: number;
-  /** maxClientCnxns and maxCnxns; 0: no limit. */
-  readonly connectionsOfAddressMax: number;
-  readonly connectionsMax: number;
   /** 4lw.commands.whitelist */
   readonly commands: readonly string[];
   /** For `conf`. */
@@ -55,9 +45,7 @@ export interface ZooServerOptions {
 }
 
 const LISTENER = "ZOOKEEPER";
-const NO_LIMIT = 2 ** 31 - 1;
 const STOP_ANSWERS_MS_MAX = 1_000;
-const BACKLOG = 4096;
 
 /**
  * ZooServer: serves ZooKeeper's clients from this node's copy of the tree, and tells the leader of them.
@@ -78,6 +66,7 @@ export class ZooServer implements ZooHost, StateListener {
   readonly #cancelSweep: Cancel;
   readonly #startedAtMs: number;
   #reportedAtMs = -Infinity;
+  #loggedMode: ServerStatus["mode"] = null;
   /** Active sessions that no leader has heard of yet. */
   #unreported = new Set<number>();
 
@@ -88,18 +77,11 @@ export class ZooServer implements ZooHost, StateListener {
     this.random = options.random;
     this.state = state;
     this.proposals = new Proposals(clock, voter);
-    const { config: limits } = parseBrokerConfig(
-      new Map([
-        ["socket.request.max.bytes", String(settings.requestBytesMax)],
-        ["max.connections.per.ip", String(settings.connectionsOfAddressMax || NO_LIMIT)],
-        ["max.connections", String(settings.connectionsMax || NO_LIMIT)],
-        ["connections.max.idle.ms", "-1"],
-      ]),
-    );
+    const limits = connectionLimits(settings, -1);
     this.#server = new Server({
       ...options,
       listeners: [LISTENER],
-      config: () => limits!,
+      config: () => limits,
       connect: (host, socket) => new ZooConnection(host, socket, this),
       onSweep() {},
     });
@@ -115,22 +97,7 @@ export class ZooServer implements ZooHost, StateListener {
 
   /** Returns the addresses that were taken, in the order of the settings. */
   listen(): HostAndPort[] {
-    return this.#options.settings.ports.map(({ host, port, tls }) => {
-      const place = { host, port, withIpv6: true, buffers: SYSTEM_BUFFERS, backlog: BACKLOG };
-      try {
-        return {
-          host,
-          port: this.#server.listen(LISTENER, tls === null ? place : { ...place, tls: this.#openTls(tls) })
-            .port,
-        };
-      } catch (error) {
-        if (!(error instanceof NetError)) throw error;
-        const problem = error.code === "EADDRINUSE" ? "is in use" : `cannot be listened on (${error.code})`;
-        throw new UsageError(`${formatHostAndPort(host, port)} ${problem}: choose another client port`, {
-          cause: error,
-        });
-      }
-    });
+    return this.#options.settings.ports.map((port) => listenOn(this.#server, LISTENER, port));
   }
 
   /** Sessions outlive it: their clients move to other servers, or come back. */
@@ -169,11 +136,6 @@ export class ZooServer implements ZooHost, StateListener {
     for (const connection of [...this.#server.connections]) connection.treeReplaced();
   }
 
-  #openTls(started: TlsRules): ListenerTlses.ListenerTls {
-    const { ListenerTls } = require("../../server/security/listener_tls.ts") as typeof ListenerTlses;
-    return new ListenerTls({ ...this.#options, listener: LISTENER, started, rulesNow: () => started });
-  }
-
   #sweep(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const connection of [...this.#server.connections]) {
@@ -182,6 +144,11 @@ export class ZooServer implements ZooHost, StateListener {
       connection.closeIfUnsafe(nowMs);
     }
     void this.#report(nowMs);
+    const { mode } = this;
+    if (mode === this.#loggedMode) return;
+    this.#loggedMode = mode;
+    if (mode === null) this.#options.logger.info("not serving: this server has no leader, or is catching up");
+    else this.#options.logger.info("serving", { mode, zxid: `0x${this.state.zxid.toString(16)}` });
   }
 
   async #report(nowMs: number): Promise<void> {
@@ -212,6 +179,7 @@ export class ZooServer implements ZooHost, StateListener {
       outstanding: this.proposals.count,
       uptimeMs: clock.monotonicMs() - this.#startedAtMs,
       voterCount: Math.max(1, voter.voters.length), // the log does not name a founder that votes alone
+      followers: voter.followers,
       clients: Array.from(this.#server.connections, ({ inFlight, remoteAddress, remotePort }) => ({
         address: formatHostAndPort(remoteAddress, remotePort),
         inFlight,

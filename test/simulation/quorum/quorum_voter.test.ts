@@ -91,13 +91,14 @@ test("commits nothing that only the leader's device has", () => {
 test("tells a vote when it is on the device", () => {
   const [voter] = new Quorum({ quorum: { electionMs: 1e6 } }).start().nodes;
   const { world } = voter!;
+  world.time.advance(100); // an empty voter asks its peers first
   voter!.disk.holdSyncs = true;
   const partition = {
     partitionIndex: 0, replicaEpoch: 5, replicaId: 2, replicaDirectoryId: numberedId(2), voterDirectoryId: ZERO_UUID,
     lastOffsetEpoch: 0, lastOffset: 0, preVote: false,
   };
   const topics = [{ topicName: "__cluster_metadata", partitions: [partition] }];
-  const answer = Promise.resolve(voter!.voter!.requests.vote({ clusterId: CLUSTER_ID, voterId: 1, topics }, 2));
+  const answer = Promise.resolve(voter!.voter!.requests.vote({ clusterId: CLUSTER_ID, history: null, voterId: 1, topics }, 2));
   expect(() => world.wait(answer, 1000)).toThrow("nothing came of it");
   voter!.disk.holdSyncs = false;
   voter!.disk.releaseSyncs();

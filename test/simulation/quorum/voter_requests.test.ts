@@ -19,7 +19,7 @@ const ballot = {
 
 function vote(change: Partial<typeof ballot>, clusterId: string | null = CLUSTER_ID, topicName = "__cluster_metadata"): object {
   const topics = [{ topicName, partitions: [{ ...ballot, ...change }] }];
-  const answer = wait(leader.voter!.requests.vote({ clusterId, voterId: leader.id, topics }, 2));
+  const answer = wait(leader.voter!.requests.vote({ clusterId, history: null, voterId: leader.id, topics }, 2));
   const part = answer.topics[0]?.partitions[0];
   return { whole: answer.errorCode, part: part?.errorCode ?? null, isGranted: part?.voteGranted ?? null };
 }
@@ -47,7 +47,7 @@ describe("a fetch", () => {
   const fetch = (node: typeof leader, change: Partial<typeof place>, maxWaitMs = 0) => {
     const request = {
       clusterId: CLUSTER_ID, replicaId: -1, replicaState: { replicaId: 9, replicaEpoch: -1 }, maxWaitMs, minBytes: 0, maxBytes: 1 << 20,
-      isolationLevel: 0, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: "",
+      isolationLevel: 0, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], history: null, rackId: "",
       topics: [{ topic: "", topicId: METADATA_TOPIC_ID, partitions: [{ ...place, ...change, logStartOffset: -1, replicaDirectoryId: numberedId(9), highWatermark: 0 }] }],
     };
     const answer = wait(node.voter!.requests.fetch(request as Parameters<QuorumRequests["fetch"]>[0], 18));

@@ -1,7 +1,7 @@
 /** Three ZooKeeper servers and their clients on simulated machines, under faults that one seed chooses. */
 import { assert } from "../../../engine/core/base/assert.ts";
-import { startZooKeeper } from "../../../engine/node/zookeeper_node.ts";
-import type { ZooKeeperNode } from "../../../engine/node/zookeeper_node.ts";
+import type { Node } from "../../../engine/node/node.ts";
+import { startNode } from "../../../engine/node/start_node.ts";
 import { readZooConfig } from "../../../engine/zookeeper/zoo_cfg.ts";
 import { Chance } from "../../support/chance.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
@@ -13,7 +13,7 @@ const CLIENTS = 4;
 const FAULTS = 25;
 
 class ZooMachine extends Machine {
-  node: ZooKeeperNode | null = null;
+  node: Node | null = null;
 
   async start(): Promise<void> {
     const { at, isAlive, parts } = this.begin();
@@ -23,9 +23,9 @@ class ZooMachine extends Machine {
       ...SERVERS.map((name, index) => [`server.${index + 1}`, `${name}:2888:3888`] as const),
     ]);
     const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net };
-    const node = await startZooKeeper(platform, readZooConfig(settings, () => String(this.id)), parts.logger);
+    const node = await startNode(platform, { zookeeper: readZooConfig(settings, () => String(this.id)), logger: parts.logger });
     this.node = node;
-    node.failed.catch((error: Error) => assert(!isAlive(), `${this.name} has failed: ${error.message}`));
+    void node.ended.then((end) => assert(!isAlive(), `${this.name} has failed: ${Bun.inspect(end)}`));
   }
 
   async stop(): Promise<void> {
@@ -85,8 +85,8 @@ export function zooStory(seed: number): Findings {
   for (const actor of actors) actor.isOver = true;
   world.wait(working);
   time.advance(30_000);
-  const [first, ...others] = machines.map(({ node }) => [node!.service.state.sessions, [...node!.service.state.tree.frozen()]]);
+  const [first, ...others] = machines.map(({ node }) => [node!.znodes!.service!.state.sessions, [...node!.znodes!.service!.state.tree.frozen()]]);
   findings.require(others.every((other) => Bun.deepEquals(other, first)), "the servers' trees differ");
-  findings.require(machines[0]!.node!.service.state.sessions.size === 0, "a session outlives its client");
+  findings.require(machines[0]!.node!.znodes!.service!.state.sessions.size === 0, "a session outlives its client");
   return findings;
 }

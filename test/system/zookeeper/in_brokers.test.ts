@@ -1,6 +1,6 @@
 /** The znodes inside `millrace serve`, while its cluster grows, loses disks and shrinks. One story, in order. */
 import { expect, test } from "bun:test";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { metaOf } from "../../../engine/cli/data/node_directory.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
@@ -117,4 +117,25 @@ test("after most voters are lost, one copy is rescued and the others follow it",
   await Promise.all([a, b, c].map((node) => start(node)));
   await untilRoles([a, b, c], THREE, 3);
   expect(await (await connect(c, { lastZxid: zxid })).children("/")).toContain("last");
+}, TIMEOUT_MS);
+
+test("the only node with the znodes does not serve without their folder, and is not removed", async () => {
+  await Promise.all([a, b, c].map((node) => node.loseDisk()));
+  await start(a);
+  await (await connect(a)).create("/only");
+  await killAll(a);
+  renameSync(folderOf(a), `${a.dir}-znodes`);
+  expect(await a.refusal("--zookeeper-port", String(ports.get(a)))).toContain("has lost the znodes");
+  renameSync(`${a.dir}-znodes`, folderOf(a));
+  await start(a);
+  await Promise.all([b, c].map((node) => node.start(...a.join)));
+  await a.untilVoters(1, 2, 3);
+  const { code, error } = await millrace(["cluster", "remove", "1", "--fewer-replicas", "--bootstrap-server", b.address]);
+  expect([code, error]).toEqual([1, expect.stringContaining("only node 1 is sure to have the znodes")]);
+  for (const node of [b, c]) await node.program!.stop().then(() => start(node));
+  await eventually(() => b.says("quorum describe --status --json"), (text) => JSON.parse(text).znodeVoters.length === 3);
+  await b.untilWell();
+  await b.says("cluster remove 1 --fewer-replicas");
+  await untilRoles([b, c], ["leader", "follower"], 2);
+  expect(await (await connect(b)).children("/")).toContain("only");
 }, TIMEOUT_MS);

@@ -17,6 +17,7 @@
  * limits (KIP-74). `records` may end inside a batch. `maxWaitMs` and `minBytes` park an answer.
  */
 import { INT64_MAX } from "../../base/int64.ts";
+import { OWN_TAGS_FROM } from "../own_tags.ts";
 import {
   array,
   int16,
@@ -25,6 +26,7 @@ import {
   int8,
   message,
   nullableArray,
+  nullableBytes,
   nullableRecords,
   nullableString,
   string,
@@ -81,6 +83,7 @@ export const fetchRequest = message({
       { versions: "7+" },
     ),
     rackId: string({ versions: "11+", default: "", ignorable: true }),
+    history: nullableBytes({ versions: "12+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
   }),
 });
 
@@ -138,5 +141,6 @@ export const fetchResponse = message({
       },
       { versions: "16+", tag: 0 },
     ),
+    history: nullableBytes({ versions: "12+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
   }),
 });

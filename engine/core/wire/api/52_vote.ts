@@ -4,6 +4,7 @@
  * Versions 0-2, flexible always; voter ids with directories from 1 (KIP-853); pre-votes from 2
  * (KIP-996). Controller listeners only.
  */
+import { OWN_TAGS_FROM } from "../own_tags.ts";
 import {
   array,
   bool,
@@ -11,6 +12,7 @@ import {
   int32,
   int64,
   message,
+  nullableBytes,
   nullableString,
   string,
   uint16,
@@ -40,6 +42,7 @@ export const voteRequest = message({
         preVote: bool({ versions: "2+" }),
       }),
     }),
+    history: nullableBytes({ default: null, tag: OWN_TAGS_FROM, ignorable: true }),
   }),
 });
 

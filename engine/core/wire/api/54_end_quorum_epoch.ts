@@ -4,7 +4,18 @@
  * Versions 0-1, flexible from 1; candidates with directories and endpoints from 1 (KIP-853).
  * Controller listeners only.
  */
-import { array, int16, int32, message, nullableString, string, uint16, uuid } from "../schema.ts";
+import { OWN_TAGS_FROM } from "../own_tags.ts";
+import {
+  array,
+  int16,
+  int32,
+  message,
+  nullableBytes,
+  nullableString,
+  string,
+  uint16,
+  uuid,
+} from "../schema.ts";
 
 export const endQuorumEpochRequest = message({
   name: "EndQuorumEpochRequest",
@@ -39,6 +50,7 @@ export const endQuorumEpochRequest = message({
       },
       { versions: "1+", ignorable: true },
     ),
+    history: nullableBytes({ versions: "1+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
   }),
 });
 

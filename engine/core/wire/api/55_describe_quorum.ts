@@ -4,6 +4,7 @@
  * Versions 0-2, flexible always; times of the last fetch from 1 (KIP-836); directories, endpoints
  * and messages from 2 (KIP-853).
  */
+import { OWN_TAGS_FROM } from "../own_tags.ts";
 import {
   array,
   int16,
@@ -68,5 +69,6 @@ export const describeQuorumResponse = message({
       },
       { versions: "2+" },
     ),
+    znodeVoters: array(int32(), { tag: OWN_TAGS_FROM }),
   }),
 });

@@ -3,21 +3,19 @@
  * no error reaches them, and nothing is lost.
  */
 import { afterEach, describe, expect, test } from "bun:test";
-import { mkdirSync, symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { machines } from "../../../support/node/machines.ts";
 import type { Machine } from "../../../support/node/machines.ts";
 import { MAIN, problemsIn } from "../../../support/programs/millrace.ts";
-import { Program, hasProgram, mustRun } from "../../../support/programs/process.ts";
+import { Program } from "../../../support/programs/process.ts";
+import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
 import { SteadyLoad } from "../../../support/programs/steady_load.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
-const ROOT = join(import.meta.dir, "../../../..");
 /** The first release, which knew no cluster, and the one before this. */
 const [FIRST, BEFORE] = ["b466281", "60d37ca"];
-const isThere = (commit: string) => hasProgram("git") && Bun.spawnSync(["git", "-C", ROOT, "cat-file", "-e", commit]).success;
-const WHY_NOT = whyNoKafka() ?? ([FIRST, BEFORE].every(isThere) ? null : "this clone lacks the earlier releases");
+const WHY_NOT = whyNoKafka() ?? ([FIRST, BEFORE].every(hasRelease) ? null : "this clone lacks the earlier releases");
 if (WHY_NOT !== null) console.error(`skipped: upgrades under load: ${WHY_NOT}`);
 
 const NOW = [process.execPath, MAIN];
@@ -26,12 +24,7 @@ afterEach(() => Program.killAll());
 
 /** Its command. */
 async function release(commit: string): Promise<string[]> {
-  const { dir } = machine();
-  mkdirSync(dir);
-  await mustRun(["git", "-C", ROOT, "archive", "-o", `${dir}.tar`, commit, "engine", "native", "package.json", "tsconfig.json"]);
-  await mustRun(["tar", "-C", dir, "-xf", `${dir}.tar`]);
-  symlinkSync(join(ROOT, "node_modules"), join(dir, "node_modules"));
-  return [process.execPath, join(dir, "engine/cli/main.ts")];
+  return [process.execPath, await unpackRelease(commit, machine().dir)];
 }
 
 async function loadOn(node: Machine): Promise<SteadyLoad> {

@@ -82,7 +82,7 @@ describe("followed metadata", () => {
     const again = open(disk, true);
     again.log.commitTo(at(3));
     expect(again.told).toEqual(["2 4:"]);
-    await expect(again.log.cutAt(end(1, 2))).rejects.toThrow("have lost committed metadata");
+    await expect(again.log.cutAt(end(1, 2))).rejects.toThrow("the leader lacks the committed offsets 2 to 2");
   });
 
   test("is there after a kill, and what a power cut took is fetched again", async () => {

@@ -209,7 +209,7 @@ describe("snapshots", () => {
     expect(() => openMetadataLog(disk, settings)).toThrow("no snapshot says what was before");
   });
 
-  test("that reach beyond a lost log stand for it", async () => {
+  test("that reach beyond a lost log stand for it, unless more is known to be committed", async () => {
     const disk = simulatedDisk();
     const { log } = await started(disk, SMALL);
     for (let round = 0; round < 60; round++) await log.append([set(`k${round % 7}`, String(round))]);
@@ -218,6 +218,8 @@ describe("snapshots", () => {
       if (/\.(log|index|timeindex|snapshot)$/.test(name)) disk.remove(`${LOG_DIR}/${name}`);
     }
     const newest = snapshotNames(disk).at(-1)!;
+    expect(() => openMetadataLog(disk, SMALL)).toThrow(`the committed offsets ${Number(newest.slice(0, 20))} to 61 are missing`);
+    disk.remove(`${LOG_DIR}/committed-offset`);
     const again = openMetadataLog(disk, SMALL);
     expect(again.log.nextOffset).toBe(Number(newest.slice(0, 20)) as never);
     again.log.lead();

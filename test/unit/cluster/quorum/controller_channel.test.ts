@@ -21,7 +21,7 @@ test.each([
   ["connection", () => new Promise<Client>(() => {})],
 ])("a question that waits for a frozen controller's %s goes to the next one", async (_, frozen) => {
   const clock = new ManualClock(NOW);
-  const leader = new QuorumLeader([FROZEN, NEXT], new Map());
+  const leader = new QuorumLeader();
   const channel = new ControllerChannel({
     clock, leader, answerMsMax: 30_000, connect: (address) => (address === NEXT ? connection(true) : frozen()),
   });

@@ -105,7 +105,7 @@ describe("without its metadata log a directory", () => {
     const log = `${METADATA}/00000000000000000000.log`;
     disk.flip(log, disk.fileSize(log) - 3, 0xff);
     const before = [disk.list(DATA_DIR), disk.readAll(log)];
-    await expect(openStore({ disk })).rejects.toThrow(/ends at \d+, but is damaged at \d+ .*: restore it from a backup/);
+    await expect(openStore({ disk })).rejects.toThrow(/is damaged at byte \d+ .* affects offsets \d+ to \d+: restore it from a backup/);
     expect([disk.list(DATA_DIR), disk.readAll(log)]).toEqual(before);
     const store = await adopting(disk).opened;
     expect(store.image.topic("sparse")!.partitions.length).toBe(6);

@@ -1,0 +1,48 @@
+/** A History as bytes: in requests, and in the file `quorum-history` (a CRC-32C, then the message). */
+import { readUint32, writeInt32 } from "../../core/base/int64.ts";
+import { decode, encode } from "../../core/wire/codec.ts";
+import { raftHistoryFile, raftHistoryMessage } from "../../core/wire/records/raft_history.ts";
+import type { Disk } from "../../io/disk.ts";
+import { scans } from "../../io/scans.ts";
+import { RAFT_HISTORY_FILE } from "../../storage/log/directory_names.ts";
+import { EMPTY_HISTORY } from "./history.ts";
+import type { History } from "./history.ts";
+import type { Standing } from "./standing.ts";
+
+export interface StoredHistory extends History {
+  /** The replica that `standing` is true of. A copy of the folder on another node has no vote. */
+  readonly owner: string;
+  readonly standing: Standing;
+}
+
+/** Marks a folder that a tool has filled, whichever replica opens it. */
+export const NEW_REPLICA: StoredHistory = { ...EMPTY_HISTORY, owner: "", standing: "new" };
+
+const CRC_BYTES = 4;
+
+export function encodeHistory(history: History): Uint8Array {
+  return encode(raftHistoryMessage, 0, history);
+}
+
+/** Null: the peer is Apache Kafka or an earlier release, and sends none. Throws WireError. */
+export function decodeHistory(bytes: Uint8Array | null): History | null {
+  return bytes === null ? null : decode(raftHistoryMessage, 0, bytes);
+}
+
+export function historyPath(folder: string): string {
+  return `${folder}/${RAFT_HISTORY_FILE}`;
+}
+
+export function formatHistoryFile(stored: StoredHistory): Uint8Array {
+  const bytes = Buffer.concat([new Uint8Array(CRC_BYTES), encode(raftHistoryFile, 0, stored)]);
+  writeInt32(bytes, 0, scans().crc32c(bytes, CRC_BYTES, bytes.length) | 0);
+  return bytes;
+}
+
+export function readHistoryFile(disk: Disk, folder: string): StoredHistory | "missing" | "damaged" {
+  const bytes = disk.readAll(historyPath(folder));
+  if (bytes === null) return "missing";
+  if (bytes.length <= CRC_BYTES) return "damaged";
+  if (readUint32(bytes, 0) !== scans().crc32c(bytes, CRC_BYTES, bytes.length)) return "damaged";
+  return decode(raftHistoryFile, 0, bytes.subarray(CRC_BYTES)) as StoredHistory;
+}

@@ -1,0 +1,34 @@
+/** Millrace's own messages about the history of a Raft log. See cluster/raft/history.ts. */
+import { array, int32, int64, message, string, uint32 } from "../schema.ts";
+
+const span = {
+  epoch: int32(),
+  startOffset: int64(),
+  endOffset: int64(),
+  stamp: uint32(),
+  voterIds: array(int32()),
+} as const;
+
+const history = {
+  committed: array(span),
+  uncommitted: array(span),
+  seedSource: uint32(),
+  voterIds: array(int32()),
+} as const;
+
+/** The value of the tagged field `history` in the quorum's requests. */
+export const raftHistoryMessage = message({
+  name: "RaftHistory",
+  type: "data",
+  versions: "0",
+  flexible: "0+",
+  fields: () => history,
+});
+
+export const raftHistoryFile = message({
+  name: "RaftHistoryFile",
+  type: "data",
+  versions: "0",
+  flexible: "0+",
+  fields: () => ({ ...history, owner: string(), standing: string() }),
+});

@@ -1,0 +1,19 @@
+/** Earlier releases, out of this repository's history. */
+import { mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { hasProgram, mustRun } from "./process.ts";
+
+const ROOT = join(import.meta.dir, "../../..");
+
+export function hasRelease(commit: string): boolean {
+  return hasProgram("git") && Bun.spawnSync(["git", "-C", ROOT, "cat-file", "-e", commit]).success;
+}
+
+/** Resolves to the file that Bun runs. `dir` must not exist. */
+export async function unpackRelease(commit: string, dir: string): Promise<string> {
+  mkdirSync(dir);
+  await mustRun(["git", "-C", ROOT, "archive", "-o", `${dir}.tar`, commit, "engine", "native", "package.json", "tsconfig.json"]);
+  await mustRun(["tar", "-C", dir, "-xf", `${dir}.tar`]);
+  symlinkSync(join(ROOT, "node_modules"), join(dir, "node_modules"));
+  return join(dir, "engine/cli/main.ts");
+}
