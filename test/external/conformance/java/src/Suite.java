@@ -38,6 +38,8 @@ public final class Suite {
 
   private record Case(String name, boolean quick, boolean tool, int seconds, Body body) {}
 
+  /** Multiplies the limit of each case. It only catches hangs, and a starved JVM runs a case 30 times slower. */
+  static final int TIMEOUT_FACTOR = 4;
   static final PrintStream OUT = System.out;
   private final List<Case> cases = new ArrayList<>();
 
@@ -125,10 +127,10 @@ public final class Suite {
       return null;
     });
     try {
-      result.get(each.seconds, TimeUnit.SECONDS);
+      result.get(each.seconds * TIMEOUT_FACTOR, TimeUnit.SECONDS);
       verdict = "pass %d";
     } catch (TimeoutException late) {
-      verdict = "fail %d not done in " + each.seconds + " s";
+      verdict = "fail %d not done in " + each.seconds * TIMEOUT_FACTOR + " s";
       result.cancel(true);
     } catch (ExecutionException failed) {
       verdict = verdictOf(each.name, failed.getCause());
