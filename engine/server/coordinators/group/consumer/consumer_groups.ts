@@ -248,7 +248,13 @@ export class ConsumerGroups {
       if (plan.knowsTopics === true) this.#host.transientOf(groupId).topicsMayHaveChanged = false;
       for (const lookup of lookups) this.#goOnWith(groupId, lookup);
     }
-    await written;
+    try {
+      await written;
+    } catch (error) {
+      // The refused records may have held the epoch for changed topics.
+      if (this.#host.hosts(groupId)) this.#host.transientOf(groupId).topicsMayHaveChanged = true;
+      throw error;
+    }
     return plan.answer;
   }
 
@@ -302,6 +308,7 @@ export class ConsumerGroups {
       member: memberId,
       timer,
     });
+    this.#host.transientOf(groupId).retryUnlessRemoved(timer, [member]);
     this.#host.inBackground(groupId, this.#remove(group, [member], `the ${timer} time of a member was up`));
   }
 
@@ -315,6 +322,7 @@ export class ConsumerGroups {
       group: groupId,
       members: members.map(({ memberId }) => memberId).join(),
     });
+    this.#host.transientOf(groupId).retryUnlessRemoved("session", members);
     this.#host.inBackground(groupId, this.#remove(group, members, "members were silent"));
   }
 

@@ -10,6 +10,7 @@ const TIMERS: readonly TimerKind[] = ["session", "rebalance", "join", "sync"];
 
 /** Their tombstones fit one batch. */
 const SILENT_AT_ONCE = 100;
+const REMOVAL_RETRY_MS = 5_000;
 
 /** What lies beside one group and is not stored: its members' timers, and patterns that are being matched. */
 export class Upkeep {
@@ -64,6 +65,14 @@ export class Upkeep {
 
   startSession(memberId: string, delayMs: number): void {
     this.apply({ kind: "start", timer: "session", memberId, delayMs });
+  }
+
+  /**
+   * Call before writing the removal of members whose timer expired. The write can be refused, for example
+   * below min.insync.replicas; then the timer fires again. Otherwise their tombstones stop it.
+   */
+  retryUnlessRemoved(timer: TimerKind, members: readonly { readonly memberId: string }[]): void {
+    for (const { memberId } of members) this.#deadlines.start(`${timer}:${memberId}`, REMOVAL_RETRY_MS);
   }
 
   stopTimersOf(memberId: string): void {

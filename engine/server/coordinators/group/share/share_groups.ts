@@ -96,7 +96,7 @@ export class ShareGroups {
       rules,
       mayHaveChanged,
     });
-    this.#stale.delete(groupId);
+    if (records.length === 0) this.#stale.delete(groupId); // a write may be refused
     const written = this.#host.write(records);
     if (this.#host.hosts(groupId)) {
       this.#host.transientOf(groupId).startSession(memberId, rules.sessionTimeoutMs);
@@ -285,6 +285,7 @@ export class ShareGroups {
     if (group === null || member === null) return;
     const fields = { group: groupId, member: memberId };
     this.#context.logger.info("a member is removed from its share group: its session expired", fields);
+    this.#host.transientOf(groupId).retryUnlessRemoved("session", [member]);
     this.#host.inBackground(groupId, this.#remove(group, member));
   }
 

@@ -288,7 +288,7 @@ export class StreamsGroups {
   #newTransient(groupId: string): StreamsTransient {
     return new StreamsTransient(new Upkeep(
       this.#context.clock,
-      (memberIds) => this.#removeAll(groupId, memberIds, "their sessions expired"),
+      (memberIds) => this.#removeAll(groupId, "session", memberIds, "their sessions expired"),
       (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
     ));
   }
@@ -296,16 +296,17 @@ export class StreamsGroups {
   /** A member did not give up what it should, and is still at the same epoch. */
   #passed(groupId: string, timer: TimerKind, memberId: string, epoch: number | null): void {
     if (timer !== "rebalance" || this.find(groupId)?.member(memberId)?.epoch !== epoch) return;
-    this.#removeAll(groupId, [memberId], "they did not give up their tasks in time");
+    this.#removeAll(groupId, timer, [memberId], "they did not give up their tasks in time");
   }
 
-  #removeAll(groupId: string, memberIds: readonly string[], reason: string): void {
+  #removeAll(groupId: string, timer: TimerKind, memberIds: readonly string[], reason: string): void {
     const group = this.find(groupId);
     const members = memberIds.map((memberId) => group?.member(memberId) ?? null)
       .filter((member) => member !== null);
     if (group === null || members.length === 0) return;
     const fields = { group: groupId, members: members.map(({ memberId }) => memberId).join(), reason };
     this.#context.logger.info("members are removed from their streams group", fields);
+    this.#host.transientOf(groupId).upkeep.retryUnlessRemoved(timer, members);
     this.#host.inBackground(groupId, this.#remove(group, members));
   }
 
