@@ -17,7 +17,8 @@ import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 /** Who cuts logs: the data directory. */
 export interface LogCutter {
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean>;
-  truncateLog(log: Log, offset: Offset): Promise<Log>;
+  /** With `losesCommitted`, the truncated segments are kept in a stray directory. */
+  truncateLog(log: Log, offset: Offset, losesCommitted: boolean): Promise<Log>;
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log>;
   /** After one of these was rejected: the log as it is now. Throws DiskFault. */
   reopenLog(log: Log): Log;
@@ -158,12 +159,18 @@ export class Follower implements FollowedPartition {
   async cut(offset: Offset, leaderStart: Offset): Promise<void> {
     const { log } = this.#partition;
     if (offset >= log.logEndOffset) return;
-    if (offset < log.localStartOffset) return this.beginAnew(leaderStart);
+    // A topic that allows unclean elections has accepted such losses.
+    const from = Math.max(offset, log.localStartOffset) as Offset;
+    const losesCommitted = from < this.highWatermark && !log.config.uncleanLeaderElectionEnable;
+    if (offset < from) {
+      return this.#replace(async (cutter) =>
+        cutter.restartLog(losesCommitted ? await cutter.truncateLog(log, from, true) : log, leaderStart));
+    }
     // What the leader has deleted needs no repair, and would get none.
     const { highWatermark } = this;
     this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
     await this.#requireIntact(log, offset);
-    return this.#replace((cutter) => cutter.truncateLog(log, offset));
+    return this.#replace((cutter) => cutter.truncateLog(log, offset, losesCommitted));
   }
 
   /**

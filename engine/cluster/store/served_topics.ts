@@ -28,6 +28,8 @@ export interface ServedNode {
 }
 
 export interface ServedTopicsOptions {
+  /** See StoreParts. */
+  readonly isMetadataNew?: boolean | undefined;
   readonly directory: LogDirectories;
   /** server.properties and the command line, without what the metadata adds. */
   readonly config: BrokerConfig;
@@ -132,8 +134,10 @@ export class ServedTopics {
       const state = topic?.partitions[partition];
       if (topic === undefined || state === undefined) continue;
       const topicId = directory.topicIdOnDisk(name, partition) ?? topic.id;
-      if (topicId !== topic.id) directory.setAside(name, partition);
-      else if (!this.#isHere(state)) this.#deleteLogs(name, [partition]);
+      if (topicId === topic.id && this.#isHere(state)) continue;
+      // Metadata that does not continue this node's own may be from before the replica was assigned here.
+      if (topicId !== topic.id || this.#options.isMetadataNew === true) directory.setAside(name, partition);
+      else this.#deleteLogs(name, [partition]);
     }
   }
 

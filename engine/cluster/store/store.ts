@@ -96,7 +96,8 @@ export class Store implements MetadataAccess {
     const tier = this.tier = config.remote && new (tiers().Tier)(this, config, logger, options.objects);
     const remotePartOf = tier?.remotePartOf.bind(tier);
     const { image } = metadata;
-    this.#topics = new ServedTopics({ directory, config, image, clock, logger, roles, remotePartOf });
+    const served = { directory, config, image, clock, logger, roles, remotePartOf };
+    this.#topics = new ServedTopics({ ...served, isMetadataNew: parts.isMetadataNew });
     this.partitions = this.#topics.partitions;
     this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());

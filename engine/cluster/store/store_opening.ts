@@ -1,10 +1,11 @@
 /** The two ways to open a node's data directories: as a single node, and as a broker of a cluster. */
 import type { Uuid } from "../../core/base/uuid.ts";
 import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { MetadataLog } from "../metadata/metadata_log.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { holdAll, makeDirectories } from "./held_directories.ts";
-import { refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
+import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
 import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
@@ -107,6 +108,7 @@ export async function openMember(
   const expected = { clusterId, nodeId: config.nodeId };
   const held = { ...options, hasPeers: true, expected, configNow: () => store?.config ?? config };
   const { directory, environment, first, others, places } = holdAll(held);
+  const isMetadataNew = !hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
   const notes = new CrashNotes([{ directory: first, disk }, ...others]);
   const killedEpoch = directory.lastStop === "unclean" ? notes.read() : NO_BROKER_EPOCH;
   try {
@@ -126,7 +128,8 @@ export async function openMember(
       notes.write(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides
       return epoch === retractedEpoch ? NO_BROKER_EPOCH : epoch;
     };
-    store = new Store({ options, environment, directory, places, vouchForStop, ...identity, ...joined });
+    const parts = { options, environment, directory, places, vouchForStop, isMetadataNew };
+    store = new Store({ ...parts, ...identity, ...joined });
     if (killedEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory)) {
       retractedEpoch = joined.retractCleanShutdown();
     }

@@ -45,6 +45,8 @@ export interface StoreParts {
   readonly peers: Peers | null;
   readonly controller?: RemoteController;
   readonly replicaMoved?: (topicId: Uuid) => void;
+  /** The broker started without a metadata log, so nothing ties its partitions to this metadata. */
+  readonly isMetadataNew?: boolean;
   /** Returns the broker epoch that the marker of a clean stop may vouch for. Absent: the current one. */
   readonly vouchForStop?: (brokerEpoch: number | undefined) => number | undefined;
 }

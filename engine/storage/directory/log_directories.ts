@@ -286,9 +286,9 @@ export class LogDirectories {
     return this.#homeOf(log.topic, log.partition).truncationNeedsRepair(log, offset, committed);
   }
 
-  truncateLog(log: Log, offset: Offset): Promise<Log> {
+  truncateLog(log: Log, offset: Offset, losesCommitted = false): Promise<Log> {
     if (!log.isOpen) return Promise.reject(isMoving(log));
-    return this.#homeOf(log.topic, log.partition).truncateLog(log, offset);
+    return this.#homeOf(log.topic, log.partition).truncateLog(log, offset, losesCommitted);
   }
 
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log> {

@@ -25,6 +25,7 @@ import { replayJournal } from "../journal/journal_replay.ts";
 import { Log } from "../log/log.ts";
 import { LogCleaner } from "../cleaner/log_cleaner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
+import { keepSegments } from "./kept_segments.ts";
 import type { MetaProperties } from "./meta_properties.ts";
 import {
   PARTITION_METADATA_FILE,
@@ -368,11 +369,20 @@ export class LogDirectory {
    * is closed, and nobody appends to it from the call on. Rejects with a DiskFault; who asks for the log
    * opens it again then.
    */
-  truncateLog(log: Log, offset: Offset): Promise<Log> {
+  truncateLog(log: Log, offset: Offset, losesCommitted = false): Promise<Log> {
     assert(offset >= log.logStartOffset, "cut off more than there is", offset, log.logStartOffset);
     return this.#replaceLog(log, log.logStartOffset, offset, async (dir) => {
+      if (log.isOnDisk && losesCommitted) await this.#keepCommitted(log, offset);
       if (log.isOnDisk) await truncateFiles(this.#disk, this.#environment.scanner, dir, offset);
     });
+  }
+
+  /** The leader lacks these records, so this may be their last copy. */
+  async #keepCommitted({ partition, topic }: Log, offset: Offset): Promise<void> {
+    const { from, to } = this.#pathsFor(topic, partition, "stray");
+    await keepSegments(this.#disk, from, to, offset);
+    this.#unused.set(to, "it has committed records that the leader lacks: save or delete it");
+    this.#logger.warn("the leader lacks committed records: they are set aside", { path: to, offset });
   }
 
   /**

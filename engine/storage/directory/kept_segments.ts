@@ -1,0 +1,50 @@
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Disk } from "../../io/disk.ts";
+import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
+import { settleFiles } from "../log/recovery_files.ts";
+import { LOG_SUFFIX, segmentPath } from "../segment/segment_names.ts";
+
+const COPY_BYTES = 1024 * 1024;
+
+/**
+ * Before a closed log is truncated at `offset`: puts every segment with records from there on into the new
+ * folder `to`. Later segments are moved, newest first, so that a crash leaves no hole.
+ * Rejects with DiskFault.
+ */
+export async function keepSegments(disk: Disk, dir: string, to: string, offset: Offset): Promise<void> {
+  const bases = settleFiles(disk, dir).segments.map(({ baseOffset }) => baseOffset);
+  const holder = bases.findLast((base) => base <= offset) ?? bases[0];
+  if (holder === undefined) return;
+  await disk.makeDirectorySoon(to);
+  await disk.syncDirectoryLater(to.slice(0, to.lastIndexOf("/")));
+  const identity = disk.readAll(`${dir}/${PARTITION_METADATA_FILE}`);
+  if (identity !== null) await disk.replaceFileLater(`${to}/${PARTITION_METADATA_FILE}`, identity);
+  await copyFile(disk, segmentPath(dir, holder, LOG_SUFFIX), segmentPath(to, holder, LOG_SUFFIX));
+  await disk.syncDirectoryLater(to);
+  for (const base of bases.filter((each) => each > holder).reverse()) {
+    await disk.renameSoon(segmentPath(dir, base, LOG_SUFFIX), segmentPath(to, base, LOG_SUFFIX));
+    await disk.syncDirectoryLater(to);
+    await disk.syncDirectoryLater(dir);
+  }
+}
+
+async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
+  const [source, target] = [disk.file(from), disk.file(to)];
+  try {
+    await target.createSoon();
+    const size = source.size();
+    const bytes = new Uint8Array(Math.min(size, COPY_BYTES));
+    for (let at = 0; at < size; at += bytes.length) {
+      const length = Math.min(bytes.length, size - at);
+      await source.warm(at, length);
+      await target.writeSoon([bytes.subarray(0, source.read(bytes, 0, length, at))], at);
+    }
+    await target.sync();
+  } catch (error) {
+    await target.removeLater(); // the retry needs the space
+    throw error;
+  } finally {
+    source.close();
+  }
+  target.close();
+}
