@@ -22,6 +22,8 @@ export interface FoundData {
   readonly logStartOffset: number;
   /** A directory that the configuration does not name for the znodes, and that has or had them. */
   readonly otherLogDir: string | null;
+  /** The directory is formatted, but the log's folder is gone. */
+  readonly lacksFolder: boolean;
   /** ZooKeeper's file `initialize` allows one empty start in any case. */
   readonly hasInitializeFile: boolean;
 }
@@ -53,6 +55,9 @@ export function planData(found: FoundData, { autocreates, dataDir, logDir, serve
     );
   }
   if (isChanged) return "import";
+  if (found.lacksFolder && servers.size === 0 && !found.hasInitializeFile) {
+    throw refusal(`${own} has lost its znodes: restore them. To start empty, create ${dataDir}/initialize`);
+  }
   if (log === "unused" || found.hasInitializeFile || (note === null && autocreates)) return "open";
   if (servers.size > 0) return "copy";
   if (note === null) {

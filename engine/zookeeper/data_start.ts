@@ -15,12 +15,13 @@ import type { LeaderEpoch, Offset } from "../core/model/offsets.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Logger } from "../io/logger.ts";
+import { META_PROPERTIES_FILE } from "../storage/directory/meta_properties.ts";
 import { ZNODE_LOG_DIRECTORY } from "../storage/log/directory_names.ts";
 import { parseSegmentFileName } from "../storage/segment/segment_names.ts";
 import { DATA_NOTE_FILE } from "./data_plan.ts";
 import type { DataNote, DataPlan, FoundData } from "./data_plan.ts";
 import { treeSource } from "./stored_znodes.ts";
-import { lastZxidIn, readVersion2 } from "./version2.ts";
+import { EPOCH_ZXIDS, lastZxidIn, readVersion2 } from "./version2.ts";
 import type { ZooConfig } from "./zoo_cfg.ts";
 
 /** All imports count as one source: the servers elect the latest, as ZooKeeper would. */
@@ -49,6 +50,7 @@ export function findData(disk: Disk, zoo: ZooConfig): FoundData {
       ...snapshots.map(({ endOffset }) => endOffset),
     ),
     otherLogDir: formerDir === zoo.logDir ? null : formerDir,
+    lacksFolder: disk.exists(`${zoo.logDir}/millrace/${META_PROPERTIES_FILE}`) && !disk.exists(folder),
     hasInitializeFile: disk.exists(`${zoo.dataDir}/initialize`),
   };
 }
@@ -79,7 +81,9 @@ export function prepareData(start: DataStart, found: FoundData, plan: DataPlan):
 function importVersion2({ clock, disk, logger, zoo }: DataStart, folder: string): void {
   const { tree, zxid } = readVersion2(disk, zoo);
   const id = { endOffset: zxid as Offset, epoch: 1 as LeaderEpoch };
-  writeSeed(disk, folder, treeSource(tree, id, clock.wallMs()), IMPORT_SOURCE);
+  // A standalone ZooKeeper stays in epoch 0.
+  const voterIds = zxid > EPOCH_ZXIDS ? [...zoo.servers.keys()] : [];
+  writeSeed(disk, folder, treeSource(tree, id, clock.wallMs()), IMPORT_SOURCE, voterIds);
   const fields = { from: `${zoo.dataDir}/version-2`, znodes: tree.size };
   logger.info("imported ZooKeeper's data, without its sessions", fields);
 }

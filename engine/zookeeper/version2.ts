@@ -45,7 +45,7 @@ export interface Version2Place {
 }
 
 /** The upper half of a zxid is its epoch. */
-const EPOCH_ZXIDS = 2 ** 32;
+export const EPOCH_ZXIDS = 2 ** 32;
 
 /** The zxid of ZooKeeper's last write, without reading its snapshots. 0: it has stored nothing there. */
 export function lastZxidIn(disk: Disk, { dataDir, logDir }: Version2Place): number {

@@ -5,6 +5,7 @@ import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
 import type { Disk } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import { checkDirectory } from "../../storage/inspect/check.ts";
 import type { Problem } from "../../storage/inspect/check_report.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
@@ -14,6 +15,7 @@ import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
 import {
   LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata,
 } from "../../cluster/store/lost_metadata.ts";
+import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
 import { Progress } from "../shell/progress.ts";
@@ -60,10 +62,12 @@ function checkOne(
   const dir = resolve(given);
   const progress = new Progress(`checking ${given}`, terminal, new SystemClock());
   const topics = new TopicIds(disk, metadataDir ?? dir);
+  const meta = parseMetaProperties(disk.readAll(`${dir}/${META_PROPERTIES_FILE}`) ?? new Uint8Array(0));
   const problems = checkDirectory(disk, dir, {
     codecs: new NativeCodecs(),
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
     isTiered: (topic) => topics.isTiered(topic),
+    isMetadataUnused: meta.ok && meta.value.clusterId === ENSEMBLE_ID,
     isOfCluster: topics.areOfCluster,
     ...(topics.areKnown ? { topicIdOf: (topic: string) => topics.of(topic) } : {}),
   });

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
+import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { LineLogger } from "../../io/logger.ts";
 import { SystemRandom } from "../../io/random.ts";
@@ -26,7 +27,7 @@ here yet. Records stay where they are. A partition that has no replica in sync l
 \`millrace elect-leaders --election-type unclean\`, which may lose its last records.
 
 Never start the other controllers again with their old directories: they would be a second cluster. Format
-them.
+them, and start them only after any unclean election, which could otherwise choose an empty replica.
 
 If there is any hope for the others, wait. Else run this again with --force, on the controller that was in
 touch with them last.
@@ -36,6 +37,7 @@ const ZNODES_WARNING = `This begins the znodes anew with the copy that this stop
 
 All sessions end, and writes that had not reached this node are lost. Before the other nodes start again,
 move their folders ${ZNODE_LOG_DIRECTORY} out of their data directories. Then start this node first.
+An ensemble serves again when a majority runs. If an emptied server asks for the file initialize, create it.
 
 If there is any hope for the others, wait. Else run this again with --force.
 `;
@@ -63,7 +65,7 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
     terminal.out(`the znodes begin anew with this node's ${rescueZnodes(options)}. Start it as before.\n`);
     return 0;
   }
-  const { nodeId, others } = await becomeSoleVoter(options);
+  const { nodeId, others } = await becomeSoleVoter(options).finally(keepProcessAlive());
   const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} are no longer voters`;
   terminal.out(`node ${nodeId} is the only controller: ${gone}. Start it as before.\n`);
   if (options.disk.exists(`${options.dir}/${ZNODE_LOG_DIRECTORY}`)) {

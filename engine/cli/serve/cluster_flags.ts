@@ -52,11 +52,12 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   const [before, wanted] = [readSeat(systemDisk({ readOnly: true }), dirs[0]), controllerPortFlag(flags)];
   if (before === null && wanted === undefined) return null;
   const nodeId = metaOf(dirs[0])?.nodeId ?? config.nodeId;
-  const { controllers, hasOthers } = knownCluster(dirs[0], nodeId);
+  const { controllers, hasOthers, isBlank } = knownCluster(dirs[0], nodeId);
   const servers = before?.servers ?? [];
   const isFirst = servers.length === 0;
   if (isFirst && wanted === null) throw new UsageError("--controller-port none goes with --join only");
-  if (isFirst && wanted === undefined && !hasOthers) return null; // nobody came, or all have left
+  // Nobody came, or all have left. A lost metadata log says neither.
+  if (isFirst && wanted === undefined && !hasOthers && !isBlank) return null;
   const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
   const address = before === null
     ? ownAddress(start, {})

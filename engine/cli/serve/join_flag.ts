@@ -203,5 +203,6 @@ async function askAgain(target: JoinTarget, dir: string): Promise<FoundCluster |
   const { clusterId } = metaOf(dir)!;
   if (found === null || found.clusterId === clusterId) return found;
   const text = `${dir} is of the cluster ${clusterId}, and that of ${target.name} is ${found.clusterId}`;
-  throw new UsageError(`${text}: name a new directory with --dir`);
+  const lost = "If that node has lost its disk, stop it, start this one, and bring it back with --replace";
+  throw new UsageError(`${text}: name a new directory with --dir to join that cluster. ${lost}`);
 }

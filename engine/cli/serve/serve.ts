@@ -306,7 +306,7 @@ function readConfig(
   const all = new Map([...properties, ...overrides]);
   if (!flags.has("join")) checkZooKeeperMode(all, host, warn);
   const parsed = parseServerProperties(new Map([...all, ...jaasFileProperties(all, host, warn)]));
-  if (names.length > 0 && names.every((name) => parsed.unknown.includes(name))) {
+  if (path !== undefined && names.length > 0 && names.every((name) => parsed.unknown.includes(name))) {
     const found = `nothing in it is a broker's property, such as ${unknownProperty(names[0]!).name}`;
     throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
   }

@@ -49,6 +49,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     if (self === undefined) {
       throw new UsageError(`node ${nodeId} is not a voter: do this on one of ${idsIn(before).join(", ")}`);
     }
+    if (log.endOffset === 0) throw new UsageError(`${dir} has no metadata: do this on a controller that has`);
     const ballots = new BallotBox(disk, `${first.dir}/${METADATA_LOG_DIRECTORY}`);
     // Above all that the others may have begun and told nobody here of.
     const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;

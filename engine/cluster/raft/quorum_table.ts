@@ -1,4 +1,6 @@
 /** The quorums that one listener serves, and the requests that name theirs by its cluster id. */
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
@@ -56,10 +58,13 @@ export const VOTER_CHANGE_APIS: readonly QuorumApi[] = [
   routed("removeRaftVoter", removeRaftVoterRequest, removeRaftVoterResponse),
 ];
 
+const REJECTED = { index: 0, errorCode: ErrorCode.INVALID_REQUEST, baseOffset: -1, recordErrors: [] };
+const UNKNOWN_QUORUM = { responses: [{ name: METADATA_TOPIC_NAME, partitionResponses: [REJECTED] }] };
+
 /** Its transactional id is the cluster id. */
 export const FORWARDED_WRITE_API: QuorumApi = {
   request: produceRequest,
   response: produceResponse,
   respond: (find, request: ValueOf<typeof produceRequest>) =>
-    find(request.transactionalId).produce?.(request) ?? { responses: [] },
+    find(request.transactionalId).produce?.(request) ?? UNKNOWN_QUORUM,
 };

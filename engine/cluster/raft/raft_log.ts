@@ -446,8 +446,8 @@ export function foreignHistory(folder: string, evidence: string): DataDirectoryE
   return new DataDirectoryError(
     "FOREIGN",
     `${folder} has a different history than its quorum: ${evidence}. Its records are unchanged. ` +
-      "To keep them, restore this node's former configuration, or stop the other voters, move their data " +
-      "away and start this node first. To give them up, move this node's data away",
+      "If the voters have the wrong disks or this node the wrong configuration, correct that. If they are " +
+      "new, empty them and start this node first. To accept their history, move only that folder away",
   );
 }
 

@@ -10,19 +10,21 @@ import type { SnapshotSource } from "./snapshot_file.ts";
 /**
  * Begins a new history in `folder` with one snapshot. `seedSource`: see History. Returns where the folder's
  * earlier records were set aside, or null. After a crash in between, the caller can repeat it.
+ * `voterIds`: the servers that have replicated the source, if this copy may lag behind theirs.
  */
 export function writeSeed(
   disk: Disk,
   folder: string,
   source: SnapshotSource,
   seedSource: number,
+  voterIds: readonly number[] = [],
 ): string | null {
   const { crc32c } = scans();
   const { epoch, offset, timestamp } = source.position;
   const id = { endOffset: (offset + 1) as Offset, epoch };
   const name = snapshotFileName(id);
   const bytes = Buffer.concat([...batchesOfSource(source, timestamp, crc32c)]);
-  const span = { ...id, startOffset: 0, stamp: crc32c(bytes, 0, bytes.length), voterIds: [] };
+  const span = { ...id, startOffset: 0, stamp: crc32c(bytes, 0, bytes.length), voterIds };
   const earlier = recordFilesIn(disk, folder).filter((each) => each !== name);
   disk.remove(`${folder}/${COMMIT_MARK_FILE}`);
   disk.replaceFile(historyPath(folder), formatHistoryFile({ ...NEW_REPLICA, committed: [span], seedSource }));

@@ -1,4 +1,5 @@
 /** Who may vote, given what a replica's directory can prove. No I/O. */
+import { hasUnusedSeed } from "./history.ts";
 import type { History } from "./history.ts";
 
 /**
@@ -41,11 +42,16 @@ export function mayStand(facts: VotingFacts): boolean {
   return mayHelpToFound(facts, facts.isEmpty ? PeerData.NONE : PeerData.UNREPLICATED);
 }
 
-export function mayVoteFor(facts: VotingFacts, candidate: PeerData): boolean {
+/** `candidate` null: it sends no history, and has records that may be a quorum's. */
+export function mayVoteFor(facts: VotingFacts, candidate: History | null): boolean {
   if (facts.standing === "member") return true;
+  if (candidate === null) return false;
+  const data = dataOf(candidate);
   // Two voters commit only together, so the other one has every record.
-  if (candidate === PeerData.REPLICATED) return facts.voterCount === 2;
-  return mayHelpToFound(facts, candidate);
+  if (data === PeerData.REPLICATED) return facts.voterCount === 2 && candidate.voterIds.length === 2;
+  // Only a majority of an ensemble's imports is sure to include its latest write.
+  const isOfEnsemble = hasUnusedSeed(candidate) && candidate.committed[0]!.voterIds.length > 1;
+  return !(isOfEnsemble && facts.isEmpty) && mayHelpToFound(facts, data);
 }
 
 function mayHelpToFound({ hasAskedPeers, mayFound, peerData }: VotingFacts, founder: PeerData): boolean {

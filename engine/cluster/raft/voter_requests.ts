@@ -26,7 +26,7 @@ import type {
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { NOBODY, isSameReplica } from "./election.ts";
 import type { Election, ElectionEvent, ReplicaKey } from "./election.ts";
-import { hasUnusedSeed } from "./history.ts";
+import { EMPTY_HISTORY, hasUnusedSeed } from "./history.ts";
 import { decodeHistory } from "./history_file.ts";
 import { FOREIGN_HISTORY } from "./history_guard.ts";
 import type { HistoryGuard } from "./history_guard.ts";
@@ -36,7 +36,7 @@ import type { QuorumAnswer, QuorumRequests } from "./quorum_requests.ts";
 import type { Peers } from "./peers.ts";
 import type { Progress } from "./replica_progress.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
-import { PeerData, dataOf, mayVoteFor } from "./standing.ts";
+import { mayVoteFor } from "./standing.ts";
 import type { VoterChanges } from "./voter_changes.ts";
 
 /** The voter that is asked. */
@@ -109,9 +109,8 @@ export class VoterRequests implements QuorumRequests {
     const fenced = this.#hear(replicaId, replicaEpoch, NOBODY);
     if (fenced !== ErrorCode.NONE) return answer(fenced);
     if (!this.#isMeant(voterId, asked!.voterDirectoryId)) return answer(ErrorCode.INVALID_VOTER_KEY);
-    // The records of a candidate that sends no history may be a quorum's.
-    const data = theirs !== null ? dataOf(theirs) : lastOffset > 0 ? PeerData.REPLICATED : PeerData.NONE;
-    if (!mayVoteFor(this.#voter.guard.facts, data)) return answer(ErrorCode.NONE);
+    const known = theirs ?? (lastOffset === 0 ? EMPTY_HISTORY : null);
+    if (!mayVoteFor(this.#voter.guard.facts, known)) return answer(ErrorCode.NONE);
     const candidate = { id: replicaId, directoryId: replicaDirectoryId };
     const log = { endOffset: lastOffset, lastEpoch: lastOffsetEpoch };
     return answer(ErrorCode.NONE, this.#voter.vote(candidate, preVote, log));

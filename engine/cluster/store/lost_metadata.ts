@@ -1,5 +1,9 @@
 import type { Disk } from "../../io/disk.ts";
-import { METADATA_LOG_DIRECTORY, parsePartitionDirectory } from "../../storage/log/directory_names.ts";
+import {
+  METADATA_LOG_DIRECTORY,
+  ZNODE_LOG_DIRECTORY,
+  parsePartitionDirectory,
+} from "../../storage/log/directory_names.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
@@ -23,7 +27,8 @@ export function topicsWithoutMetadata(disk: Disk, dir: string): string[] {
   if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) return [];
   const folders = disk.listEntries(dir).filter(({ isDirectory }) => isDirectory);
   const partitions = folders.flatMap(({ name }) => {
-    const partition = name === METADATA_LOG_DIRECTORY ? null : parsePartitionDirectory(name);
+    const isRaftLog = name === METADATA_LOG_DIRECTORY || name === ZNODE_LOG_DIRECTORY;
+    const partition = isRaftLog ? null : parsePartitionDirectory(name);
     return partition?.kind === "live" ? [partition] : [];
   });
   return sortedNames(partitions);

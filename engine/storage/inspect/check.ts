@@ -56,6 +56,8 @@ export interface CheckOptions {
   readonly isOfCluster?: boolean;
   /** The log of such a topic may start before its first local segment. */
   readonly isTiered?: (topic: string) => boolean;
+  /** A ZooKeeper server may have a metadata log of an earlier release, which no start recovers. */
+  readonly isMetadataUnused?: boolean;
   /** What meta.properties must say. Absent: whatever parses. */
   readonly identity?: Pick<MetaProperties, "clusterId" | "nodeId" | "directoryId">;
 }
@@ -200,6 +202,7 @@ class DirectoryChecker {
   #checkSubdirectory(name: string, checkpoints: Checkpoints): void {
     const path = `${this.#dir}/${name}`;
     if (name === REMOTE_INDEX_DIRECTORY) return;
+    if (name === METADATA_LOG_DIRECTORY && this.#options.isMetadataUnused === true) return;
     if (name === LOST_AND_FOUND) return this.#report.warning(path, "ignored; Apache Kafka would not start");
     if (name === JOURNAL_DIRECTORY) {
       const message = "in use, or not stopped cleanly: after `millrace recover` Kafka opens the directory";

@@ -4,6 +4,7 @@ import type { FindQuorum, QuorumApi, ServedQuorum } from "../../cluster/raft/quo
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { describeError } from "../../core/model/errors.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
 import { findApi, isSupported, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { decode, decodeFrom, encodeInto } from "../../core/wire/codec.ts";
 import { joinFrame } from "../../core/wire/frame_splitter.ts";
@@ -40,7 +41,13 @@ const API_VERSIONS: QuorumApi = {
     })),
   }),
 };
-const APIS: readonly QuorumApi[] = [FORWARDED_WRITE_API, API_VERSIONS, ...RAFT_APIS];
+/** A server of release 651d1347 asks this, and leaks a connection each second until it gets a response. */
+const DESCRIBE_CLUSTER: QuorumApi = {
+  request: describeClusterRequest,
+  response: describeClusterResponse,
+  respond: () => ({ errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE, clusterId: "", brokers: [] }),
+};
+const APIS: readonly QuorumApi[] = [FORWARDED_WRITE_API, API_VERSIONS, DESCRIBE_CLUSTER, ...RAFT_APIS];
 
 export interface PeerServerOptions {
   readonly net: Net;

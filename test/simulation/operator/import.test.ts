@@ -13,9 +13,9 @@ const namesUpTo = (count: number) => Array.from({ length: count }, (_, at) => `z
 const importedOn = (voter: Voter) => voter.names.filter((name) => /\d{4}/.test(name)).toSorted();
 
 /** ZooKeeper has created so many znodes. */
-function runZooKeeper(voter: Voter, count: number): void {
+function runZooKeeper(voter: Voter, count: number, epoch = 0): void {
   const records = namesUpTo(count).flatMap((name, at) => {
-    const header = new JuteWriter().long(1).int(at).long(at + 1).long(NOW).int(Op.CREATE);
+    const header = new JuteWriter().long(1).int(at).long(epoch * 2 ** 32 + at + 1).long(NOW).int(Op.CREATE);
     const body = header.string(`/${name}`).buffer(null).acl(OPEN_ACL).bool(false).int(at + 1).take();
     const adler32 = deflateSync(body).subarray(-4).readUInt32BE();
     return [new JuteWriter().long(adler32).buffer(body).take(), Buffer.from("B")];
@@ -99,6 +99,24 @@ test.each([[5, 5, 6, 5], [5, 5, 500, 5], [4, 5, 3, 5], [5, 0, 5, 5]])("of %i and
   site.killAll();
   site.serve(2, 3);
   for (const id of [2, 3]) expect(importedOn(site.at(id))).toEqual(namesUpTo(served));
+});
+
+test("an empty server does not elect the import of an ensemble's lagging server", () => {
+  const site = siteWith(0, 0, 0);
+  runZooKeeper(site.at(1), 9, 1);
+  runZooKeeper(site.at(3), 5, 1);
+  for (const id of [2, 3]) void site.at(id).start();
+  site.world.time.advance(20_000);
+  site.serve(1, 2, 3);
+  expect(importedOn(site.at(3))).toEqual(namesUpTo(9));
+});
+
+test("a single server does not start empty when the folder of its log is gone", () => {
+  const site = siteWith(0);
+  site.serve(1);
+  site.killAll();
+  site.at(1).disk.removeTree(site.at(1).folder);
+  expect(refusalOf(site)).toContain("has lost its znodes");
 });
 
 test("an import does not give way to an ensemble that began empty", () => {

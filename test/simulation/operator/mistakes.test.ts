@@ -71,6 +71,13 @@ describe.each([...KINDS])("%s", (kind) => {
     site.serve(2, 3);
   });
 
+  test("an empty voter elects no lagging node when the list is shortened to them", () => {
+    const site = stopped(1, 2, 3);
+    site.at(2).wipe();
+    site.configure([2, 3]);
+    expectNoService(site, 2, 3);
+  });
+
   test("two empty disks found nothing beside a voter that has data", () => {
     const site = stopped(1, 2, 3);
     for (const id of [2, 3]) site.at(id).wipe();

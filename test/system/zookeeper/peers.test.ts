@@ -27,7 +27,7 @@ test("with sslQuorum, the peer port admits only trusted certificates, and serves
   const tls = { "security.protocol": "SSL", "ssl.truststore.location": certificatePath("authority") };
   const withKey = (name: string) => ({ ...tls, "ssl.keystore.location": certificatePath(name) });
   expect(await Promise.all([{}, tls, withKey("stranger")].map(servedTo))).toEqual([null, null, null]);
-  expect(await servedTo(withKey("renewed"))).toEqual([0, 1, 18, 52, 53, 54, 59, 82]);
+  expect(await servedTo(withKey("renewed"))).toEqual([0, 1, 18, 52, 53, 54, 59, 60, 82]);
   expect(existsSync(join(ensemble.dir(0), "millrace/__cluster_metadata-0"))).toBe(false);
 });
 
