@@ -17,6 +17,7 @@ import { decode } from "../../core/wire/codec.ts";
 import { kRaftVersionRecord, votersRecord } from "../../core/wire/records/control_records.ts";
 import { scans } from "../../io/scans.ts";
 import { CommitMark, readCommitMark } from "../raft/commit_mark.ts";
+import { storeBeginning } from "../raft/history_file.ts";
 import { lossIn, scanSegments } from "../raft/log_damage.ts";
 import { truncateAtBreak } from "../raft/set_aside.ts";
 import type { MetadataImage } from "./image.ts";
@@ -143,7 +144,8 @@ export class MetadataLog {
       version: hasChangeableVoters(loaded.controls) ? 1 : 0,
     };
     const source = () => imageSource({ image: this.#image, controls: this.#controls });
-    this.#keeper = new SnapshotKeeper({ ...options, log, loaded, source, crc32c: this.#crc32c });
+    const written = (): Promise<void> => storeBeginning(options.environment.disk, log.dir, options.nodeId);
+    this.#keeper = new SnapshotKeeper({ ...options, log, loaded, source, written, crc32c: this.#crc32c });
     this.#led = new LedMetadata({
       clock: options.environment.clock,
       crc32c: this.#crc32c,

@@ -157,8 +157,9 @@ export class Following {
     this.#options.served();
     if (log.history.standing === "new") await this.#setStanding("copying"); // F4
     if (this.#isOver) return;
-    const snapshotId = partition.snapshotId as SnapshotId;
-    if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, decodeHistory(response.history));
+    const [snapshotId, theirs] = [partition.snapshotId as SnapshotId, decodeHistory(response.history)];
+    if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, theirs);
+    if (theirs !== null && partition.divergingEpoch.endOffset < 0) log.history.complete(theirs);
     this.#verified = client;
     await this.#take(partition);
   }

@@ -5,8 +5,11 @@ import { raftHistoryFile, raftHistoryMessage } from "../../core/wire/records/raf
 import type { Disk } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { RAFT_HISTORY_FILE } from "../../storage/log/directory_names.ts";
+import { listLogFiles } from "./find_snapshot.ts";
 import { EMPTY_HISTORY } from "./history.ts";
 import type { History } from "./history.ts";
+import { LogOutline } from "./log_outline.ts";
+import { flawOfBatch } from "./raft_batch.ts";
 import type { Standing } from "./standing.ts";
 
 export interface StoredHistory extends History {
@@ -15,10 +18,13 @@ export interface StoredHistory extends History {
   readonly standing: Standing;
 }
 
+export const ANY_OWNER = "";
+
 /** Marks a folder that a tool has filled, whichever replica opens it. */
-export const NEW_REPLICA: StoredHistory = { ...EMPTY_HISTORY, owner: "", standing: "new" };
+export const NEW_REPLICA: StoredHistory = { ...EMPTY_HISTORY, owner: ANY_OWNER, standing: "new" };
 
 const CRC_BYTES = 4;
+const FIRST_BATCH_BYTES_MAX = 64 * 1024;
 
 export function encodeHistory(history: History): Uint8Array {
   return encode(raftHistoryMessage, 0, history);
@@ -37,6 +43,27 @@ export function formatHistoryFile(stored: StoredHistory): Uint8Array {
   const bytes = Buffer.concat([new Uint8Array(CRC_BYTES), encode(raftHistoryFile, 0, stored)]);
   writeInt32(bytes, 0, scans().crc32c(bytes, CRC_BYTES, bytes.length) | 0);
   return bytes;
+}
+
+/**
+ * For a single node, which keeps no history: stores how its log begins, before a snapshot lets retention
+ * delete that. A quorum that the node meets later can then tell the two apart. Rejects with DiskFault.
+ */
+export async function storeBeginning(disk: Disk, folder: string, nodeId: number): Promise<void> {
+  if ((await disk.statSoon(historyPath(folder))) !== null) return;
+  const [segment] = listLogFiles(disk, folder).logs;
+  if (segment === undefined) return;
+  const [file, bytes] = [disk.file(`${folder}/${segment}`), new Uint8Array(FIRST_BATCH_BYTES_MAX)];
+  const outline = new LogOutline();
+  try {
+    const length = file.read(bytes, 0, bytes.length, 0);
+    if (flawOfBatch(bytes, 0, length, scans().crc32c) === null) outline.add(bytes, 0);
+  } finally {
+    file.close();
+  }
+  const committed = outline.spans.map((span) => ({ ...span, voterIds: [nodeId] }));
+  const history = { ...NEW_REPLICA, committed, voterIds: [nodeId] };
+  await disk.replaceFileLater(historyPath(folder), formatHistoryFile({ ...history, standing: "member" }));
 }
 
 export function readHistoryFile(disk: Disk, folder: string): StoredHistory | "missing" | "damaged" {

@@ -97,6 +97,13 @@ export class HistoryKeeper {
     this.#store({});
   }
 
+  /** Takes over the early epochs that the leader knows and this replica has lost. */
+  complete(theirs: History): void {
+    const { committed } = this.current;
+    const earlier = spansBelow(theirs.committed, committed[0]?.startOffset ?? 0);
+    if (earlier.length > 0) this.#store({ committed: boundSpans(mergeSpans(earlier, committed)) });
+  }
+
   /** The replica's unused seed was set aside. */
   forget(): void {
     this.#outline.spans = [];

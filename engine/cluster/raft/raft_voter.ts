@@ -416,7 +416,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   /** The directory of a single node stays one that opens alone, until a larger quorum has a leader. */
   #keepBallot(ballot: Ballot): void {
-    const before = latestVoterIds(spansOf(this.#log.history.current));
+    const { current } = this.#log.history;
+    const before = latestVoterIds(spansOf(current)) ?? current.voterIds;
     const isStillSingle = ballot.leaderId === NOBODY && isSameData(before, [this.#self.id]);
     const voterIds = isStillSingle ? [this.#self.id] : this.voters.map(({ id }) => id);
     this.#ballots.keep(ballot, { version: this.#voters.version, voterIds });

@@ -15,7 +15,7 @@ import type { ReplicaKey } from "./election.ts";
 import { findSnapshot } from "./find_snapshot.ts";
 import { EMPTY_HISTORY, contradict, endOf, latestVoterIds, mergeSpans, spansBelow } from "./history.ts";
 import type { EpochSpan } from "./history.ts";
-import { NEW_REPLICA, formatHistoryFile, historyPath, readHistoryFile } from "./history_file.ts";
+import { ANY_OWNER, NEW_REPLICA, formatHistoryFile, historyPath, readHistoryFile } from "./history_file.ts";
 import type { StoredHistory } from "./history_file.ts";
 import { lossIn, scanSegments } from "./log_damage.ts";
 import type { ReplicatedState } from "./replicated_state.ts";
@@ -110,16 +110,17 @@ function loadSnapshot({ disk, folder, logger, state }: ReplicaOpening): LoadedSn
 }
 
 function historyOf({ disk, folder, logger, replica }: ReplicaOpening, log: StoredLog): StoredHistory {
-  const owner = replica === null ? "" : `${replica.id}:${replica.directoryId}`;
+  const owner = replica === null ? "broker" : `${replica.id}:${replica.directoryId}`;
   const stored = readHistoryFile(disk, folder);
-  const hasPeers = log.voterIds.some((id) => id !== replica?.id);
+  const voterIds = log.voterIds.length === 0 && typeof stored === "object" ? stored.voterIds : log.voterIds;
+  const hasPeers = voterIds.some((id) => id !== replica?.id);
   if (typeof stored === "object") {
-    const isCopy = stored.standing === "member" && stored.owner !== owner && hasPeers;
+    const isCopy = stored.standing === "member" && ![owner, ANY_OWNER].includes(stored.owner) && hasPeers;
     return { ...stored, owner, standing: isCopy ? "copying" : stored.standing };
   }
   if (stored === "damaged") logger.warn("a damaged file is rebuilt", { path: historyPath(folder) });
   if (log.spans.length === 0 && log.scanned.broken === null) return { ...NEW_REPLICA, owner };
-  // Apache Kafka, a single node and earlier releases write no such file.
+  // Apache Kafka and earlier releases write no such file, and a single node only with its first snapshot.
   const standing = stored === "damaged" && hasPeers ? "copying" : "member";
   return { ...EMPTY_HISTORY, voterIds: log.voterIds, owner, standing };
 }

@@ -36,6 +36,8 @@ export interface SnapshotKeeperOptions {
   readonly crc32c: Crc32c;
   /** All that is applied now. */
   readonly source: () => SnapshotSource;
+  /** Runs after each snapshot, before any of the log is deleted. */
+  readonly written?: () => Promise<void>;
 }
 
 /** How often the age of changes is looked at: a small part of the hour that they may wait. */
@@ -150,6 +152,7 @@ export class SnapshotKeeper {
     this.#newestBytes = await this.#writeFile(`${this.#dir}/${name}`, batches);
     this.#snapshots = [...this.#snapshots, { ...id, name, isRest: false }];
     this.#timestamps.set(name, timestamp);
+    await this.#options.written?.();
     await this.#clean();
   }
 

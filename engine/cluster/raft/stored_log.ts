@@ -5,6 +5,7 @@ import type { Disk } from "../../io/disk.ts";
 import { readBallotFile } from "./ballot_box.ts";
 import { latestVoterIds, mergeSpans, spansOfSnapshot } from "./history.ts";
 import type { EpochSpan } from "./history.ts";
+import { readHistoryFile } from "./history_file.ts";
 import { scanSegments } from "./log_damage.ts";
 import type { ScannedLog } from "./log_damage.ts";
 import { LogOutline } from "./log_outline.ts";
@@ -51,8 +52,9 @@ export function readStoredLog(
   };
 }
 
-/** A broker's file names only the controllers that it has heard of. */
+/** The last resort: a voter's file repeats its configuration, and a broker's names whom it has heard of. */
 function ballotVoterIds(disk: Disk, folder: string, nodeId: number): readonly number[] {
+  if (typeof readHistoryFile(disk, folder) === "object") return [];
   const voterIds = readBallotFile(disk, folder)?.currentVoters ?? [];
   return voterIds.includes(nodeId) ? voterIds : [];
 }
