@@ -128,7 +128,8 @@ export function* readBatchesOf<Value>(
   decode: (value: Uint8Array) => Value,
   bytes: Uint8Array,
   crc32c: Crc32c,
-  { from = 0, end = bytes.length }: BatchRange = {},
+  // No CRC covers the offset, and a snapshot must not lose a batch whose offset has turned negative.
+  { from = -Infinity, end = bytes.length }: BatchRange = {},
 ): Generator<RaftBatch<Value>> {
   for (let at = 0; at < end; ) {
     const size = checkBatch(bytes, at, end, crc32c);
