@@ -8,6 +8,7 @@ import { errnoName } from "../../../native/errno.ts";
 import { loadNative } from "../../../native/native.ts";
 import { BUILDS } from "../../support/native/builds.ts";
 import { openDescriptors } from "../../support/native/descriptors.ts";
+import { until } from "../../support/programs/until.ts";
 import { append, values } from "../embed/folders.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-descriptors-"));
@@ -49,8 +50,14 @@ test("opening and closing a log leaves no descriptor behind", async () => {
     await using reader = await openLog({ dir, topic: "t", readOnly: true });
     expect(await values(reader.read({ from: reader.highWatermark - 1 }))).toEqual(["x"]);
   };
+  // The process opens this channel at its first fsync off the event loop, which can be in any round.
+  loadNative().ioThreads();
+  // A file that was not fsynced is closed on another thread.
+  const untilClosed = () => until("the log's files are closed", () => !openDescriptors().some((name) => name.startsWith(dir)));
   await use();
+  await untilClosed();
   const before = openDescriptors().length;
   for (let round = 0; round < 30; round++) await use();
+  await untilClosed();
   expect(openDescriptors().length).toBeLessThanOrEqual(before);
 });

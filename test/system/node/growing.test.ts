@@ -1,6 +1,6 @@
 /** The life of a cluster that begins as a plain node: others join, are replaced, and leave. One story, in order. */
 import { expect, test } from "bun:test";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { metaOf } from "../../../engine/cli/data/node_directory.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
@@ -56,6 +56,15 @@ test("the first may die, and all come back with their old commands, or without -
   expect(await b.says("consume --topic orders --group g --max-messages 1")).toBe("three\n");
   await killAll(b, c);
   await Promise.all([a.start(), b.start(...a.join), c.start(...TWO_DISKS)]);
+  await a.untilWell();
+}, TIMEOUT_MS);
+
+test("the first node copies a lost metadata log from the others, and does not adopt its folders alone", async () => {
+  await killAll(a);
+  rmSync(`${a.dir}/__cluster_metadata-0`, { recursive: true });
+  expect(await a.refusal("--adopt")).toContain("in a cluster only the controllers create topics");
+  await a.start();
+  await a.untilVoters(1, 2, 3);
   await a.untilWell();
 }, TIMEOUT_MS);
 
