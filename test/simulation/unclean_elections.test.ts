@@ -57,6 +57,10 @@ test("an administrator has the preferred replica lead, or one that lacks records
   expect(harness.valuesAt(2, "t")).toEqual(["one", "instead"]);
 });
 
+const electUnclean = (harness: ClusterHarness, at: number) =>
+  harness.call(at, ELECT, { electionType: UNCLEAN, topicPartitions: [{ topic: "t", partitions: [0] }] })
+    .replicaElectionResults[0]!.partitionResult[0]!.errorCode;
+
 const strayTextAt = (harness: ClusterHarness, id: number) => {
   const { disk } = harness.node(id);
   const folders = harness.foldersAt(id, "t").filter((name) => name.endsWith("-stray"));
@@ -71,7 +75,9 @@ test.each([0, 1])("a follower whose log starts at %i sets aside the committed re
   for (const id of [2, 1]) harness.world.wait(harness.node(id).stop());
   harness.node(1).disk.removeTree("/data/t-0");
   harness.node(1).watch.forgetEnds();
-  for (const id of [1, 2]) harness.world.wait(harness.node(id).start());
+  harness.world.wait(harness.node(1).start());
+  expect(electUnclean(harness, 1)).toBe(ErrorCode.NONE);
+  harness.world.wait(harness.node(2).start());
   harness.until(() => harness.partition("t").isr.length === 2);
   expect(strayTextAt(harness, 2)).toMatch(/second.*third/s);
 });
@@ -85,4 +91,46 @@ test("a broker without its own metadata log deletes no replica on the word of an
   harness.node(2).disk.removeTree("/data/__cluster_metadata-0");
   harness.world.wait(harness.node(2).start());
   expect(strayTextAt(harness, 2)).toContain("kept");
+});
+
+/** Broker 1 stops last, so it is the only eligible leader. */
+function stoppedPair(seed: number) {
+  const harness = new ClusterHarness(seed, 2);
+  harness.createTopic("t", [[1, 2]]);
+  for (const value of ["a", "b", "c"]) harness.produce("t", value);
+  for (const id of [2, 1]) harness.world.wait(harness.node(id).stop());
+  harness.node(1).watch.forgetEnds();
+  return harness;
+}
+
+test("a last leader that lost the partition's directory is not elected, and an unclean election passes it over", () => {
+  const harness = stoppedPair(35);
+  harness.node(1).disk.removeTree("/data/t-0");
+  harness.world.wait(harness.node(1).start());
+  harness.restart(1);
+  harness.world.wait(harness.node(2).start());
+  expect(harness.partition("t").leader).toBe(-1);
+  expect(electUnclean(harness, 1)).toBe(ErrorCode.NONE);
+  harness.untilIsr("t", [1, 2]);
+  expect(harness.valuesAt(1, "t")).toEqual(["a", "b", "c"]);
+});
+
+test("a last leader with an old copy of the log yields to a replica that has more", () => {
+  const harness = stoppedPair(36);
+  const { disk } = harness.node(1);
+  const path = `/data/t-0/${"0".repeat(20)}.log`;
+  disk.replaceFile(path, disk.readAll(path)!.slice(0, disk.fileSize(path) / 3));
+  disk.remove("/data/.kafka_cleanshutdown");
+  harness.world.wait(Promise.all([1, 2].map((id) => harness.node(id).start())));
+  harness.untilIsr("t", [1, 2]);
+  expect(harness.valuesAt(1, "t")).toEqual(["a", "b", "c"]);
+});
+
+test("a directory that was set aside under other metadata is taken back", () => {
+  const harness = stoppedPair(37);
+  harness.node(1).disk.rename("/data/t-0", `/data/t-0.${"0".repeat(32)}-stray`);
+  for (const id of [1, 2]) harness.world.wait(harness.node(id).start());
+  harness.untilIsr("t", [1, 2]);
+  expect(harness.valuesAt(1, "t")).toEqual(["a", "b", "c"]);
+  expect(harness.foldersAt(1, "t")).toEqual(["t-0"]);
 });

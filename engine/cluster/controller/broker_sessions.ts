@@ -3,6 +3,7 @@ import type { Row } from "../../core/base/decision_table.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
+import type { LogReport } from "../../core/model/log_report.ts";
 
 export interface Heartbeat {
   readonly brokerId: number;
@@ -16,6 +17,8 @@ export interface Heartbeat {
   readonly cordonedDirectories?: readonly Uuid[] | null;
   /** Absent: none. */
   readonly impairedReplicas?: readonly ImpairedReplica[];
+  /** Absent, null: this broker never sends any. */
+  readonly leaderlessLogs?: readonly LogReport[] | null;
 }
 
 /** What a heartbeat brings about. */
@@ -119,6 +122,10 @@ export class BrokerSessions {
 
   end(brokerId: number): void {
     this.#sessions.delete(brokerId);
+  }
+
+  isFenced(brokerId: number): boolean {
+    return this.#sessions.get(brokerId)?.isFenced !== false;
   }
 
   isAlive(brokerId: number, epoch: number, nowMs: MonotonicMs): boolean {

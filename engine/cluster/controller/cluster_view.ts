@@ -7,6 +7,8 @@ import type { LogConfig } from "../../core/config/log_config.ts";
 import type { ElectionKind } from "./election.ts";
 import type { PartitionRules } from "./partition_change.ts";
 import { LOST_DIRECTORY, directoryFor, isUnsettledDirectory } from "./directories.ts";
+import { NO_LOGS } from "../../core/model/log_report.ts";
+import type { LogsOf } from "../../core/model/log_report.ts";
 
 /** 3.6-IV0: from then on a smaller in-sync set leaves the leader epoch alone. */
 const METADATA_VERSION_OF_QUIET_SHRINKS = 12;
@@ -19,11 +21,18 @@ const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
  */
 export class ClusterView {
   readonly image: MetadataImage;
+  readonly logsOf: LogsOf;
   readonly #config: BrokerConfig;
   readonly #brokers: ReadonlyMap<number, BrokerImage>;
   #commonConfig: LogConfig | null = null;
 
-  constructor(image: MetadataImage, config: BrokerConfig, brokers = image.brokers) {
+  constructor(
+    image: MetadataImage,
+    config: BrokerConfig,
+    logsOf: LogsOf = () => NO_LOGS,
+    brokers = image.brokers,
+  ) {
+    this.logsOf = logsOf;
     this.image = image;
     this.#config = config;
     this.#brokers = brokers;
@@ -31,13 +40,14 @@ export class ClusterView {
 
   /** The same cluster with this broker in the place of the one of its id. */
   with(broker: BrokerImage): ClusterView {
-    return new ClusterView(this.image, this.#config, new Map(this.#brokers).set(broker.id, broker));
+    const brokers = new Map(this.#brokers).set(broker.id, broker);
+    return new ClusterView(this.image, this.#config, this.logsOf, brokers);
   }
 
   without(brokerId: number): ClusterView {
     const brokers = new Map(this.#brokers);
     brokers.delete(brokerId);
-    return new ClusterView(this.image, this.#config, brokers);
+    return new ClusterView(this.image, this.#config, this.logsOf, brokers);
   }
 
   broker(id: number): BrokerImage | undefined {

@@ -39,6 +39,8 @@ import { cordonDirectories, loseDirectories, planDirectories } from "./plan_dire
 import type { PlacedReplica } from "./plan_directories.ts";
 import { registerBroker } from "./registration.ts";
 import type { BrokerRegistration } from "./registration.ts";
+import { LogReports } from "./log_reports.ts";
+import type { ElectionKind } from "./election.ts";
 
 /** The metadata log as its leader has it. */
 export interface LedMetadata {
@@ -106,6 +108,7 @@ export class Controller {
   readonly #options: ControllerOptions;
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
+  readonly #logs: LogReports;
   readonly #timers: Cancel[] = [];
   #cancelExpiry: Cancel = () => {};
   /** When sessions are looked at next. */
@@ -114,6 +117,7 @@ export class Controller {
   constructor(options: ControllerOptions) {
     this.#options = options;
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
+    this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
     this.#lookDueMs = options.clock.monotonicMs();
   }
 
@@ -167,6 +171,7 @@ export class Controller {
       newId: () => random.uuid(),
       below: (bound) => random.below(bound),
       tryTls,
+      logsOf: this.#logs.at(image, this.#options.clock.monotonicMs()),
     });
     if (records.length === 0) {
       await metadata.settled?.(); // D1: "it is so already" may rest on records that are on their way
@@ -194,6 +199,7 @@ export class Controller {
     }
     const planned = attempted.value;
     if (planned.isNewIncarnation) {
+      this.#logs.forget(brokerId);
       this.#sessions.begin(brokerId, planned.brokerEpoch, true, clock.monotonicMs());
     }
     await this.#append(planned.records);
@@ -211,6 +217,8 @@ export class Controller {
       nextOffset: metadata.nextOffset,
     });
     this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? []);
+    const { leaderlessLogs = null } = heartbeat;
+    this.#logs.take(brokerId, leaderlessLogs, clock.monotonicMs());
     const failed = heartbeat.failedDirectories ?? [];
     if (failed.length > 0) {
       await this.#append(loseDirectories(this.#view(), metadata.latest.brokers.get(brokerId)!, failed));
@@ -223,7 +231,10 @@ export class Controller {
     const view = this.#view();
     const isFenced = view.broker(brokerId)!.fenced;
     switch (step) {
-      case "stay": this.#handOver(view, brokerId); break;
+      case "stay":
+        this.#handOver(view, brokerId);
+        if (leaderlessLogs !== null && leaderlessLogs.length > 0) this.#findLeaders("online");
+        break;
       case "unfence": await this.#append(unfenceBroker(view, brokerId)); break;
       case "begin shutdown": await this.#append(beginShutdown(view, brokerId)); break;
       case "fence":
@@ -311,8 +322,8 @@ export class Controller {
   }
 
   #view(): ClusterView {
-    const { latest } = this.#options.metadata;
-    return new ClusterView(latest, this.#options.configOf(latest));
+    const { clock, configOf, metadata: { latest } } = this.#options;
+    return new ClusterView(latest, configOf(latest), this.#logs.at(latest, clock.monotonicMs()));
   }
 
   #requireBroker(brokerId: number, epoch: number): BrokerImage {
@@ -377,9 +388,9 @@ export class Controller {
     this.#tellFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
   }
 
-  /** Where a topic would rather lose records than stand still. */
-  #findLeaders(): void {
-    const records = changes(this.#view(), ({ leader }) => leader === NO_LEADER, () => ({}));
+  /** Without `election`: also where a topic would rather lose records than stand still. */
+  #findLeaders(election: ElectionKind | null = null): void {
+    const records = changes(this.#view(), ({ leader }) => leader === NO_LEADER, () => ({}), election);
     this.#tellFailure(this.#append(records));
   }
 

@@ -1,5 +1,7 @@
 import { decide } from "../../core/base/decision_table.ts";
 import type { Row } from "../../core/base/decision_table.ts";
+import { NO_LOGS, extendsLog, isNewerLog } from "../../core/model/log_report.ts";
+import type { LogReport } from "../../core/model/log_report.ts";
 
 /** Nobody leads. */
 export const NO_LEADER = -1;
@@ -57,6 +59,7 @@ export function elect(
   candidates: Candidates,
   kind: ElectionKind,
   canLead: (brokerId: number) => boolean,
+  logs = NO_LOGS,
 ): Election {
   const { eligible, isr, lastLeader, leader, replicas } = candidates;
   // Whoever is in sync has more than who was: the eligible count when nobody is.
@@ -64,6 +67,11 @@ export function elect(
   const isWhole = (id: number) => haveAll.includes(id) && canLead(id);
   const firstWhole = replicas.find(isWhole);
   const firstAlive = replicas.find(canLead);
+  const mostComplete = (first: number, isBetter: (log: LogReport, other: LogReport) => boolean): number =>
+    replicas.filter(canLead).reduce((best, id) => {
+      const [log, other] = [logs.reports.get(id), logs.reports.get(best)];
+      return log !== undefined && other !== undefined && isBetter(log, other) ? id : best;
+    }, first);
   const choice = decide(ELECTION_TABLE, {
     preferredIsWhole: kind === "preferred" && isWhole(replicas[0]!),
     leaderIsWhole: isWhole(leader),
@@ -75,8 +83,11 @@ export function elect(
     case "preferred": return { leader: replicas[0]!, losesRecords: false };
     case "stays": return { leader, losesRecords: false };
     case "first whole": return { leader: firstWhole!, losesRecords: false };
-    case "last leader": return { leader: lastLeader!, losesRecords: true };
-    case "first alive": return { leader: firstAlive!, losesRecords: true };
+    case "last leader":
+      if (logs.isIncomplete && kind !== "unclean") return { leader: NO_LEADER, losesRecords: false };
+      // A newer epoch is no proof here: the last leader may have committed records of an older one.
+      return { leader: mostComplete(lastLeader!, extendsLog), losesRecords: true };
+    case "first alive": return { leader: mostComplete(firstAlive!, isNewerLog), losesRecords: true };
     case "nobody": return { leader: NO_LEADER, losesRecords: false };
   }
 }

@@ -139,7 +139,8 @@ export function changes(
   for (const topic of image.topics()) {
     for (const [index, partition] of topic.partitions.entries()) {
       if (!isConcerned(partition, topic, index)) continue;
-      const after = nextPartition(partition, edit(partition), view.rulesOf(topic, partition, election));
+      const rules = view.rulesOf(topic, partition, election);
+      const after = nextPartition(partition, edit(partition), rules, view.logsOf(topic.id, index));
       const record = partitionChange(topic.id, index, partition, after, image.metadataVersion);
       if (record !== null) records.push(record);
     }

@@ -8,6 +8,7 @@ import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { NO_LEADER, elect } from "./election.ts";
 import type { ElectionKind } from "./election.ts";
 import { completedReassignment } from "./reassignment.ts";
+import { NO_LOGS } from "../../core/model/log_report.ts";
 
 /** PartitionImage.leaderRecoveryState */
 export const RecoveryState = { RECOVERED: 0, RECOVERING: 1 } as const;
@@ -52,18 +53,21 @@ export function nextPartition(
   before: PartitionImage,
   edit: PartitionEdit,
   rules: PartitionRules,
+  logs = NO_LOGS,
 ): PartitionImage {
   const moved = completedReassignment({ ...before, ...edit }, rules.canLead);
   const lost = edit.lostReplicas ?? [];
   // Who left the partition has deleted its log, and has nothing of it when it comes back.
   const stays = (id: number) => before.replicas.includes(id) && moved.replicas.includes(id);
   const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, rules.minIsr).filter(stays) : [];
-  const [known = NO_LEADER, ...more] = moved.lastKnownElr;
+  const lastKnownElr = moved.lastKnownElr.filter((id) => logs.reports.get(id)?.isLost !== true);
+  const [known = NO_LEADER, ...more] = lastKnownElr;
   const lastLeader = rules.hasElr && more.length === 0 && stays(known) ? known : null;
   const { leader, losesRecords } = elect(
     { replicas: moved.replicas, isr: moved.isr, eligible, lastLeader, leader: before.leader },
     rules.election,
     rules.canLead,
+    logs,
   );
   const isNew = leader !== before.leader;
   const hasLost = isNew && losesRecords;
@@ -85,7 +89,7 @@ export function nextPartition(
     leaderEpoch: (before.leaderEpoch + (epochRises ? 1 : 0)) as LeaderEpoch,
     partitionEpoch: before.partitionEpoch,
     eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
-    lastKnownElr: lastLeaderAfter(moved, leader, epochRises, rules.hasElr),
+    lastKnownElr: lastLeaderAfter({ ...moved, lastKnownElr }, leader, epochRises, rules.hasElr),
   };
   assertSafeChange(before, after, rules);
   return isSame(before, after) ? before : { ...after, partitionEpoch: before.partitionEpoch + 1 };

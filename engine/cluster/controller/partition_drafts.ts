@@ -30,7 +30,8 @@ export class PartitionDrafts {
     election: ElectionKind | null = null,
   ): boolean {
     const before = this.find(topic, index)!;
-    const after = nextPartition(before, edit, view.rulesOf(topic, before, election));
+    const rules = view.rulesOf(topic, before, election);
+    const after = nextPartition(before, edit, rules, view.logsOf(topic.id, index));
     if (after === before) return false;
     const changed = this.#changed.get(topic) ?? new Map<number, PartitionImage>();
     this.#changed.set(topic, changed.set(index, after));

@@ -30,7 +30,7 @@ export function planReassignments(
   allowsOtherFactor: boolean,
 ): Plan<Outcome> {
   const drafts = new PartitionDrafts(context.image);
-  const view = new ClusterView(context.image, context.config);
+  const view = new ClusterView(context.image, context.config, context.logsOf);
   const results = wishes.map(({ partitionIndex, replicas, topic: name }) => {
     const planned = attempt(() => {
       const topic = requireTopic(context, name);
@@ -96,7 +96,7 @@ export function planElections(
   kind: Exclude<ElectionKind, "online">,
 ): Plan<Outcome> {
   const drafts = new PartitionDrafts(context.image);
-  const view = new ClusterView(context.image, context.config);
+  const view = new ClusterView(context.image, context.config, context.logsOf);
   const results = wishes.map(({ partitionIndex, topic: name }) => {
     const topic = context.image.topic(name);
     if (topic === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `No such topic as ${name}`);

@@ -24,6 +24,8 @@ import { ReplicaRoles } from "../store/replica_roles.ts";
 import type { ServedNode } from "../store/served_topics.ts";
 import { SelfFencing } from "../store/standing_back.ts";
 import type { Joined, Joining } from "../store/store_parts.ts";
+import { leaderlessLogs } from "../store/leaderless_logs.ts";
+import type { LogReport } from "../../core/model/log_report.ts";
 
 /** The controller, as a broker reaches it. Everything rejects with KafkaError. */
 export interface ControllerLink {
@@ -91,6 +93,7 @@ export class ClusterMember {
   /** Its disk takes nothing any more, and others can go on without it. */
   #mustStandBack = () => false;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
+  #leaderlessLogs = (): readonly LogReport[] => [];
   /** As the controller's last response said. */
   #controllerHandsOver = true;
   #cancelChecks: Cancel = () => {};
@@ -151,6 +154,7 @@ export class ClusterMember {
       directory.checkpointedHighWatermark(topic, index);
     const roles: Joined["roles"] = (node) => {
       this.#reportImpairments(node, directory);
+      this.#leaderlessLogs = () => leaderlessLogs(node, directory);
       const replication = new Replication({
         node, clock, logger, settings, connect,
         cutter: directory,
@@ -263,6 +267,7 @@ export class ClusterMember {
         wantsFence: this.#wantsFence || this.#mustStandBack(),
         wantsShutdown: this.#wantsShutdown,
         impairedReplicas: this.#impairedReplicas(),
+        leaderlessLogs: this.#leaderlessLogs(),
       });
       this.#controllerHandsOver = answer.handsOver;
       this.#heardMs = clock.monotonicMs();

@@ -5,6 +5,7 @@ import { ErrorCode as Code } from "../../core/model/error_code.ts";
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import type { MetadataImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
+import type { LogsOf } from "../../core/model/log_report.ts";
 
 /**
  * Planning: a request and an image give the records that grant it, and an answer for each part of it.
@@ -20,6 +21,8 @@ export interface PlanContext {
   readonly below: Below;
   /** Why this node cannot load these stores, or null. Absent: the plan is not for the node that would. */
   readonly tryTls?: (settings: TlsSettings) => string | null;
+  /** Absent on a single node. */
+  readonly logsOf?: LogsOf;
 }
 
 /** An integer in [0, bound). */

@@ -200,6 +200,7 @@ export class RemoteController {
       wantFence: heartbeat.wantsFence,
       wantShutDown: heartbeat.wantsShutdown,
       impairedReplicas: heartbeat.impairedReplicas ?? [],
+      leaderlessLogs: heartbeat.leaderlessLogs ?? null,
       offlineLogDirs: this.#options.offlineDirectories(),
     });
     refuse(answer.errorCode, "the controller refused the heartbeat");

@@ -31,6 +31,7 @@ import type { Planner, Validation } from "./store_metadata.ts";
 import type { StoreParts } from "./store_parts.ts";
 import { OnDemandTopics, createOwnTopics } from "./topic_creation.ts";
 import type { CreateTopics } from "./topic_creation.ts";
+import { reconcileFolders } from "./reconcile_folders.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 
@@ -108,11 +109,7 @@ export class Store implements MetadataAccess {
       this.#topics.follow(image, delta);
       for (const listener of this.#listeners) listener(image, delta);
     });
-    const strays: [topic: string, partition: number][] = [];
-    for (const { topic, partition } of directory.partitions()) {
-      if (metadata.image.topic(topic)?.partitions[partition] === undefined) strays.push([topic, partition]);
-    }
-    for (const [topic, partition] of strays) directory.setAside(topic, partition);
+    reconcileFolders(directory, metadata.image, this.nodeId, logger);
     directory.start({
       describe: (topic, partition) => this.#topics.describe(topic, partition),
       highWatermarkOf: (log) => this.#highWatermarkOf(log),

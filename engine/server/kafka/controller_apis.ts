@@ -158,6 +158,7 @@ function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeat
     failedDirectories: offlineLogDirs,
     cordonedDirectories: request.cordonedLogDirs,
     impairedReplicas: request.impairedReplicas,
+    leaderlessLogs: request.leaderlessLogs,
   });
 }
 

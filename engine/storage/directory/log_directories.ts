@@ -9,7 +9,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
 import { NO_BROKER_EPOCH } from "./clean_shutdown.ts";
-import { partitionDirectoryName } from "../log/directory_names.ts";
+import { parsePartitionDirectory, partitionDirectoryName } from "../log/directory_names.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "../log/log.ts";
 import type { DirectoryFigures, LastStop, LogDirectory } from "./log_directory.ts";
@@ -34,6 +34,11 @@ export interface LeftOut {
 interface PartitionName {
   readonly topic: string;
   readonly partition: number;
+}
+
+export interface AssignedReplica {
+  readonly topicId: Uuid;
+  readonly directoryId: Uuid | undefined;
 }
 
 interface Member extends MemberDirectory {
@@ -63,6 +68,8 @@ export class LogDirectories {
   readonly #holders: readonly Member[];
   readonly #first: LogDirectory;
   readonly #leftOut: readonly LeftOut[];
+  /** Partition directories that had records when the last run ended, and are in no data directory. */
+  readonly #lost: Set<string>;
   #missing: readonly Uuid[] = [];
   /** A crash came between the last steps of a move: they have an equal folder elsewhere. */
   readonly #twins: (PartitionName & { readonly directory: LogDirectory })[] = [];
@@ -77,6 +84,8 @@ export class LogDirectories {
     this.#holders = this.#members.slice(isFirstApart ? 1 : 0);
     if (isFirstApart) this.#checkApart();
     this.#findDoubles();
+    this.#lost = new Set(members.flatMap(({ directory }) => [...directory.lostFolders]).filter((name) =>
+      !members.some(({ directory, disk }) => disk.exists(`${directory.dir}/${name}`))));
   }
 
   #checkApart(): void {
@@ -193,7 +202,9 @@ export class LogDirectories {
     return stops.includes("clean") ? "clean" : "none";
   }
 
+  /** A broker that has lost a partition's directory since its clean stop must not stay an eligible leader. */
   get previousBrokerEpoch(): number {
+    if (this.#lost.size > 0) return NO_BROKER_EPOCH;
     const [epoch, ...others] = this.#holders.map(({ directory }) => directory.previousBrokerEpoch);
     return others.every((other) => other === epoch) ? epoch! : NO_BROKER_EPOCH;
   }
@@ -245,6 +256,32 @@ export class LogDirectories {
 
   hasPartition(topic: string, partition: number): boolean {
     return this.#find(topic, partition) !== null;
+  }
+
+  /** Its directory vanished while the node was down, and it has had no record since. */
+  isLost(topic: string, partition: number): boolean {
+    if (this.#lost.size === 0 || !this.#lost.has(partitionDirectoryName(topic, partition))) return false;
+    return (this.findLog(topic, partition)?.logEndOffset ?? 0) === 0;
+  }
+
+  /** At the start, once `assigned` can say which replicas this node has, and in which directory. */
+  reconcile(assigned: (topic: string, partition: number) => AssignedReplica | null): void {
+    for (const { directory, id } of this.#holders) {
+      directory.takeBackStrays((topic, partition) => {
+        const replica = this.hasPartition(topic, partition) ? null : assigned(topic, partition);
+        const named = replica?.directoryId ?? id!;
+        return replica !== null && (named === id || isReservedDirectoryId(named)) ? replica.topicId : null;
+      });
+    }
+    for (const name of this.#lost) {
+      const { partition = -1, topic = "" } = parsePartitionDirectory(name) ?? {};
+      if (assigned(topic, partition) === null || this.hasPartition(topic, partition)) this.#lost.delete(name);
+    }
+  }
+
+  /** For the log of the start. */
+  get lostFolders(): readonly string[] {
+    return [...this.#lost];
   }
 
   topicIdOnDisk(topic: string, partition: number): Uuid | null {
@@ -310,6 +347,7 @@ export class LogDirectories {
 
   deleteLogs(topic: string, partitions: Iterable<number>): void {
     const all = [...partitions];
+    for (const partition of all) this.#lost.delete(partitionDirectoryName(topic, partition));
     let fault: unknown = null;
     for (const { directory, expected } of this.#members) {
       for (const partition of all) expected.delete(partitionDirectoryName(topic, partition));

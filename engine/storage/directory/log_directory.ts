@@ -41,6 +41,7 @@ import type { Syncer } from "../segment/syncer.ts";
 import { removeSegments, truncateFiles } from "../log/truncate_files.ts";
 import { writeRemoteStart } from "../log/remote_start.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
+import { returningStrays } from "./strays.ts";
 
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
 export interface DirectoryFigures {
@@ -95,6 +96,8 @@ export class LogDirectory {
   readonly previousBrokerEpoch: number;
   /** When it was opened, its checkpoint files named partitions that have no folder. */
   readonly lacksFolders: boolean;
+  /** The names of those folders that had records. */
+  readonly lostFolders: ReadonlySet<string>;
   readonly space: SpaceGuard;
   readonly #environment: LogEnvironment;
   readonly #disk: Disk;
@@ -157,7 +160,10 @@ export class LogDirectory {
     this.lastStop = state.meta === null ? "none" : marker === null ? "unclean" : "clean";
     this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
     this.#register(state);
-    this.lacksFolders = this.#checkpoints.keepOnly((topic, index) => this.#find(topic, index) !== null);
+    const isThere = (topic: string, index: number): boolean => this.hasPartition(topic, index);
+    const lost = this.#checkpoints.missing(isThere);
+    this.lostFolders = new Set(lost.map(({ partition, topic }) => partitionDirectoryName(topic, partition)));
+    this.lacksFolders = this.#checkpoints.keepOnly(isThere);
     const { freeBytesFloor } = options.settings;
     this.space = new SpaceGuard(this.#environment, this.dir, freeBytesFloor, this.#logger);
     this.#upkeep = new DirectoryUpkeep({
@@ -635,6 +641,18 @@ export class LogDirectory {
     this.#unused.set(path, UNUSED_KINDS.stray);
     this.#disk.syncDirectory(this.dir);
     this.#logger.warn("partition directory set aside: the metadata does not know it", { path });
+  }
+
+  /** At the start: undoes `setAside` for replicas that the metadata places here after all. */
+  takeBackStrays(assignedId: (topic: string, partition: number) => Uuid | null): void {
+    for (const { partition, path, topic } of returningStrays(this.#disk, this.#unused.keys(), assignedId)) {
+      this.#disk.rename(path, `${this.dir}/${partitionDirectoryName(topic, partition)}`);
+      this.#disk.syncDirectory(this.dir);
+      this.#unused.delete(path);
+      this.#add({ ...NEW_ENTRY, topic, partition });
+      this.distrust(topic, partition);
+      this.#logger.warn("partition directory taken back: the metadata knows it again", { path });
+    }
   }
 
   /** Writes the recovery points now: after a truncation, before anything is appended again. */

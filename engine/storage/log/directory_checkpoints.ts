@@ -98,6 +98,12 @@ export class DirectoryCheckpoints {
     put(this.#highWatermarks, topic, partition, offset);
   }
 
+  /** The partitions that had records, by the files, and are not there. One may be listed twice. */
+  missing(isThere: (topic: string, partition: number) => boolean): CheckpointEntry[] {
+    return [this.#recoveryPoints, this.#highWatermarks].flatMap(({ content }) =>
+      content.filter(({ offset, partition, topic }) => offset > 0 && !isThere(topic, partition)));
+  }
+
   /**
    * Drops lines of partitions that are not there: deleted just before a crash, say. A topic of the same
    * name must not inherit them. Returns whether there were any.

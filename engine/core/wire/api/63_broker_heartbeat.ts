@@ -4,8 +4,8 @@
  * Versions 0-2, flexible always; failed log directories from 1 (KIP-858), cordoned ones from 2.
  * Controller listeners only.
  *
- * `impairedReplicas` and `handsOver` are Millrace's (cluster/controller/hand_over.ts). Apache Kafka skips tags that it
- * does not know.
+ * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts) and `leaderlessLogs` (log_reports.ts) are
+ * Millrace's. Apache Kafka skips tags that it does not know.
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
 import { array, bool, int16, int32, int64, int8, message, nullableArray, uuid } from "../schema.ts";
@@ -28,6 +28,17 @@ export const brokerHeartbeatRequest = message({
     impairedReplicas: array(
       { topicId: uuid(), partitionIndex: int32(), impairment: int8(), isBlocked: bool() },
       { tag: OWN_TAGS_FROM },
+    ),
+    leaderlessLogs: nullableArray(
+      {
+        topicId: uuid(),
+        partitionIndex: int32(),
+        leaderEpoch: int32(),
+        endOffset: int64(),
+        epochs: array({ epoch: int32(), startOffset: int64() }),
+        isLost: bool(),
+      },
+      { default: null, tag: OWN_TAGS_FROM + 1 },
     ),
   }),
 });

@@ -1,0 +1,70 @@
+import type { Uuid } from "../../core/base/uuid.ts";
+import { NO_LOGS } from "../../core/model/log_report.ts";
+import type { LogReport, LogsOf } from "../../core/model/log_report.ts";
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import type { BrokerSessions } from "./broker_sessions.ts";
+import { NO_LEADER } from "./election.ts";
+
+interface Received {
+  readonly report: LogReport;
+  /** When the broker first reported for this leader epoch. */
+  readonly sinceMs: MonotonicMs;
+}
+
+/**
+ * LogReports: where the logs of leaderless partitions end, by each broker's last heartbeat. An election that
+ * may lose records uses them to choose the most complete replica.
+ *
+ * Owner: one controller, while it is active. Errors: none.
+ */
+export class LogReports {
+  readonly #sessions: BrokerSessions;
+  readonly #waitMs: number;
+  /** Null: a broker that sends no reports. */
+  readonly #brokers = new Map<number, ReadonlyMap<string, Received> | null>();
+
+  /** An election waits at most `waitMs` after the latest new report. */
+  constructor(sessions: BrokerSessions, waitMs: number) {
+    this.#sessions = sessions;
+    this.#waitMs = waitMs;
+  }
+
+  take(brokerId: number, reports: readonly LogReport[] | null, nowMs: MonotonicMs): void {
+    const before = this.#brokers.get(brokerId);
+    const received = reports?.map((report): [string, Received] => {
+      const key = keyOf(report.topicId, report.partitionIndex, report.leaderEpoch);
+      return [key, { report, sinceMs: before?.get(key)?.sinceMs ?? nowMs }];
+    });
+    this.#brokers.set(brokerId, received === undefined ? null : new Map(received));
+  }
+
+  /** A new process may have another disk. */
+  forget(brokerId: number): void {
+    this.#brokers.delete(brokerId);
+  }
+
+  at(image: MetadataImage, nowMs: MonotonicMs): LogsOf {
+    return (topicId, index) => {
+      const partition = image.topicById(topicId)?.partitions[index];
+      if (partition?.leader !== NO_LEADER) return NO_LOGS;
+      const reports = new Map<number, LogReport>();
+      let [latestMs, isAnyAwaited] = [-Infinity, false];
+      for (const id of partition.replicas) {
+        const known = this.#brokers.get(id);
+        if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs))
+          continue;
+        const received = known?.get(keyOf(topicId, index, partition.leaderEpoch));
+        isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id);
+        if (received === undefined) continue;
+        reports.set(id, received.report);
+        latestMs = Math.max(latestMs, received.sinceMs);
+      }
+      return { reports, isIncomplete: isAnyAwaited && nowMs - latestMs < this.#waitMs };
+    };
+  }
+}
+
+function keyOf(topicId: Uuid, index: number, leaderEpoch: number): string {
+  return `${topicId} ${index} ${leaderEpoch}`;
+}

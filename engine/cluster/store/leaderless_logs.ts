@@ -1,0 +1,28 @@
+import { Impairment } from "../../core/model/impairment.ts";
+import type { LogReport } from "../../core/model/log_report.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { Log } from "../../storage/log/log.ts";
+import type { ServedNode } from "./served_topics.ts";
+
+const EPOCHS_MAX = 16;
+
+/** This broker's replicas of partitions without a leader, for the controller to compare with the others. */
+export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDirectories): LogReport[] {
+  const reports: LogReport[] = [];
+  for (const { id: topicId, name, partitions } of image.topics()) {
+    partitions.forEach(({ leader, leaderEpoch, replicas }, partitionIndex) => {
+      if (leader >= 0 || replicas.length < 2 || !replicas.includes(nodeId)) return;
+      const log = directory.findLog(name, partitionIndex);
+      const isLost = directory.isLost(name, partitionIndex);
+      const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
+      const end = isUsable ? endOf(log) : { endOffset: isLost ? 0 : -1, epochs: [] };
+      reports.push({ topicId, partitionIndex, leaderEpoch, isLost, ...end });
+    });
+  }
+  return reports;
+}
+
+function endOf({ epochs, logEndOffset }: Log): Pick<LogReport, "endOffset" | "epochs"> {
+  const written = epochs.entries.filter(({ startOffset }) => startOffset < logEndOffset);
+  return { endOffset: logEndOffset, epochs: written.slice(-EPOCHS_MAX) };
+}

@@ -1,0 +1,23 @@
+import type { Logger } from "../../io/logger.ts";
+import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+
+/** At the start: compares the partition directories with the metadata. Deletes nothing. Throws DiskFault. */
+export function reconcileFolders(
+  directory: LogDirectories,
+  image: MetadataImage,
+  nodeId: number,
+  logger: Logger,
+): void {
+  for (const { topic, partition } of [...directory.partitions()]) {
+    if (image.topic(topic)?.partitions[partition] === undefined) directory.setAside(topic, partition);
+  }
+  directory.reconcile((name, index) => {
+    const topic = image.topic(name);
+    const at = topic?.partitions[index]?.replicas.indexOf(nodeId) ?? -1;
+    return at < 0 ? null : { topicId: topic!.id, directoryId: topic!.partitions[index]!.directories[at] };
+  });
+  for (const folder of directory.lostFolders) {
+    logger.warn("a partition directory that had records is gone: the replica starts empty", { folder });
+  }
+}

@@ -1,0 +1,47 @@
+import type { Uuid } from "../base/uuid.ts";
+
+/** What a broker's heartbeat says about its replica of a partition that has no leader. */
+export interface LogReport {
+  readonly topicId: Uuid;
+  readonly partitionIndex: number;
+  /** The partition's, in the broker's metadata. No log grows while this epoch lasts. */
+  readonly leaderEpoch: number;
+  /** -1: the log is not open, or is impaired. */
+  readonly endOffset: number;
+  /** The log's latest leader epochs that have records, oldest first. */
+  readonly epochs: readonly { readonly epoch: number; readonly startOffset: number }[];
+  /** The replica had records, and its directory was gone when the broker started. */
+  readonly isLost: boolean;
+}
+
+/** What the controller knows about the logs of one leaderless partition. */
+export interface ReplicaLogs {
+  /** By broker. Apache Kafka's brokers and earlier releases send no reports. */
+  readonly reports: ReadonlyMap<number, LogReport>;
+  /** A running broker has not reported yet, or is about to come into service. */
+  readonly isIncomplete: boolean;
+}
+
+export type LogsOf = (topicId: Uuid, partitionIndex: number) => ReplicaLogs;
+
+export const NO_LOGS: ReplicaLogs = { reports: new Map(), isIncomplete: false };
+
+/** Whether `log` has every record of `other`, and more. */
+export function extendsLog(log: LogReport, other: LogReport): boolean {
+  if (other.endOffset < 0 || log.endOffset <= other.endOffset) return false;
+  if (other.endOffset === 0) return true;
+  if (other.epochs.length === 0) return false;
+  const atEnd = log.epochs.findLast(({ startOffset }) => startOffset < other.endOffset);
+  return atEnd === undefined ? lastEpoch(log) >= lastEpoch(other) : atEnd.epoch === lastEpoch(other);
+}
+
+/** Also compares logs that have diverged. */
+export function isNewerLog(log: LogReport, other: LogReport): boolean {
+  if (log.endOffset < 0 || other.endOffset < 0) return false;
+  const ahead = log.epochs.length === 0 || other.epochs.length === 0 ? 0 : lastEpoch(log) - lastEpoch(other);
+  return (ahead || log.endOffset - other.endOffset) > 0;
+}
+
+function lastEpoch({ epochs }: LogReport): number {
+  return epochs.at(-1)?.epoch ?? -1;
+}

@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { extendsLog, isNewerLog } from "../../../../engine/core/model/log_report.ts";
+
+/** One digit for each record's leader epoch; a dot for a record before the log start. */
+const log = (text) => ({
+  endOffset: text === "?" ? -1 : text.length,
+  epochs: [...text.matchAll(/(\d)\1*/g)].map((run) => ({ epoch: Number(run[1]), startOffset: run.index })),
+});
+
+test.each([
+  ["111", "11", true, true],
+  ["112", "11", true, true],
+  ["1", "", true, true],
+  ["...3", "11", true, true],
+  ["122", "11", false, true],
+  ["12", "111", false, true],
+  ["111", "12", false, false],
+  ["11", "11", false, false],
+  ["11", "?", false, false],
+  ["?", "", false, false],
+])("the log %p against %p: extends it %p, is newer %p", (one, other, doesExtend, isNewer) => {
+  expect([extendsLog(log(one), log(other)), isNewerLog(log(one), log(other))]).toEqual([doesExtend, isNewer]);
+});
