@@ -1,6 +1,6 @@
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Logger } from "../../io/logger.ts";
-import type { ByteRange } from "../../io/object_store.ts";
+import type { ByteRange, ListedObject } from "../../io/object_store.ts";
 import type { StoreSetup } from "../../io/objects/open_objects.ts";
 import { startWorker } from "../../io/system/worker.ts";
 import type { RunningWorker } from "../../io/system/worker.ts";
@@ -45,6 +45,10 @@ export class TransferThread implements Transfers {
 
   get(key: string, range?: ByteRange): Promise<Uint8Array> {
     return this.#call("get", [key, range]);
+  }
+
+  list(folder: string): Promise<ListedObject[]> {
+    return this.#call("list", [folder]);
   }
 
   remove(key: string): Promise<void> {

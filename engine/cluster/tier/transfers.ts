@@ -1,7 +1,7 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { ObjectStoreError, bytesSource } from "../../io/object_store.ts";
-import type { ByteRange, ByteSource, ObjectStore } from "../../io/object_store.ts";
+import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../../io/object_store.ts";
 import { verifyBatches } from "../../storage/log/verify_batches.ts";
 import type { VerifiedBatch } from "../../storage/log/verify_batches.ts";
 import { newChunkIndex, noteBatch } from "./cached_chunk.ts";
@@ -19,6 +19,7 @@ import type { ChunkPlace } from "./segment_outline.ts";
  */
 export interface Transfers extends Pick<ObjectStore, "get" | "remove" | "removeUnfinished"> {
   put(key: string, bytes: Uint8Array): Promise<void>;
+  list(folder: string): Promise<ListedObject[]>;
   /** Rejects with CORRUPT_MESSAGE for a damaged segment. */
   verifySegment(segment: SegmentFile, local: Local): Promise<void>;
   putSegment(key: string, segment: SegmentFile, local: Local): Promise<void>;
@@ -68,6 +69,12 @@ export class DirectTransfers implements Transfers {
 
   get(key: string, range?: ByteRange): Promise<Uint8Array> {
     return this.#objects.get(key, range);
+  }
+
+  async list(folder: string): Promise<ListedObject[]> {
+    const all: ListedObject[] = [];
+    for await (const object of this.#objects.list(folder)) all.push(object);
+    return all;
   }
 
   remove(key: string): Promise<void> {

@@ -28,12 +28,16 @@ export interface RemoteSettings {
   readonly keyPrefix: string;
   readonly chunkBytes: number;
   readonly cacheBytes: number;
+  /** Null: the cache is in the first data directory. */
+  readonly cacheDir: string | null;
   readonly readAheadBytes: number;
   readonly uploadBytesPerSecond: number;
   readonly metadataPartitions: number;
   /** Null: three, or one for each broker of a smaller cluster. */
   readonly metadataReplicas: number | null;
   readonly metadataMinIsr: number;
+  /** This start makes a restored or copied node the owner of the store. */
+  readonly takesOver: boolean;
 }
 
 export interface Findings {
@@ -49,6 +53,7 @@ const TOPIC = "rlmm.config.remote.log.metadata.topic.";
 export const BUCKET_NAME = `${STORAGE}s3.bucket.name`;
 export const FOLDER_ROOT = `${STORAGE}root`;
 export const KEY_PREFIX = "rsm.config.key.prefix";
+export const TAKE_OVER = "rsm.config.take.over";
 
 const OFF = /^(false)?$/i;
 const UNSET = /^$/;
@@ -57,7 +62,6 @@ const STATIC_KEYS = `set ${STORAGE}aws.access.key.id and .secret.access.key, or 
 /** Name, the values that are allowed, and why no others are. */
 const REFUSED: readonly (readonly [string, RegExp, string])[] = [
   ["rsm.config.encryption.enabled", OFF, "Millrace cannot read segments that the plugin has encrypted"],
-  ["rsm.config.compression.enabled", OFF, "Millrace cannot read segments that the plugin has compressed"],
   ["rsm.config.segment.format", /^(kafka)?$/i, "Millrace cannot read Iceberg tables"],
   [`${STORAGE}backend.class`, /\.(S3|FileSystem)Storage$/, "the store must be S3 or a folder"],
   [`${STORAGE}aws.credentials.provider.class`, /^$|\.EnvironmentVariableCredentialsProvider$/, STATIC_KEYS],
@@ -104,11 +108,13 @@ export function readRemoteSettings(
     chunkBytes: file.number("rsm.config.chunk.size", 1) ?? 4 * MIB,
     // The plugin's -1 is no limit, which would fill the disk.
     cacheBytes: cacheBytes === -1 ? 1024 * MIB : cacheBytes,
+    cacheDir: file.text("rsm.config.fetch.chunk.cache.path"),
     readAheadBytes: file.number("rsm.config.fetch.chunk.cache.prefetch.max.size", 0) ?? 16 * MIB,
     uploadBytesPerSecond: file.number("rsm.config.upload.rate.limit.bytes.per.second", 1) ?? Infinity,
     metadataPartitions: file.number(`${TOPIC}num.partitions`, 1) ?? 50,
     metadataReplicas: file.number(`${TOPIC}replication.factor`, 1),
     metadataMinIsr: file.number(`${TOPIC}min.isr`, 1) ?? 2,
+    takesOver: file.parsed(TAKE_OVER, "boolean", null) === true,
   };
   for (const name of file.unread())
     (TUNING.test(name) ? findings.withoutEffect : findings.unknown).push(name);

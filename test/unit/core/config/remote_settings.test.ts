@@ -30,7 +30,6 @@ test("while tiering is off they have no effect", () => {
 
 test.each([
   ["rsm.config.encryption.enabled", "true", "cannot read segments that the plugin has encrypted"],
-  ["rsm.config.compression.enabled", "true", "cannot read segments that the plugin has compressed"],
   ["rsm.config.segment.format", "iceberg", "Iceberg"],
   ["rsm.config.storage.backend.class", "io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage", "S3 or a folder"],
   ["remote.log.storage.manager.class.name", "com.example.Other", "only Aiven's object layout"],
