@@ -52,6 +52,9 @@ test("opening and closing a log leaves no descriptor behind", async () => {
   };
   // The process opens this channel at its first fsync off the event loop, which can be in any round.
   loadNative().ioThreads();
+  // Deno opens a socket pair for the first signal listener, and the test runner adds its own while tests run.
+  const listener = () => {};
+  process.on("SIGWINCH", listener).off("SIGWINCH", listener);
   // A file that was not fsynced is closed on another thread.
   const untilClosed = () => until("the log's files are closed", () => !openDescriptors().some((name) => name.startsWith(dir)));
   await use();
