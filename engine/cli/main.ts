@@ -30,6 +30,7 @@ const COMMANDS: Commands = {
   recover: async () => (await import("./data/recover.ts")).recoverCommand,
   backup: async () => (await import("./backup/backup_command.ts")).backupCommand,
   restore: async () => (await import("./backup/restore_command.ts")).restoreCommand,
+  "recover-topics": async () => (await import("./backup/recover_topics.ts")).recoverTopicsCommand,
   "test-broker": async () => (await import("./serve/test_broker.ts")).testBrokerCommand,
   bench: async () => (await import("./bench/bench.ts")).benchCommand,
 };

@@ -74,7 +74,7 @@ export async function openLog(options: OpenLogOptions): Promise<EmbeddedLog> {
   try {
     const topic = await existingTopic(store, options, index, configs);
     await applyConfigs(store, topic, configs);
-    const partition = servedPartition(store, topic, index);
+    const partition = await servedPartition(store, topic, index);
     const native = scans();
     const { crc32c } = native;
     const copy: TakeField = (bytes, start, end) => native.copyOf(bytes, start, end);
@@ -162,13 +162,15 @@ async function applyConfigs(
   throwRefusal(`topic ${topic.name}`, altered!);
 }
 
-function servedPartition(store: Store, topic: TopicImage, index: number): Partition {
+async function servedPartition(store: Store, topic: TopicImage, index: number): Promise<Partition> {
+  const isOpen = store.partitions.find(topic.name, index) !== undefined;
+  const whyHeld = isOpen ? null : await store.tier?.emptyLeaders.tried(topic.id, index);
   const partition = store.partitions.find(topic.name, index);
   if (partition !== undefined) return partition;
   const reason = store.partitions.failureOf(topic.id, index);
   throw new KafkaError(
     ErrorCode.KAFKA_STORAGE_ERROR,
-    `${topic.name}-${index} cannot be opened: ${reason?.message ?? "another node leads it"}`,
+    `${topic.name}-${index} cannot be opened: ${reason?.message ?? whyHeld ?? "another node leads it"}`,
     reason,
   );
 }

@@ -61,6 +61,8 @@ export interface Disk {
   isWritable(dir: string): boolean;
   /** The one path among all names of this file or directory; itself where nothing is. */
   realPath(path: string): string;
+  /** Survives renames and reboots, and differs for a copy of the file. Null: there is nothing. */
+  identityOf(path: string): string | null;
   /** Parents must exist; a directory that is there already is left as it is. */
   makeDirectory(path: string): void;
   makeDirectorySoon(path: string): Soon<void>;

@@ -11,6 +11,8 @@ import { nodeDirectories, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
 import { cellText, tableText } from "../shell/table.ts";
+import { RemoteVerifier } from "./verify_remote.ts";
+import { parseLocation } from "./open_store.ts";
 
 /** `millrace backup`: a copy of a node that runs or is stopped. */
 export const backupCommand: Command = {
@@ -24,6 +26,7 @@ export const backupCommand: Command = {
     full: { kind: "switch", help: "take a full backup instead of an incremental one" },
     list: { kind: "switch", help: "only list the backups in TARGET" },
     verify: { kind: "switch", help: "only verify the checksums of all backups in TARGET" },
+    remote: { kind: "text", value: "URL", help: "for --verify: the tiered store, if it has moved" },
     json: { kind: "switch", help: "print one JSON object per backup" },
   },
   notes: `
@@ -35,6 +38,7 @@ node. Each run copies only data added since the last.
   millrace restore /mnt/backups restored`,
   run(flags, positionals, terminal) {
     const isLook = flags.switch("list") || flags.switch("verify");
+    if (flags.has("remote") && !flags.switch("verify")) throw new UsageError("--remote needs --verify");
     return (isLook ? show : backUp)(flags, positionals, terminal);
   },
 };
@@ -62,6 +66,7 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
   if (positionals.length !== 1 || ["keep", "full", "config"].some((name) => flags.has(name))) {
     throw new UsageError("--list and --verify make no backup: name only the folder with the backups");
   }
+  const remote = new RemoteVerifier(flags.has("remote") ? parseLocation(flags.text("remote")!) : undefined);
   const rows = await withBackups(positionals[0]!, "read", terminal, async (tools) => {
     const damaged = flags.switch("verify") ? await damagedChunks(tools) : null;
     return Array.fromAsync(await tools.repository.ids(), async (backup) => {
@@ -69,8 +74,12 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
       const problems = manifest === null
         ? [`the manifest of backup ${backup} is damaged`]
         : chunksOf(manifest).flatMap(({ hash }) => damaged?.get(hash) ?? []);
-      const state = problems.length > 0 ? "damaged" : damaged === null ? "not verified" : "sound";
-      return { backup, ...(manifest !== null && summaryOf(manifest)), state, problems };
+      const ofStore = damaged && manifest && await remote.verify(backup, manifest);
+      const { missing = [], warnings = [] } = ofStore ?? {};
+      const verdict = damaged === null ? "not verified" : missing.length > 0 ? "incomplete" : "sound";
+      const state = problems.length > 0 ? "damaged" : verdict;
+      const findings = { problems: [...problems, ...missing], ...(warnings.length > 0 && { warnings }) };
+      return { backup, ...(manifest !== null && summaryOf(manifest)), state, ...findings };
     });
   });
   const problems = new Set(rows.flatMap((row) => row.problems));
@@ -81,7 +90,9 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
       [backup, time, partitions, bytes === undefined ? null : bytesText(bytes), state].map(cellText));
     terminal.out(tableText(["backup", "time", "partitions", "size", "state"], cells));
     for (const problem of problems) terminal.out(`error: ${problem}\n`);
-    if (problems.size > 0) terminal.out("Make the next backup with --full: else it may share the damage.\n");
+    for (const warning of rows.flatMap((row) => row.warnings ?? [])) terminal.out(`warning: ${warning}\n`);
+    const isDamaged = rows.some(({ state }) => state === "damaged");
+    if (isDamaged) terminal.out("Make the next backup with --full: else it may share the damage.\n");
   }
   return problems.size === 0 ? 0 : 1;
 }

@@ -3,6 +3,7 @@ import { sha256 } from "../../io/crypto/sha256.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { topicNameInvalidReason } from "../../core/model/topic_name.ts";
+import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
 
 /** Bytes that are stored once, under their SHA-256. */
 export interface Chunk {
@@ -83,6 +84,8 @@ export interface Manifest {
   readonly metadata: SavedMetadata;
   readonly logs: readonly SavedLog[];
   readonly znodes?: SavedZnodes;
+  /** Where the remote parts of its logs are. */
+  readonly store?: StoreLocation;
 }
 
 /** A release that knows no znodes would leave them out of a restore, and sweep their chunks. */

@@ -16,7 +16,7 @@ import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { plainBatch } from "../../core/model/records.ts";
-import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
+import { METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
 import { ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { writeReplica } from "../../zookeeper/quorum/replica_file.ts";
@@ -31,6 +31,8 @@ import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
 import { batchesOfChunk, shortened } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
+import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/owner_file.ts";
+import { topicsWithCopies } from "../../cluster/metadata/tiered_topics.ts";
 
 /** Throws UsageError unless the plan can be carried out in these directories. */
 export function requirePlaces(plan: RestorePlan, places: readonly DirectoryPlace[]): void {
@@ -52,6 +54,11 @@ export async function restore(tools: Tools, plan: RestorePlan, places: readonly 
     throw error;
   }
   for (const destination of destinations.toReversed()) destination.finish();
+}
+
+/** The restored node then only reads from the tiered store, which the original may still use. */
+export function hasTieredTopics({ image, logs }: RestorePlan): boolean {
+  return topicsWithCopies(image).length > 0 || logs.some(({ topic }) => topic === REMOTE_METADATA_TOPIC);
 }
 
 /** What was met while the segments of a log were written. */
@@ -97,6 +104,8 @@ class Restore {
         await this.#writeFiles(destination, destination.dir, kept);
         destination.writeCheckpoints();
       }
+      const [{ dir, disk }] = this.#destinations;
+      if (hasTieredTopics(this.#plan)) await writeOwnerFile(disk, dir, RESTORED_OWNER);
       await this.#closeLogs();
     } finally {
       for (const log of this.#open) log.discard();

@@ -1,5 +1,5 @@
 import { endOfLog, nameOf } from "./manifest.ts";
-import { requirePlaces, restore } from "./restore.ts";
+import { hasTieredTopics, requirePlaces, restore } from "./restore.ts";
 import { isoTime, planRestore } from "./restore_plan.ts";
 import type { RestorePlan, RestorePoint } from "./restore_plan.ts";
 import { counted } from "../shell/units.ts";
@@ -63,7 +63,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const restored = !isDry && (plan.losses.length === 0 || flags.switch("force"));
     if (restored) await restore(tools, plan, places);
     const znodes = plan.manifest.znodes !== undefined && { hasZnodes: true };
-    return { restored, directories: dirs, ...summaryOf(plan), ...znodes };
+    const tiered = hasTieredTopics(plan) && { hasTieredTopics: true };
+    return { restored, directories: dirs, ...summaryOf(plan), ...znodes, ...tiered };
   }).catch(withAdvice);
   const { backup, losses, partitions, restored, time } = outcome;
   if (flags.switch("json")) {
@@ -75,10 +76,14 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const znodes = outcome.hasZnodes === true ? " and the znodes" : "";
     const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;
     terminal.out(`${restored ? "restored" : "would restore"} ${what} to ${dirs.join(", ")}\n`);
+    if (restored && outcome.hasTieredTopics === true) terminal.out(`${READ_ONLY_NOTE}\n`);
   }
   if (restored || isDry) return 0;
   throw new UsageError("nothing was restored: take an earlier --backup, or accept the warnings with --force");
 }
+
+const READ_ONLY_NOTE = "Unless it rejoins its running cluster, the node only reads from the tiered store. " +
+  "If the original is gone for good, start it once with --take-over.";
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;

@@ -28,6 +28,7 @@ import { Unsteady, steadily } from "./unsteady.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { readOwnerFile } from "../../cluster/tier/owner_file.ts";
 
 export interface BackupOptions {
   /** Trust no earlier backup: read everything, and compare it with what is stored. */
@@ -113,7 +114,8 @@ class Backup {
           ({ ...one, files: await this.#copyFiles(one.path, NODE_FILES) }));
         const znodes = await steadily(() => this.#copyZnodes());
         const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
-        return { ...manifest, ...(znodes && { znodes }) };
+        const store = readOwnerFile(this.#node.disk, directories[0]!.path)?.location;
+        return { ...manifest, ...(znodes && { znodes }), ...(store && { store }) };
       }
       before = copied;
     }

@@ -99,6 +99,7 @@ export const serveCommand: Command = {
       help: "set a property; repeatable, overrides --config",
     },
     remote: { kind: "text", value: "URL", help: "tiered storage in s3://BUCKET/PREFIX, or in a folder" },
+    "take-over": { kind: "switch", help: "once: let a restored or copied node write to the tiered store" },
     adopt: { kind: "switch", help: "recreate topics from partition directories missing from the metadata" },
     ...LOG_FLAGS,
     ...HTTP_FLAGS,
@@ -300,6 +301,7 @@ function readConfig(
   const remote = flags.text("remote");
   const ofRemote = remote === undefined ? [] : loadRemoteFlag().remoteProperties(remote, logger);
   for (const [name, value] of ofRemote) overrides.set(name, value);
+  if (flags.switch("take-over")) overrides.set("rsm.config.take.over", "true");
   const address = { host: flags.text("host"), port: flags.port("port") };
   applyListenerFlags(address, properties, overrides, logger);
   for (const [name, value] of ofCluster) overrides.set(name, value);

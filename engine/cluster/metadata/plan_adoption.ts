@@ -7,6 +7,7 @@ import { partitionRecord } from "./image_records.ts";
 import { newPartition } from "./placement.ts";
 import type { MetadataRecord } from "./records.ts";
 import { topicConfigRecord } from "./topic_configs.ts";
+import { RECOVERY_EPOCHS } from "./tiered_topics.ts";
 
 /** A partition's folder, as it lies in a data directory whose metadata does not know it. */
 export interface FoundFolder {
@@ -18,6 +19,8 @@ export interface FoundFolder {
   readonly leaderEpoch: LeaderEpoch;
   /** Its log was compacted. */
   readonly isCompacted: boolean;
+  /** Its first records are in remote storage. */
+  readonly isTiered?: boolean;
 }
 
 /** What is known of some topics beyond their folders. */
@@ -122,12 +125,14 @@ function planTopic(
   const before = image.topic(name);
   const known = context.known(name, folders);
   const isCompacted = folders.some((folder) => folder.isCompacted);
+  const isTiered = folders.some((folder) => folder.isTiered);
+  const guessed = isTiered ? TIERED : isCompacted ? COMPACTED : KEPT;
   const partitionCount = Math.max(highest(folders) + 1, known?.partitionCount ?? 0);
   const epochs = new Map(folders.map(({ leaderEpoch, partition }) => [partition, leaderEpoch]));
   const records: MetadataRecord[] = [];
   if (before === undefined) {
     records.push({ kind: "topic", version: 0, value: { name, topicId } });
-    for (const { name: config, value } of known?.configs ?? (isCompacted ? COMPACTED : KEPT)) {
+    for (const { name: config, value } of known?.configs ?? guessed) {
       records.push(topicConfigRecord(name, topicId, config, value));
     }
   }
@@ -136,7 +141,7 @@ function planTopic(
     const epoch = epochs.get(index);
     if (epoch === undefined) missing.push(index);
     // Higher than all that clients and files know of.
-    const leaderEpoch = ((epoch ?? -1) + 1) as LeaderEpoch;
+    const leaderEpoch = ((epoch ?? (isTiered ? RECOVERY_EPOCHS : -1)) + 1) as LeaderEpoch;
     const partition = { ...newPartition(image, [nodeId]), leaderEpoch };
     records.push(partitionRecord(topicId, index, partition, image.metadataVersion));
   }
@@ -156,5 +161,8 @@ const KEPT: KnownTopic["configs"] = [
   { name: "retention.bytes", value: "-1" },
   { name: "retention.ms", value: "-1" },
 ];
+
+/** As a plain topic it would start at its first local record, and the earlier ones would count as deleted. */
+const TIERED: KnownTopic["configs"] = [...KEPT, { name: "remote.storage.enable", value: "true" }];
 
 const COMPACTED: KnownTopic["configs"] = [{ name: "cleanup.policy", value: "compact" }];

@@ -13,9 +13,11 @@ import { DONE, Refusal, TOO_MANY_PARTITIONS, attempt, refused, separateDuplicate
 import { internalTieringRefusal, topicConfigsRefusal } from "./plan_configs.ts";
 import type { MetadataRecord } from "./records.ts";
 import { topicConfigRecord } from "./topic_configs.ts";
+import type { RecoveryRequest } from "./plan_recovery.ts";
+import { isRecovered, recoveryOf } from "./plan_recovery.ts";
 
 /** A topic of a CreateTopics request. -1 stands for the broker's default. */
-export interface TopicRequest {
+export interface TopicRequest extends RecoveryRequest {
   readonly name: string;
   readonly numPartitions: number;
   readonly replicationFactor: number;
@@ -45,7 +47,12 @@ export function planCreateTopics(context: PlanContext, topics: readonly TopicReq
   const namesSoFar = new Map<string, string>();
   for (const topic of topics) {
     if (!unique.has(topic.name)) continue;
-    const planned = attempt(() => planTopic(context, topic, namesSoFar));
+    const planned = attempt(() => {
+      if (topics.length > 1 && isRecovered(topic)) {
+        throw new Refusal(ErrorCode.INVALID_REQUEST, "A recovered topic needs a request of its own.");
+      }
+      return planTopic(context, topic, namesSoFar);
+    });
     if ("refusal" in planned) {
       results.push(notCreated(topic.name, planned.refusal));
       continue;
@@ -70,12 +77,14 @@ function planTopic(context: PlanContext, topic: TopicRequest, namesSoFar: Readon
     ? assignedPartitions(context, topic)
     : placedPartitions(context, topic);
   const { image } = context;
-  const topicId = context.newId();
+  const recovery = recoveryOf(context, topic, configs);
+  const topicId = recovery?.topicId ?? context.newId();
   const records: MetadataRecord[] = [
     { kind: "topic", version: 0, value: { name: topic.name, topicId } },
     ...[...configs].map(([name, value]) => topicConfigRecord(topic.name, topicId, name, value)),
     ...partitions.map((partition, index) =>
-      partitionRecord(topicId, index, partition, image.metadataVersion)),
+      partitionRecord(topicId, index, { ...partition, ...recovery?.state }, image.metadataVersion)),
+    ...recovery?.records ?? [],
   ];
   const result: CreatedTopic = {
     ...DONE,

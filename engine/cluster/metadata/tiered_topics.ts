@@ -38,3 +38,14 @@ export function tieredReason(topic: string): string {
   return `${topic} uses tiered storage, which is off on this broker, so its replicas here are offline and ` +
     "their files are kept: start it with --remote, or reassign them";
 }
+
+/**
+ * A partition that is recovered from the store begins at the next multiple of this leader epoch. That is
+ * above every epoch that the store or a client knows, and tells an empty leader that it has a history.
+ */
+export const RECOVERY_EPOCHS = 1_000_000;
+
+export function recoveriesOf(partitions: readonly { readonly leaderEpoch: number }[]): number {
+  const highest = partitions.reduce((most, { leaderEpoch }) => Math.max(most, leaderEpoch), 0);
+  return Math.floor(highest / RECOVERY_EPOCHS);
+}

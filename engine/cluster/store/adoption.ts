@@ -16,6 +16,7 @@ import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, TimestampMs } from "../../core/model/offsets.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import { afterwards } from "./store_start.ts";
+import { markTiered } from "./tiered_folders.ts";
 
 /**
  * Ids given out before are not known any more. Nobody takes a thousand of them in each millisecond, so that
@@ -88,7 +89,7 @@ export async function appendAdopting(
   const image = afterwards(metadata.image, start);
   const { nodeId } = config;
   const source = { ...parts, dir: directory.dir };
-  const folders = unknownFolders(disk, directory, image);
+  const folders = markTiered(disk, directory, unknownFolders(disk, directory, image), config.isTiering);
   for (const { partition, topic } of folders) directory.distrust(topic, partition);
   const adoption = planAdoption({
     image,

@@ -10,8 +10,8 @@ export interface LazyPartitionsOptions {
   readonly image: () => MetadataImage;
   /** Whether this node leads the partition. */
   readonly isServed: (topic: TopicImage, index: number) => boolean;
-  /** Opens the log. Throws DiskFault, DataDirectoryError. */
-  readonly open: (topic: TopicImage, index: number) => Partition;
+  /** Opens the log. Undefined: it may not be served yet. Throws DiskFault, DataDirectoryError. */
+  readonly open: (topic: TopicImage, index: number) => Partition | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -104,6 +104,7 @@ export class LazyPartitions extends PartitionTable {
     const where = { topic: topic.name, partition: index };
     try {
       const partition = this.#options.open(topic, index);
+      if (partition === undefined) return undefined;
       this.add(partition);
       if (failures?.delete(index) === true) logger.info("partition can be opened again", where);
       return partition;

@@ -13,7 +13,7 @@ import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { Partition } from "../../storage/partition/partition.ts";
-import type { RemotePart } from "../../storage/partition/remote_part.ts";
+import type { Tier } from "../tier/tier.ts";
 import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
 import type { ReplicaRoles } from "./replica_roles.ts";
@@ -38,8 +38,8 @@ export interface ServedTopicsOptions {
   readonly logger: Logger;
   /** In a cluster of several brokers; null: this node leads everything. */
   readonly roles: ((node: ServedNode) => ReplicaRoles) | null;
-  /** Absent: this node has no tiered storage. */
-  readonly remotePartOf?: ((partition: Partition) => RemotePart) | undefined;
+  /** Null: this node has no tiered storage. */
+  readonly tier: Pick<Tier, "emptyLeaders" | "remotePartOf"> | null;
 }
 
 /** After a disk would not take what is forgotten. */
@@ -106,7 +106,7 @@ export class ServedTopics {
   }
 
   #lacksTier(topic: string): boolean {
-    return this.#options.remotePartOf === undefined && isTiered(this.#image, topic);
+    return this.#options.tier === null && isTiered(this.#image, topic);
   }
 
   #isHere(partition: PartitionImage): boolean {
@@ -182,6 +182,12 @@ export class ServedTopics {
       const isMissing = this.partitions.find(topic.name, index) === undefined;
       if (isMissing && this.partitions.failureOf(topic.id, index) instanceof DiskFault) this.#openLater();
     });
+  }
+
+  /** Tiered storage has released one of its partitions. */
+  reopen(topicId: Uuid): void {
+    const topic = this.#image.topicById(topicId);
+    if (topic !== undefined) this.#openReplicasOf(topic);
   }
 
   /** No client asks for what is followed: it is tried again when the disk may have room. */
@@ -279,7 +285,8 @@ export class ServedTopics {
     for (const partition of this.partitions.openedOf(topic.name)) {
       if (partition.topicId !== topic.id) continue;
       const image = topic.partitions[partition.index]!;
-      if (this.#lacksTier(topic.name)) this.#suspend(partition);
+      const isHeld = !partition.isLed && this.#options.tier?.emptyLeaders.holds(partition.log) === true;
+      if (isHeld || this.#lacksTier(topic.name)) this.#suspend(partition);
       else if (this.#roles === null) {
         if (image.leaderEpoch > partition.leaderEpoch) partition.becomeLeader(image.leaderEpoch);
       } else if (this.#roles.isHere(image)) {
@@ -351,8 +358,9 @@ export class ServedTopics {
     }
   }
 
-  #openPartition(topic: TopicImage, index: number): Partition {
-    const { config: { nodeId }, directory, logger } = this.#options;
+  #openPartition(topic: TopicImage, index: number): Partition | undefined {
+    const { config: { nodeId }, directory, logger, tier } = this.#options;
+    if (tier?.emptyLeaders.isRewriting(topic.id, index) === true) return undefined;
     if (this.#lacksTier(topic.name)) throw new DataDirectoryError("FOREIGN", tieredReason(topic.name));
     const state = topic.partitions[index]!;
     const named = state.directories[state.replicas.indexOf(nodeId)];
@@ -367,9 +375,10 @@ export class ServedTopics {
       logger.warn("the torn tail of a log was truncated", fields);
     }
     if (log.config !== this.logConfigOf(topic)) log.configure(this.logConfigOf(topic));
+    if (tier?.emptyLeaders.holds(log) === true) return undefined;
     const partition = this.#suspended.get(log) ??
       new Partition(log, state.leaderEpoch, this.partitions.traffic.of(topic.id));
-    partition.remote = this.#options.remotePartOf?.(partition) ?? null;
+    partition.remote = tier?.remotePartOf(partition) ?? null;
     this.#roles?.take(partition, state);
     return partition;
   }

@@ -94,10 +94,11 @@ export class Store implements MetadataAccess {
     this.controller = parts.controller ?? null;
     const { config, roles } = parts;
     const { clock, logger } = options;
-    const tier = this.tier = config.remote && new (tiers().Tier)(this, config, logger, options.objects);
-    const remotePartOf = tier?.remotePartOf.bind(tier);
+    const released = (topicId: Uuid): void => this.#topics.reopen(topicId);
+    const ofTier = { host: this, config, logger, directory, released, objects: options.objects };
+    const tier = this.tier = config.remote && new (tiers().Tier)(ofTier);
     const { image } = metadata;
-    const served = { directory, config, image, clock, logger, roles, remotePartOf };
+    const served = { directory, config, image, clock, logger, roles, tier };
     this.#topics = new ServedTopics({ ...served, isMetadataNew: parts.isMetadataNew });
     this.partitions = this.#topics.partitions;
     this.moves = this.#prepareMoves(directory);

@@ -21,6 +21,7 @@ import { durabilityOf } from "../../core/config/durability.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { withDynamicConfigs } from "./served_topics.ts";
 import { registeredEndpoints } from "./store_settings.ts";
+import { isTiered } from "../metadata/tiered_topics.ts";
 
 export interface IdentityOptions {
   readonly directory: LogDirectory;
@@ -57,7 +58,7 @@ export function openIdentity(options: IdentityOptions): Identity {
 
 export interface StartOptions {
   readonly metadata: MetadataLog;
-  readonly directory: Pick<LogDirectories, "dir" | "hasPartition" | "wasCleanlyClosed">;
+  readonly directory: Pick<LogDirectories, "dir" | "hasPartition" | "isLost" | "wasCleanlyClosed">;
   readonly config: BrokerConfig;
   readonly disk: Disk;
   readonly incarnationId: Uuid;
@@ -78,8 +79,11 @@ export function startRecords(options: StartOptions): (firstOffset: number) => Me
     image = afterwards(metadata.image, before);
   }
   const durabilityOfTopic = durabilities(config, image);
-  const mustRaiseEpoch = (topic: TopicImage, index: number) => !directory.wasCleanlyClosed &&
+  const mayLackTail = (topic: TopicImage, index: number) => !directory.wasCleanlyClosed &&
     !durabilityOfTopic(topic).syncsBeforeAck && directory.hasPartition(topic.name, index);
+  // The store may have records that the disk has lost. Only the epoch tells them from the new ones.
+  const mustRaiseEpoch = (topic: TopicImage, index: number) =>
+    mayLackTail(topic, index) || directory.isLost(topic.name, index) || isTiered(image, topic.name);
   return (firstOffset) => [
     ...before,
     ...planStart(image, {

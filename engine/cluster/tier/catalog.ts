@@ -10,24 +10,24 @@ import { WireError } from "../../core/wire/wire_error.ts";
 import { scans } from "../../io/scans.ts";
 import { Turn } from "../../io/turn.ts";
 import type { TopicImage } from "../metadata/image.ts";
+import { Claims } from "./claims.ts";
 import { metadataLogOf } from "./metadata_log.ts";
 import { decodeEvent, encodeEvent, metadataPartitionOf } from "./metadata_records.ts";
 import type { SegmentEvent } from "./metadata_records.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
 import { SegmentList } from "./segment_list.ts";
+import { sharedRun } from "./shared_run.ts";
 import type { TierContext } from "./tier_context.ts";
 
 /** What has been read of one metadata partition. */
 interface Reading {
   readonly lists: Map<string, SegmentList>;
   nextOffset: Offset;
-  running: Promise<void>;
-  /** The read behind the running one, which all who ask meanwhile share. */
-  waiting: Promise<void> | null;
+  claims: Claims;
+  readonly readToEnd: () => Promise<void>;
 }
 
 const REPLICAS = 3;
-const STALE_PASSES = 20;
 
 /**
  * Catalog: which segments are in remote storage, from `__remote_log_metadata`. It reads only the partitions
@@ -71,7 +71,7 @@ export class Catalog {
     const nowMs = this.#context.clock.monotonicMs();
     const sinceMs = this.#noticedAtMs.get(copying) ?? nowMs;
     this.#noticedAtMs.set(copying, sinceMs);
-    return nowMs - sinceMs >= STALE_PASSES * this.#context.number("remote.log.manager.task.interval.ms");
+    return this.#context.isStale(sinceMs);
   }
 
   /** All lists of one metadata partition. The caller may delete those of deleted topics. */
@@ -81,34 +81,46 @@ export class Catalog {
 
   /** Resolves to the list with these events in it. After a rejection they may be committed, or not. */
   async publish(partition: PartitionId, events: readonly SegmentEvent[]): Promise<SegmentList> {
-    const { clock, host } = this.#context;
-    const [topic, nowMs] = [await this.#topic(), clock.wallMs()];
-    const records = events.map((event) => ({ value: encodeEvent({ partition, event }, host.nodeId, nowMs) }));
-    const log = metadataLogOf(this.#context, topic, metadataPartitionOf(partition, topic.partitions.length));
-    await log.append(plainBatch(records, nowMs, scans().crc32c));
+    const topic = await this.#topic();
+    await this.#append(topic, metadataPartitionOf(partition, topic.partitions.length), partition, events);
     return this.refresh(partition);
   }
 
-  #readingOf({ id }: TopicImage, index: number): Reading {
-    const key = `${id} ${index}`;
-    if (!this.#readings.has(key)) {
-      this.#readings.set(key, {
-        lists: new Map(),
-        nextOffset: -1 as Offset,
-        running: Promise.resolve(),
-        waiting: null,
-      });
-    }
-    return this.#readings.get(key)!;
+  /** Appends `event` first. Claims are in partition 0, where added partitions do not move them. */
+  async claims(event?: SegmentEvent): Promise<Claims> {
+    const topic = await this.#topic();
+    if (event !== undefined)
+      await this.#append(topic, 0, { topic: topic.name, topicId: topic.id, index: 0 }, [event]);
+    return (await this.#refresh(topic, 0)).claims;
+  }
+
+  #append(
+    topic: TopicImage,
+    index: number,
+    partition: PartitionId,
+    events: readonly SegmentEvent[],
+  ): Promise<void> {
+    const { clock, host } = this.#context;
+    const nowMs = clock.wallMs();
+    const records = events.map((event) => ({ value: encodeEvent({ partition, event }, host.nodeId, nowMs) }));
+    return metadataLogOf(this.#context, topic, index).append(plainBatch(records, nowMs, scans().crc32c));
   }
 
   async #refresh(topic: TopicImage, index: number): Promise<Reading> {
     const reading = this.#readingOf(topic, index);
-    const begin = (): Promise<void> => {
-      reading.waiting = null;
-      return (reading.running = this.#readToEnd(topic, index, reading));
+    await reading.readToEnd();
+    return reading;
+  }
+
+  #readingOf(topic: TopicImage, index: number): Reading {
+    const key = `${topic.id} ${index}`;
+    const reading: Reading = this.#readings.get(key) ?? {
+      lists: new Map(),
+      claims: new Claims(),
+      nextOffset: -1 as Offset,
+      readToEnd: sharedRun(() => this.#readToEnd(topic, index, reading)),
     };
-    await (reading.waiting ??= reading.running.then(begin, begin));
+    this.#readings.set(key, reading);
     return reading;
   }
 
@@ -121,6 +133,7 @@ export class Catalog {
     if (reading.nextOffset > end) {
       // An unclean election has dropped records that were read.
       reading.lists.clear();
+      reading.claims = new Claims();
       reading.nextOffset = -1 as Offset;
     }
     reading.nextOffset = Math.max(reading.nextOffset, await log.offset("start")) as Offset;
@@ -141,7 +154,8 @@ export class Catalog {
       try {
         for (const { value } of recordsOfBatch(bytes, span, reading.nextOffset, host.environment.codecs)) {
           const found = value === null ? null : decodeEvent(value);
-          if (found !== null) listIn(reading, found.partition).apply(found.event);
+          if (found?.partition.topic === REMOTE_METADATA_TOPIC) reading.claims.apply(found.event);
+          else if (found !== null) listIn(reading, found.partition).apply(found.event);
         }
       } catch (error) {
         // Any client with the permission can produce there, which must not stop tiered storage for good.

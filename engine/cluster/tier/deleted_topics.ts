@@ -1,61 +1,141 @@
-/** The leader of a metadata partition deletes the remote segments of topics that are gone. */
 import type { Uuid } from "../../core/base/uuid.ts";
-import { ErrorCode } from "../../core/model/error_code.ts";
+import type { KafkaError } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
-import { metadataRequest, metadataResponse } from "../../core/wire/api/03_metadata.ts";
+import type { TopicImage } from "../metadata/image.ts";
+import { removedTopics } from "../metadata/removed_topics.ts";
+import { topicsWithCopies } from "../metadata/tiered_topics.ts";
 import type { Catalog } from "./catalog.ts";
+import { deleteSegments } from "./delete_segments.ts";
+import { metadataPartitionOf } from "./metadata_records.ts";
+import type { Ownership } from "./ownership.ts";
 import type { SegmentList } from "./segment_list.ts";
+import { inGroups, listCopies, removeCopies } from "./stored_segments.ts";
+import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
-import { deleteSegments } from "./upload.ts";
 
-/** `seen`: tiered topics that this node's metadata has had. Tries all, then rejects with the first error. */
-export async function sweepDeletedTopics(
-  context: TierContext,
-  catalog: Catalog,
-  seen: ReadonlySet<Uuid>,
-): Promise<void> {
-  const { host } = context;
-  const topic = host.image.topic(REMOTE_METADATA_TOPIC);
-  const failures: unknown[] = [];
-  for (const [index, { leader }] of topic?.partitions.entries() ?? []) {
-    if (host.peers !== null && leader !== host.nodeId) continue;
-    const lists = await catalog
-      .refreshAll(topic!, index)
-      .catch((error: unknown) => void failures.push(error));
-    for (const [key, list] of [...(lists ?? [])]) {
-      if (host.image.topicById(list.partition.topicId) !== undefined) continue;
-      if (list.all.length === 0) lists!.delete(key);
-      else await sweep(context, catalog, list, seen).catch((error: unknown) => failures.push(error));
+/** A topic that the store or the catalog has, and the metadata does not. */
+interface Absent {
+  name: string | undefined;
+  state: "deleted" | "unexplained" | "foreign";
+  sinceMs: number;
+}
+
+/**
+ * DeletedTopics: removes the objects of deleted topics. That the metadata lacks a topic proves nothing, since
+ * it may be old or rebuilt. A node must have seen the deletion, or find it in its metadata log. It then marks
+ * the topic's note for the other nodes.
+ *
+ * Owner: the Tier. Errors: promises reject with KafkaError.
+ */
+export class DeletedTopics {
+  readonly #context: TierContext;
+  readonly #catalog: Catalog;
+  readonly #ownership: Ownership;
+  readonly #absent = new Map<Uuid, Absent>();
+  /** Topics with remote segments that are not tiered, and not set to delete them, since when. */
+  #untiered = new Map<string, number>();
+
+  constructor(context: TierContext, catalog: Catalog, ownership: Ownership) {
+    this.#context = context;
+    this.#catalog = catalog;
+    this.#ownership = ownership;
+  }
+
+  sawDeletion({ id, name }: TopicImage): void {
+    this.#absent.set(id, { name, state: "deleted", sinceMs: this.#context.clock.monotonicMs() });
+  }
+
+  /** A younger one may be a change that this node has not heard of yet. */
+  *problems(): Generator<Problem> {
+    for (const [id, { name = id, sinceMs, state }] of this.#absent) {
+      if (state !== "unexplained" || !this.#context.isStale(sinceMs)) continue;
+      const advice = "bring it back with `millrace recover-topics`, and delete it then if it is not needed";
+      yield {
+        kind: "remote_data_unused",
+        topic: name,
+        reason: `the store has topic ${id}, which the metadata lacks: ${advice}`,
+      };
+    }
+    for (const [topic, sinceMs] of this.#untiered) {
+      const reason =
+        "it is not tiered, but has remote segments: remote.log.delete.on.disable=true deletes them";
+      if (this.#context.isStale(sinceMs)) yield { kind: "remote_data_unused", topic, reason };
     }
   }
-  if (failures.length > 0) throw failures[0];
-}
 
-async function sweep(
-  context: TierContext,
-  catalog: Catalog,
-  list: SegmentList,
-  seen: ReadonlySet<Uuid>,
-): Promise<void> {
-  const { copying, partition } = list;
-  const all = list.all.filter((segment) => !copying.has(segment.id) || catalog.isStale(segment));
-  if (all.length === 0) return;
-  if (!seen.has(partition.topicId) && !(await isDeleted(context, partition.topicId, all.at(-1)!.brokerId)))
-    return;
-  await deleteSegments(context, catalog, partition, all);
-  const fields = { topic: partition.topic, partition: partition.index, segments: all.length };
-  context.logger.info("remote segments of a deleted topic were deleted", fields);
-}
+  /** Tries every topic, then rejects with the first error. */
+  async sweep(): Promise<void> {
+    const { clock, host, notes } = this.#context;
+    const failures: KafkaError[] = [];
+    const fail = (error: unknown): void => void failures.push(onlyKafkaErrors(error));
+    const lists = Map.groupBy(await this.#ledLists(fail), ({ partition }) => partition.topicId);
+    const stored = new Set([...(await notes.topicIds()), ...lists.keys()]);
+    const [{ image }, sinceMs] = [host, clock.monotonicMs()];
+    const fresh = [...stored].filter((id) => image.topicById(id) === undefined && !this.#absent.has(id));
+    const removed = removedTopics(host.environment.disk, host.dir, fresh, image.position.offset);
+    for (const id of fresh)
+      this.#absent.set(id, { name: undefined, state: removed.has(id) ? "deleted" : "unexplained", sinceMs });
+    const tended = new Set(topicsWithCopies(image).map(({ id }) => id));
+    const untiered = [...lists.keys()]
+      .filter((id) => !tended.has(id))
+      .flatMap((id) => image.topicById(id)?.name ?? []);
+    this.#untiered = new Map(untiered.map((name) => [name, this.#untiered.get(name) ?? sinceMs]));
+    for (const [id, absent] of this.#absent) {
+      const isOver =
+        host.image.topicById(id) !== undefined || (!stored.has(id) && absent.state !== "deleted");
+      if (isOver) this.#absent.delete(id);
+      else if (absent.state !== "foreign")
+        await this.#sweepTopic(id, absent, lists.get(id) ?? []).catch(fail);
+    }
+    if (failures.length > 0) throw failures[0];
+  }
 
-/** This node may not have heard of the topic yet. A broker that has copied a segment of it has. */
-async function isDeleted({ host }: TierContext, topicId: Uuid, copierId: number): Promise<boolean> {
-  if (host.peers === null || copierId === host.nodeId || !host.image.brokers.has(copierId)) return true;
-  const request = { topics: [{ topicId, name: null }], allowAutoTopicCreation: false };
-  const { topics } = await host.peers.call(
-    copierId,
-    { request: metadataRequest, response: metadataResponse },
-    request,
-    "",
-  );
-  return topics[0]?.errorCode === ErrorCode.UNKNOWN_TOPIC_ID;
+  /** Those with segments, in the partitions of the catalog that this node leads. */
+  async #ledLists(fail: (error: unknown) => void): Promise<SegmentList[]> {
+    const { host } = this.#context;
+    const topic = host.image.topic(REMOTE_METADATA_TOPIC);
+    const found: SegmentList[] = [];
+    for (const [index, { leader }] of topic?.partitions.entries() ?? []) {
+      if (host.peers !== null && leader !== host.nodeId) continue;
+      const lists =
+        (await this.#catalog.refreshAll(topic!, index).catch(fail)) ?? new Map<string, SegmentList>();
+      for (const [key, list] of lists) {
+        // Added partitions leave records where nobody looks for them.
+        if (metadataPartitionOf(list.partition, topic!.partitions.length) !== index) continue;
+        if (list.all.length > 0) found.push(list);
+        else if (host.image.topicById(list.partition.topicId) === undefined) lists.delete(key);
+      }
+    }
+    return found;
+  }
+
+  async #sweepTopic(topicId: Uuid, absent: Absent, lists: readonly SegmentList[]): Promise<void> {
+    const [context, catalog] = [this.#context, this.#catalog];
+    const { logger, notes } = context;
+    const note = await notes.topic(topicId).read();
+    const topic = (absent.name ??= note?.name ?? lists[0]?.partition.topic);
+    if (topic === undefined) return void this.#absent.delete(topicId);
+    if (note !== null && note.storeId !== this.#ownership.storeId) absent.state = "foreign";
+    else if (note?.isDeleted === true) absent.state = "deleted";
+    if (absent.state !== "deleted") return;
+    await this.#ownership.confirm();
+    if (note !== null && note.isDeleted !== true)
+      await notes.topic(topicId).write({ ...note, isDeleted: true });
+    for (const { all, copying, partition } of lists) {
+      const segments = all.filter((segment) => !copying.has(segment.id) || catalog.isStale(segment));
+      if (segments.length === 0) continue;
+      await deleteSegments(context, catalog, partition, segments);
+      const fields = { topic, partition: partition.index, segments: segments.length };
+      logger.info("remote segments of a deleted topic were deleted", fields);
+    }
+    if (lists.length > 0 || !context.isStale(absent.sinceMs)) return;
+    // What the catalog did not list. The note goes last, so that an interrupted sweep is repeated.
+    await removeCopies(notes, await listCopies(notes, { topic, topicId }));
+    await inGroups(await notes.objects.list(notes.partitionsFolder(topicId)), ({ key }) =>
+      notes.objects.remove(key),
+    );
+    await notes.topic(topicId).remove();
+    this.#absent.delete(topicId);
+  }
 }

@@ -43,6 +43,7 @@ export function encodeEvent(
   const { baseOffset, epochs, hasAborted, maxTimestamp, nextOffset, sizeBytes } = event.segment;
   const value = {
     ...common,
+    eventTimestampMs: event.segment.copiedAtMs,
     startOffset: baseOffset,
     endOffset: nextOffset - 1,
     maxTimestampMs: maxTimestamp,
@@ -87,6 +88,7 @@ function addedOf(value: ValueOf<typeof ADDED>): MetadataEvent {
     maxTimestamp: value.maxTimestampMs as TimestampMs,
     sizeBytes: value.segmentSizeInBytes,
     brokerId: value.brokerId,
+    copiedAtMs: value.eventTimestampMs,
     hasAborted: !value.txnIndexEmpty,
     epochs,
   };

@@ -1,8 +1,9 @@
 /** What a replica concludes from the list of remote segments. Pure. */
+import type { Uuid } from "../../core/base/uuid.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { EpochEntry } from "../../storage/log/epoch_history.ts";
-import { agreedEnd, epochAt, epochsWithin } from "./remote_segment.ts";
+import { agreedEnd, epochAt, epochsWithin, lastEpochOf } from "./remote_segment.ts";
 import type { Lineage, RemoteSegment } from "./remote_segment.ts";
 import type { SegmentList } from "./segment_list.ts";
 
@@ -11,24 +12,50 @@ export interface TieredLog extends Lineage {
   readonly localStartOffset: Offset;
 }
 
+/** A local or remote segment. */
+export type Extent = Pick<RemoteSegment, "baseOffset" | "maxTimestamp" | "nextOffset" | "sizeBytes">;
+
 export interface Retention extends Pick<LogConfig, "retentionBytes" | "retentionMs"> {
-  /** Local bytes that no remote segment has. */
-  readonly uncopiedBytes: number;
   readonly nowMs: TimestampMs;
 }
 
-/** The log start after retention.ms and retention.bytes. Records that two segments have count once. */
-export function startAfterRetention(list: SegmentList, log: TieredLog, retention: Retention): Offset {
-  const { nowMs, retentionBytes, retentionMs, uncopiedBytes } = retention;
-  let excess = retentionBytes < 0 ? -1 : uncopiedBytes + remoteBytes(list, log) - retentionBytes;
+export interface LocalPart {
+  readonly sealed: readonly Extent[];
+  readonly activeBytes: number;
+}
+
+/**
+ * The log start after retention.ms and retention.bytes. Records that two segments have count once. Local
+ * segments expire without a copy, so that an outage of the store does not fill the disk.
+ */
+export function startAfterRetention(
+  list: SegmentList,
+  log: TieredLog,
+  local: LocalPart,
+  retention: Retention,
+): Offset {
+  const remote = [...list.from(log.logStartOffset, log)];
+  const remoteEnd = remote.at(-1)?.end ?? log.logStartOffset;
+  const uncopied = local.sealed.filter(({ nextOffset }) => nextOffset > remoteEnd);
+  const parts = [...remote, ...uncopied.map((segment) => ({ segment, end: segment.nextOffset }))];
+  const sizes = parts.map(({ end, segment }, at) =>
+    bytesWithin(segment, parts[at - 1]?.end ?? log.logStartOffset, end),
+  );
+  const { retentionBytes } = retention;
+  let excess =
+    retentionBytes < 0 ? -1 : sizes.reduce((sum, size) => sum + size, local.activeBytes - retentionBytes);
   let start = log.logStartOffset;
-  for (const { end, segment } of list.from(start, log)) {
-    excess -= bytesWithin(segment, start, end);
-    const isOld = retentionMs >= 0 && nowMs - segment.maxTimestamp > retentionMs;
-    if (excess < 0 && !isOld) break;
+  for (const [at, { end, segment }] of parts.entries()) {
+    excess -= sizes[at]!;
+    // Nothing is known about the records in a gap.
+    if (segment.baseOffset > start || (excess < 0 && !isExpired(segment, retention))) break;
     start = end;
   }
   return start;
+}
+
+function isExpired(segment: Extent, { nowMs, retentionMs }: Retention): boolean {
+  return retentionMs >= 0 && nowMs - segment.maxTimestamp > retentionMs;
 }
 
 export function remoteBytes(list: SegmentList, log: TieredLog): number {
@@ -41,21 +68,44 @@ export function remoteBytes(list: SegmentList, log: TieredLog): number {
 }
 
 /** An estimate where it is not the whole segment. */
-function bytesWithin(
-  { baseOffset, nextOffset, sizeBytes }: RemoteSegment,
-  from: Offset,
-  upTo: Offset,
-): number {
-  return Math.ceil((sizeBytes * (upTo - from)) / (nextOffset - baseOffset));
+function bytesWithin({ baseOffset, nextOffset, sizeBytes }: Extent, from: Offset, upTo: Offset): number {
+  return Math.ceil((sizeBytes * (upTo - Math.max(from, baseOffset))) / (nextOffset - baseOffset));
 }
 
-/** The first offset that exists anywhere. A tiered log without a checkpoint believes that it starts at 0. */
-export function firstStoredOffset(list: SegmentList, log: TieredLog): Offset {
-  const { localStartOffset, logStartOffset } = log;
-  const first = list.finished.find(
-    (each) => agreedEnd(each, log) > Math.max(each.baseOffset, logStartOffset),
-  );
-  return Math.max(logStartOffset, Math.min(first?.baseOffset ?? Infinity, localStartOffset)) as Offset;
+export interface Gap {
+  readonly from: Offset;
+  readonly upTo: Offset;
+}
+
+/** The offsets below the local start that none of `segments`, which are sorted by base offset, has. */
+export function gapsIn(
+  segments: readonly RemoteSegment[],
+  log: TieredLog,
+  absent?: ReadonlySet<Uuid>,
+): Gap[] {
+  const present = segments.values().filter(({ id }) => absent?.has(id) !== true);
+  const ranges = present.map((segment) => ({ from: segment.baseOffset, upTo: agreedEnd(segment, log) }));
+  return uncovered(ranges, { from: log.logStartOffset, upTo: log.localStartOffset });
+}
+
+/** `ranges` are sorted by their start. */
+export function uncovered(ranges: Iterable<Gap>, wanted: Gap): Gap[] {
+  const gaps: Gap[] = [];
+  let reached = wanted.from;
+  for (const { from, upTo } of ranges) {
+    if (from >= wanted.upTo) break;
+    if (upTo <= Math.max(from, reached)) continue;
+    if (from > reached) gaps.push({ from: reached, upTo: from });
+    reached = upTo;
+  }
+  return reached < wanted.upTo ? [...gaps, { from: reached, upTo: wanted.upTo }] : gaps;
+}
+
+/** Where a log starts whose first records exist nowhere: no later than a leader is known to have deleted. */
+export function startBehindGap(log: TieredLog, [first]: readonly Gap[], deletedUpTo: number): Offset {
+  return first?.from === log.logStartOffset
+    ? (Math.min(first.upTo, deletedUpTo) as Offset)
+    : log.logStartOffset;
 }
 
 /**
@@ -74,11 +124,25 @@ export function earlierEpochs(list: SegmentList, log: TieredLog): EpochEntry[] {
   return latest === undefined ? [] : epochsWithin(latest.epochs, latest.baseOffset, known.startOffset);
 }
 
-export interface Leader {
+export interface Leader extends TieredLog, Retention {
   readonly leaderEpoch: number;
-  readonly logStartOffset: Offset;
+  /** Every offset of the log below it is in the store. */
   readonly copiedUpTo: Offset;
   readonly isStale: (copying: RemoteSegment) => boolean;
+}
+
+/**
+ * Whether retention or DeleteRecords has passed a finished copy. One whose records an unclean election or a
+ * restore has dropped goes when it is old, or when the log has deleted all of its epochs.
+ */
+export function isPassed(segment: RemoteSegment, leader: Leader): boolean {
+  const { epochs, logStartOffset } = leader;
+  if (segment.nextOffset <= logStartOffset) return true;
+  const [first] = epochs;
+  const knowsPast = (first?.startOffset ?? leader.logEndOffset) <= logStartOffset;
+  if (!knowsPast || agreedEnd(segment, leader) > Math.max(segment.baseOffset, logStartOffset)) return false;
+  if (isExpired(segment, leader)) return true;
+  return leader.retentionBytes >= 0 && logStartOffset > 0 && lastEpochOf(segment) < (first?.epoch ?? -1);
 }
 
 /**
@@ -87,11 +151,14 @@ export interface Leader {
  * deposed itself.
  */
 export function obsoleteSegments(list: SegmentList, leader: Leader): RemoteSegment[] {
-  const { copiedUpTo, isStale, leaderEpoch, logStartOffset } = leader;
+  const { copiedUpTo, isStale, leaderEpoch } = leader;
   const obsolete = [
-    ...list.finished.filter(({ nextOffset }) => nextOffset <= logStartOffset),
-    ...list.copying.values().filter((segment) => isStale(segment) && segment.nextOffset <= copiedUpTo),
+    ...list.finished.filter((segment) => isPassed(segment, leader)),
+    ...list.copying
+      .values()
+      .filter(
+        (segment) => isStale(segment) && (segment.nextOffset <= copiedUpTo || isPassed(segment, leader)),
+      ),
   ];
-  const isOfPast = ({ epochs }: RemoteSegment): boolean => (epochs.at(-1)?.epoch ?? -1) <= leaderEpoch;
-  return [...list.deleting.values(), ...obsolete.filter(isOfPast)];
+  return [...obsolete.filter((segment) => lastEpochOf(segment) <= leaderEpoch), ...list.deleting.values()];
 }

@@ -28,6 +28,8 @@ export interface RemoteSegment {
   readonly sizeBytes: number;
   /** Who copied it. */
   readonly brokerId: number;
+  /** When the copy began, by that broker's clock. */
+  readonly copiedAtMs: number;
   readonly hasAborted: boolean;
   readonly epochs: readonly EpochEntry[];
 }
@@ -52,6 +54,10 @@ export function countWhile<Item>(items: readonly Item[], isBefore: (item: Item) 
 
 export function epochAt(epochs: readonly EpochEntry[], offset: number): LeaderEpoch {
   return epochs[countWhile(epochs, ({ startOffset }) => startOffset <= offset) - 1]?.epoch ?? NO_EPOCH;
+}
+
+export function lastEpochOf({ epochs }: RemoteSegment): LeaderEpoch {
+  return epochs.at(-1)?.epoch ?? NO_EPOCH;
 }
 
 /** Those that cover [from, upTo). */

@@ -22,11 +22,20 @@ export class SegmentList {
   readonly finished: RemoteSegment[] = [];
   readonly copying = new Map<Uuid, RemoteSegment>();
   readonly deleting = new Map<Uuid, RemoteSegment>();
+  /** The highest end of a finished segment that a leader has deleted. */
+  deletedUpTo = 0;
   /** For each of `finished`: neither it nor one before it ends later. */
   readonly #reach: number[] = [];
 
   constructor(partition: PartitionId) {
     this.partition = partition;
+  }
+
+  static of(partition: PartitionId, finished: readonly RemoteSegment[]): SegmentList {
+    const list = new SegmentList(partition);
+    for (const segment of finished.toSorted((one, other) => one.baseOffset - other.baseOffset))
+      list.#finish(segment);
+    return list;
   }
 
   get all(): RemoteSegment[] {
@@ -65,6 +74,7 @@ export class SegmentList {
   #takeFinished(id: Uuid): RemoteSegment | undefined {
     const at = this.finished.findIndex((segment) => segment.id === id);
     if (at < 0) return undefined;
+    this.deletedUpTo = Math.max(this.deletedUpTo, this.finished[at]!.nextOffset);
     takeAt(this.#reach, at);
     return takeAt(this.finished, at);
   }
@@ -80,12 +90,13 @@ export class SegmentList {
     return near.filter(({ nextOffset }) => nextOffset > offset);
   }
 
-  /** Of those that have this replica's record at `offset`, the one that reaches furthest. */
+  /** Of those that have this replica's record at `offset`, the latest: it may replace a lost or wrong one. */
   find(offset: number, lineage: Lineage): AgreedSegment | null {
     let best: AgreedSegment | null = null;
     for (const segment of this.covering(offset)) {
       const end = agreedEnd(segment, lineage);
-      if (end > (best?.end ?? offset)) best = { segment, end };
+      if (end > offset && segment.copiedAtMs >= (best?.segment.copiedAtMs ?? -Infinity))
+        best = { segment, end };
     }
     return best;
   }
@@ -96,13 +107,18 @@ export class SegmentList {
       yield next;
   }
 
+  /** Those with `offset` that agree with the lineage up to their end. */
+  wholeAt(offset: Offset, lineage: Lineage): RemoteSegment[] {
+    return this.covering(offset).filter((each) => agreedEnd(each, lineage) === each.nextOffset);
+  }
+
   /**
    * The first offset from `offset` on that still has to be copied. A segment that agrees only in part does
    * not count: no follower could start behind it.
    */
-  copiedUpTo(offset: Offset, lineage: Lineage): Offset {
+  copiedUpTo(offset: Offset, lineage: Lineage, counts: (segment: RemoteSegment) => boolean): Offset {
     for (let reached = offset; ;) {
-      const whole = this.covering(reached).filter((each) => agreedEnd(each, lineage) === each.nextOffset);
+      const whole = this.wholeAt(reached, lineage).filter(counts);
       if (whole.length === 0) return reached;
       reached = Math.max(...whole.map(({ nextOffset }) => nextOffset)) as Offset;
     }

@@ -1,7 +1,10 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { TAKE_OVER } from "../../core/config/remote_settings.ts";
 import type { TieringConfigName } from "../../core/config/tiering_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ObjectStore } from "../../io/object_store.ts";
@@ -12,12 +15,19 @@ import { Places } from "../../storage/segment/places.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsWithCopies } from "../metadata/tiered_topics.ts";
 import { Catalog } from "./catalog.ts";
-import { sweepDeletedTopics } from "./deleted_topics.ts";
+import { DeletedTopics } from "./deleted_topics.ts";
 import { Downloads } from "./downloads.ts";
+import { EmptyLeaders } from "./empty_leaders.ts";
+import type { EmptyLeaderParts } from "./empty_leaders.ts";
+import { Job } from "./job.ts";
+import { Ownership } from "./ownership.ts";
+import { probeStore } from "./probe.ts";
 import { RemoteReader } from "./remote_reader.ts";
-import { TierContext, onlyKafkaErrors } from "./tier_context.ts";
+import { inGroups, listCopies } from "./stored_segments.ts";
+import { TierContext } from "./tier_context.ts";
 import type { TierCounts, TierHost } from "./tier_context.ts";
 import { TieredReplica } from "./tiered_replica.ts";
+import { TopicOwner } from "./topic_owner.ts";
 import { TransferThread } from "./transfer_thread.ts";
 import { DirectTransfers } from "./transfers.ts";
 
@@ -27,47 +37,56 @@ export interface TierFigures extends TierCounts {
   readonly topics: ReadonlyMap<string, { lagBytes: number; remoteBytes: number }>;
 }
 
-/** When a piece of work runs next. */
-interface Task {
-  isRunning: boolean;
-  dueAtMs: number;
-  /** 0: its last run went well. */
-  backoffMs: number;
-  failure: { readonly reason: string; readonly sinceMs: number; isLogged: boolean } | null;
+export interface TierParts extends Pick<EmptyLeaderParts, "directory" | "released"> {
+  /** It has no metadata and no partitions yet. */
+  readonly host: TierHost;
+  readonly config: BrokerConfig;
+  readonly logger: Logger;
+  readonly objects: ObjectStore | undefined;
 }
 
-interface ReplicaTask extends Task {
+interface ReplicaJobs {
   readonly replica: TieredReplica;
+  readonly retain: Job;
+  readonly copy: Job;
+  readonly clean: Job;
   /** When it last had nothing to copy. */
   caughtUpAtMs: number;
 }
 
 const TICK_MS_MAX = 500;
-/** Shorter failures are those of leader elections. */
-const FAILING_MS = 5_000;
+/** A new node waits twice this long for another to confirm it. */
+const OWNER_POLL_MS_MAX = 1_000;
+const UNCONFIRMED_MS = 5_000;
 const BEHIND_MS = 600_000;
 const READ_FAILURE_MS = 60_000;
 
 /**
- * Tier: one node's tiered storage (KIP-405). It runs a pass for each replica at intervals, and as soon as a
- * leader has a segment to copy.
+ * Tier: one node's tiered storage (KIP-405). It runs each replica's jobs at intervals, and copies as soon as
+ * a leader has a sealed segment.
  *
- * Owner: the Store, from `start` to `stop`. Errors: the constructor throws UsageError; what fails later is
- * tried again, and shows in `problems`.
+ * Owner: the Store, from `start` to `stop`. Errors: the constructor throws UsageError and DiskFault; what
+ * fails later is tried again, and shows in `problems`.
  */
 export class Tier {
+  readonly emptyLeaders: EmptyLeaders;
   readonly #context: TierContext;
   readonly #catalog: Catalog;
   readonly #downloads: Downloads;
-  readonly #passes: Places;
-  readonly #tasks = new WeakMap<Partition, ReplicaTask>();
-  readonly #sweep = newTask();
-  readonly #seen = new Set<Uuid>();
+  readonly #ownership: Ownership;
+  readonly #deleted: DeletedTopics;
+  readonly #copiers: Places;
+  readonly #cleaners: Places;
+  readonly #jobs: Readonly<Record<"own" | "probe" | "sweep" | "takeOver", Job>>;
+  readonly #replicaJobs = new WeakMap<Partition, ReplicaJobs>();
+  readonly #owners = new Map<Uuid, TopicOwner>();
   #scanned: { readonly image: MetadataImage; readonly topics: readonly TopicImage[] } | null = null;
+  #refused: { readonly sinceMs: number; logged: string | null } | null = null;
+  #wasOwner = false;
   #cancelTicks: Cancel = () => {};
 
-  /** `host` has no metadata and no partitions yet. */
-  constructor(host: TierHost, config: BrokerConfig, logger: Logger, objects?: ObjectStore) {
+  constructor(parts: TierParts) {
+    const { config, host, logger, objects } = parts;
     const settings = config.remote!;
     const places = (name: TieringConfigName): Places => new Places(Number(config.effectiveText(name)));
     const { clock, random } = host.environment;
@@ -76,22 +95,46 @@ export class Tier {
     // No other thread can reach a store that the platform has given.
     const transfers = objects ? direct : new TransferThread({ setup, logger, fallback: direct });
     const context = (this.#context = new TierContext(host, settings, transfers, logger));
-    this.#catalog = new Catalog(context);
+    const catalog = (this.#catalog = new Catalog(context));
     this.#downloads = new Downloads(context, places("remote.log.reader.threads"));
-    this.#passes = places("remote.log.manager.copier.thread.pool.size");
+    this.#copiers = places("remote.log.manager.copier.thread.pool.size");
+    this.#cleaners = places("remote.log.manager.copier.thread.pool.size");
+    this.#ownership = new Ownership(context, catalog, (isStrict) => this.#findLacking(isStrict));
+    this.#deleted = new DeletedTopics(context, catalog, this.#ownership);
+    this.emptyLeaders = new EmptyLeaders({ ...parts, context, catalog, downloads: this.#downloads });
+    this.#jobs = {
+      own: new Job(context, {}, () => this.#ownership.poll()),
+      probe: new Job(context, {}, () => probeStore(context)),
+      sweep: new Job(context, {}, () => this.#deleted.sweep()),
+      takeOver: new Job(context, {}, () => this.#takeOverTopics()),
+    };
   }
 
   /** For each partition, once: any topic may become tiered. */
   remotePartOf(partition: Partition): RemotePart {
-    const replica = new TieredReplica(this.#context, this.#catalog, partition);
-    this.#tasks.set(partition, { ...newTask(), replica, caughtUpAtMs: this.#context.clock.monotonicMs() });
-    return new RemoteReader(this.#context, this.#downloads, replica);
+    const context = this.#context;
+    const replica = new TieredReplica(context, this.#catalog, partition, () =>
+      this.#ownerOf(partition.topicId),
+    );
+    const where = { topic: partition.topic, partition: partition.index };
+    this.#replicaJobs.set(partition, {
+      replica,
+      retain: new Job(context, where, () => replica.retain()),
+      // Retention needs the catalog also while all copiers wait for the store.
+      copy: new Job(context, where, () =>
+        replica.history.readCatalog().then(() => inTurn(this.#copiers, () => replica.copy())),
+      ),
+      clean: new Job(context, where, () => inTurn(this.#cleaners, () => replica.clean())),
+      caughtUpAtMs: context.clock.monotonicMs(),
+    });
+    return new RemoteReader(context, this.#downloads, replica);
   }
 
   start(): void {
-    this.#cancelTicks = this.#context.clock.every(Math.min(TICK_MS_MAX, this.#intervalMs), () =>
-      this.#tick(),
-    );
+    const { clock, intervalMs } = this.#context;
+    this.#topics();
+    this.emptyLeaders.tick();
+    this.#cancelTicks = clock.every(Math.min(TICK_MS_MAX, intervalMs), () => this.#tick());
   }
 
   /** Its owner must end what it waits for: partitions and connections to other brokers. */
@@ -115,92 +158,134 @@ export class Tier {
   }
 
   *problems(): Generator<Problem, void, undefined> {
-    const nowMs = this.#context.clock.monotonicMs();
+    const { own, probe, sweep } = this.#jobs;
+    const { clock } = this.#context;
     for (const { partition, reason } of this.#downloads.failures.values()) {
       yield { kind: "remote_read_failed", reason, topic: partition.topic, partition: partition.index };
     }
-    for (const { caughtUpAtMs, failure, replica } of this.#replicas()) {
-      const isBehind = nowMs - caughtUpAtMs >= BEHIND_MS;
-      if (failure?.isLogged !== true && !isBehind) continue;
-      const lag = `${replica.lagBytes} bytes wait for remote storage`;
-      const reason = `${failure?.reason ?? "copying is too slow"}; ${lag}`;
-      yield { kind: "remote_copy_failed", reason, topic: replica.id.topic, partition: replica.id.index };
-    }
-    const { failure } = this.#sweep;
-    if (failure?.isLogged === true)
-      yield { kind: "upkeep_failed", reason: `deleted topics: ${failure.reason}` };
+    yield* this.emptyLeaders.problems();
+    for (const jobs of this.#replicas())
+      yield* problemsOf(jobs, this.#ownership.isOwner, clock.monotonicMs());
+    if (this.#refused?.logged != null) yield { kind: "remote_read_only", reason: this.#refused.logged };
+    const failure = own.failure ?? probe.failure;
+    if (failure !== null) yield { kind: "remote_copy_failed", reason: `checking the store: ${failure}` };
+    else if (sweep.failure !== null)
+      yield { kind: "upkeep_failed", reason: `deleted topics: ${sweep.failure}` };
+    yield* this.#deleted.problems();
   }
 
-  get #intervalMs(): number {
-    return this.#context.number("remote.log.manager.task.interval.ms");
+  #ownerOf(topicId: Uuid): TopicOwner {
+    const owner = this.#owners.get(topicId) ?? new TopicOwner(this.#context, this.#ownership, topicId);
+    this.#owners.set(topicId, owner);
+    return owner;
+  }
+
+  /** Also those without a replica here. */
+  async #takeOverTopics(): Promise<void> {
+    await inGroups(this.#topics(), ({ id }) => this.#ownerOf(id).takeOver());
+    const advice = `leave out --take-over (${TAKE_OVER}) from now on, or a copy would take over too`;
+    this.#context.logger.warn(`this cluster owns the store: ${advice}`);
+  }
+
+  async #findLacking(isStrict: boolean): Promise<string | null> {
+    for (const { replica } of [...this.#replicas()]) {
+      const { id, log } = replica;
+      const { finished } = await this.#catalog.refresh(id);
+      const isListed = finished.some(({ nextOffset }) => nextOffset > log.logStartOffset);
+      if (log.logStartOffset === log.localStartOffset || !(isStrict || isListed)) continue;
+      if ((await listCopies(this.#context.notes, id)).length === 0) return `${id.topic}-${id.index}`;
+    }
+    return null;
+  }
+
+  #topics(): readonly TopicImage[] {
+    const { image } = this.#context.host;
+    if (this.#scanned?.image === image) return this.#scanned.topics;
+    for (const topic of this.#scanned?.topics ?? []) {
+      if (image.topicById(topic.id) !== undefined) continue;
+      this.#owners.delete(topic.id);
+      this.#deleted.sawDeletion(topic);
+      this.#jobs.sweep.wake();
+    }
+    return (this.#scanned = { image, topics: topicsWithCopies(image) }).topics;
   }
 
   /** It opens them, if nobody else has. */
-  *#replicas(): Generator<ReplicaTask> {
-    const { image, partitions } = this.#context.host;
-    if (this.#scanned?.image !== image) {
-      const before = this.#scanned?.topics ?? [];
-      this.#scanned = { image, topics: topicsWithCopies(image) };
-      for (const { id } of this.#scanned.topics) this.#seen.add(id);
-      if (before.some(({ id }) => image.topicById(id) === undefined)) this.#sweep.dueAtMs = 0;
-    }
-    for (const topic of this.#scanned.topics) {
+  *#replicas(): Generator<ReplicaJobs> {
+    for (const topic of this.#topics()) {
       for (const index of topic.partitions.keys()) {
-        const partition = partitions.find(topic.name, index);
-        if (partition !== undefined) yield this.#tasks.get(partition)!;
+        const partition = this.#context.host.partitions.find(topic.name, index);
+        if (partition !== undefined) yield this.#replicaJobs.get(partition)!;
       }
     }
   }
 
   #tick(): void {
-    const nowMs = this.#context.clock.monotonicMs();
-    for (const task of this.#replicas()) {
-      const { hasSegmentToCopy, id } = task.replica;
-      if (!hasSegmentToCopy) task.caughtUpAtMs = nowMs;
-      if (task.isRunning || (nowMs < task.dueAtMs && (task.backoffMs > 0 || !hasSegmentToCopy))) continue;
-      this.#run(task, { topic: id.topic, partition: id.index }, async () => {
-        await this.#passes.take();
-        await task.replica.pass(this.#intervalMs).finally(() => this.#passes.leave());
-      });
+    const { clock, host, intervalMs, settings } = this.#context;
+    const [nowMs, { isCopy, isOwner }] = [clock.monotonicMs(), this.#ownership];
+    const isInUse = this.#topics().length > 0 || host.image.topic(REMOTE_METADATA_TOPIC) !== undefined;
+    if (isInUse) this.#jobs.own.tick(Math.min(OWNER_POLL_MS_MAX, intervalMs));
+    if (isInUse ? isOwner : !isCopy) this.#jobs.probe.tick(Infinity);
+    if (isOwner && settings.takesOver) this.#jobs.takeOver.tick(Infinity);
+    if (isOwner) this.#jobs.sweep.tick(intervalMs);
+    this.#noteRefusal(nowMs);
+    this.emptyLeaders.tick();
+    for (const jobs of this.#replicas()) {
+      const { clean, copy, replica, retain } = jobs;
+      if (!isOwner) replica.log.copiedUpTo = 0 as Offset;
+      if (replica.obstacle === null) jobs.caughtUpAtMs = nowMs;
+      if (isOwner && (!this.#wasOwner || replica.hasSegmentToCopy)) copy.wake();
+      retain.tick(intervalMs);
+      copy.tick(intervalMs);
+      if (isOwner) clean.tick(intervalMs);
     }
-    if (!this.#sweep.isRunning && nowMs >= this.#sweep.dueAtMs) {
-      this.#run(this.#sweep, {}, () => sweepDeletedTopics(this.#context, this.#catalog, this.#seen));
-    }
+    this.#wasOwner = isOwner;
     const { failures } = this.#downloads;
     for (const [key, { atMs }] of failures) if (nowMs - atMs > READ_FAILURE_MS) failures.delete(key);
   }
 
-  #run(task: Task, where: { topic?: string; partition?: number }, work: () => Promise<void>): void {
-    const { clock, logger } = this.#context;
-    task.isRunning = true;
-    const succeeded = (): void => {
-      if (task.failure?.isLogged === true) logger.info("tiered storage works again", where);
-      Object.assign(task, { failure: null, backoffMs: 0, dueAtMs: clock.monotonicMs() + this.#intervalMs });
-    };
-    const failed = (error: unknown): void => this.#failed(task, where, onlyKafkaErrors(error).message);
-    void this.#context.track(
-      work()
-        .then(succeeded, failed)
-        .finally(() => (task.isRunning = false)),
-    );
-  }
-
-  #failed(task: Task, where: { topic?: string; partition?: number }, reason: string): void {
-    const context = this.#context;
-    if (context.isStopped) return;
-    const nowMs = context.clock.monotonicMs();
-    context.counts.copyErrors++;
-    const least = context.number("remote.log.manager.task.retry.backoff.ms");
-    const most = context.number("remote.log.manager.task.retry.backoff.max.ms");
-    task.backoffMs = Math.min(most, Math.max(least, 2 * task.backoffMs));
-    task.dueAtMs = nowMs + task.backoffMs;
-    const { isLogged, sinceMs } = task.failure ?? { sinceMs: nowMs, isLogged: false };
-    task.failure = { reason, sinceMs, isLogged: nowMs - sinceMs >= FAILING_MS };
-    if (task.failure.isLogged && !isLogged)
-      context.logger.warn("tiered storage keeps failing", { ...where, reason });
+  #noteRefusal(nowMs: number): void {
+    const { refusal: reason } = this.#ownership;
+    const refused = (this.#refused =
+      reason === null ? null : (this.#refused ?? { sinceMs: nowMs, logged: null }));
+    if (refused === null || nowMs - refused.sinceMs < UNCONFIRMED_MS) return;
+    if (refused.logged === null)
+      this.#context.logger.warn("this node only reads from the store, and keeps its local segments", {
+        reason,
+      });
+    refused.logged = reason;
   }
 }
 
-function newTask(): Task {
-  return { isRunning: false, dueAtMs: 0, backoffMs: 0, failure: null };
+function* problemsOf(
+  { caughtUpAtMs, clean, copy, replica, retain }: ReplicaJobs,
+  isOwner: boolean,
+  nowMs: number,
+): Generator<Problem> {
+  const { history, id, lagBytes, obstacle } = replica;
+  const where = { topic: id.topic, partition: id.index };
+  const [gap] = history.survey === null ? [] : history.gaps;
+  if (gap !== undefined) {
+    const advice = "restore the objects, or delete the records before the end of that range";
+    yield {
+      kind: "remote_read_failed",
+      reason: `the store lacks offsets ${gap.from} to ${gap.upTo - 1}: ${advice}`,
+      ...where,
+    };
+  }
+  const stuck = copy.failure ?? (isOwner && nowMs - caughtUpAtMs >= BEHIND_MS ? obstacle : null);
+  const leftOver = retain.failure ?? (isOwner ? clean.failure : null);
+  if (stuck !== null)
+    yield {
+      kind: "remote_copy_failed",
+      reason: `${stuck}; ${lagBytes} bytes wait for remote storage`,
+      ...where,
+    };
+  else if (leftOver !== null)
+    yield { kind: "upkeep_failed", reason: `deleting segments: ${leftOver}`, ...where };
+}
+
+async function inTurn(places: Places, work: () => Promise<void>): Promise<void> {
+  await places.take();
+  await work().finally(() => places.leave());
 }

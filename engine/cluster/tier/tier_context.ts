@@ -1,4 +1,6 @@
+import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
 import type { RemoteSettings } from "../../core/config/remote_settings.ts";
 import type { TieringConfigName } from "../../core/config/tiering_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -9,14 +11,17 @@ import type { Logger } from "../../io/logger.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { Call } from "../client/client.ts";
-import type { MetadataImage } from "../metadata/image.ts";
+import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { Outcome } from "../metadata/plan.ts";
 import type { TopicRequest } from "../metadata/plan_topics.ts";
+import { StoreNotes } from "./store_notes.ts";
 import type { Transfers } from "./transfers.ts";
 
 /** What tiered storage needs of its Store. */
 export interface TierHost {
   readonly nodeId: number;
+  readonly clusterId: string;
+  readonly directoryId: Uuid;
   readonly dir: string;
   readonly environment: LogEnvironment;
   readonly image: MetadataImage;
@@ -28,6 +33,7 @@ export interface TierHost {
     requests: readonly TopicRequest[],
     how: { validateOnly: boolean },
   ): Promise<readonly Outcome[]>;
+  logConfigOf(topic: TopicImage): LogConfig;
   persistLogStarts(): Promise<void>;
 }
 
@@ -48,23 +54,29 @@ export interface TierCounts {
   readErrors: number;
 }
 
+const STALE_INTERVALS = 20;
+
 /** TierContext: what all parts of one node's tiered storage share, and the waits that its stop ends. */
 export class TierContext {
   readonly host: TierHost;
   readonly settings: RemoteSettings;
   readonly transfers: Transfers;
+  readonly notes: StoreNotes;
   readonly logger: Logger;
   readonly counts: TierCounts = { copiedBytes: 0, downloadedBytes: 0, copyErrors: 0, readErrors: 0 };
   readonly #sleepers = new Set<() => void>();
   readonly #tasks = new Set<Promise<unknown>>();
   readonly #dueAtMs = { upload: -Infinity, download: -Infinity };
+  readonly #startedAtMs: number;
   #isStopped = false;
 
   constructor(host: TierHost, settings: RemoteSettings, transfers: Transfers, logger: Logger) {
     this.host = host;
     this.settings = settings;
     this.transfers = transfers;
+    this.notes = new StoreNotes(transfers, settings.keyPrefix);
     this.logger = logger;
+    this.#startedAtMs = this.clock.monotonicMs();
   }
 
   get clock(): Clock {
@@ -77,6 +89,21 @@ export class TierContext {
 
   number(name: TieringConfigName): number {
     return Number(this.host.config.effectiveText(name));
+  }
+
+  get intervalMs(): number {
+    return this.number("remote.log.manager.task.interval.ms");
+  }
+
+  /** Whether a broker that was writing to the store at `sinceMs` must have finished or given up. */
+  isStale(sinceMs: number): boolean {
+    return this.clock.monotonicMs() - sinceMs >= STALE_INTERVALS * this.intervalMs;
+  }
+
+  /** An operator who sets log.initial.task.delay.ms wants time to raise the retention of restored topics. */
+  get delaysRetention(): boolean {
+    const [{ config }, name] = [this.host, "log.initial.task.delay.ms" as const];
+    return config.isSet(name) && this.clock.monotonicMs() - this.#startedAtMs < config.number(name);
   }
 
   requireRunning(): void {

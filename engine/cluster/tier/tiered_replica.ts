@@ -2,60 +2,60 @@ import { isOffloaded } from "../../core/config/log_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { ObjectStoreError } from "../../io/object_store.ts";
 import type { Log } from "../../storage/log/log.ts";
 import { enforceAndTell } from "../../storage/log/told_retention.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
-import type { SealedSegment } from "../../storage/segment/sealed_segment.ts";
 import type { Catalog } from "./catalog.ts";
-import {
-  earlierEpochs,
-  firstStoredOffset,
-  obsoleteSegments,
-  remoteBytes,
-  startAfterRetention,
-} from "./plans.ts";
-import type { TieredLog } from "./plans.ts";
+import { deleteSegments } from "./delete_segments.ts";
+import { localPartOf, nextUpload, uncopiedOf } from "./local_segments.ts";
+import type { Uncopied } from "./local_segments.ts";
+import { gapsIn, isPassed, obsoleteSegments, remoteBytes, startAfterRetention } from "./plans.ts";
+import type { Retention, TieredLog } from "./plans.ts";
+import { RemoteHistory } from "./remote_history.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
 import type { AgreedSegment, SegmentList } from "./segment_list.ts";
+import { isComplete, listCopies, removeCopies } from "./stored_segments.ts";
+import type { StoredCopy } from "./stored_segments.ts";
 import type { TierContext } from "./tier_context.ts";
-import { deleteSegments, uploadSegment } from "./upload.ts";
-
-/** A sealed segment that remote storage lacks, wholly or in part. */
-interface Uncopied {
-  readonly local: SealedSegment;
-  readonly nextOffset: Offset;
-}
+import type { TopicOwner } from "./topic_owner.ts";
+import { uploadSegment } from "./upload.ts";
 
 /**
- * TieredReplica: keeps one replica in step with remote storage.
+ * TieredReplica: keeps one replica in step with remote storage, in three independent jobs.
  *
- *   every replica   reads the catalog -> deletes local segments that are copied and past local retention
- *   the leader      applies retention -> copies sealed segments, oldest first -> deletes obsolete copies
+ *   retain   the leader applies retention; every replica deletes local segments. Needs no store
+ *   copy     the leader copies sealed segments, oldest first; every replica verifies the copies
+ *   clean    the leader deletes obsolete objects
  *
- * Invariant: the leader acts only on a catalog that it has read in its own leader epoch.
+ * Invariant: the leader writes and deletes only after it has read the catalog and the store in its own epoch.
  *
- * Owner: the Tier, which runs one pass at a time. Errors: promises reject with KafkaError.
+ * Owner: the Tier, which runs each job once at a time. Errors: promises reject with KafkaError.
  */
 export class TieredReplica {
   readonly id: PartitionId;
   readonly partition: Partition;
+  readonly history: RemoteHistory;
   /** As of the leader's last pass. */
   remoteBytes = 0;
   readonly #context: TierContext;
   readonly #catalog: Catalog;
+  readonly #owner: () => TopicOwner;
   /** Copies of this process that failed. */
-  #abandoned: RemoteSegment[] = [];
+  readonly #abandoned = new Set<RemoteSegment>();
   /**
    * Whether tiering may have been turned off since remote storage was last emptied. Without it, a deposed
    * leader that has not heard of tiering being turned on would delete its successor's copies.
    */
   #mayHaveCopies = true;
 
-  constructor(context: TierContext, catalog: Catalog, partition: Partition) {
+  constructor(context: TierContext, catalog: Catalog, partition: Partition, owner: () => TopicOwner) {
     this.#context = context;
     this.#catalog = catalog;
+    this.#owner = owner;
     this.partition = partition;
-    this.id = { topic: partition.topic, topicId: partition.topicId, index: partition.index };
+    this.history = new RemoteHistory(context, catalog, partition, owner);
+    this.id = this.history.id;
   }
 
   get log(): Log {
@@ -63,141 +63,195 @@ export class TieredReplica {
   }
 
   get view(): TieredLog {
-    const { epochs, localStartOffset, logEndOffset, logStartOffset } = this.log;
-    return { epochs: epochs.entries, localStartOffset, logEndOffset, logStartOffset };
+    return this.history.view;
   }
 
   /** Of sealed segments, on the leader. */
   get lagBytes(): number {
     if (!this.partition.isLed || !isOffloaded(this.log.config)) return 0;
-    return this.#uncopied().reduce((sum, { local }) => sum + local.readableBytes, 0);
+    return uncopiedOf(this.log).reduce((sum, { local }) => sum + local.readableBytes, 0);
   }
 
   get hasSegmentToCopy(): boolean {
     return this.#nextToCopy() !== null;
   }
 
+  /** Why the oldest sealed segment without a copy stays on the disk; null if there is none. */
+  get obstacle(): string | null {
+    const next = this.log.isOpen && isOffloaded(this.log.config) ? nextUpload(this.log) : null;
+    if (next === null) return null;
+    const { highWatermark, isLed, lastStableOffset } = this.partition;
+    // A follower's last sealed segment may end inside the leader's active one.
+    if (!isLed)
+      return uncopiedOf(this.log).length > 2 ? `the store has no copy of offset ${next.baseOffset}` : null;
+    if (next.nextOffset > highWatermark) return `offset ${highWatermark} is not committed`;
+    return next.nextOffset > lastStableOffset
+      ? `a transaction is open at offset ${lastStableOffset}`
+      : "copying is too slow";
+  }
+
   find(offset: Offset): AgreedSegment | null {
     return this.#catalog.listOf(this.id).find(offset, this.view);
   }
 
-  /** Reads the catalog, and corrects what the log believes of its remote part. */
+  /** For readers: reads the catalog, and the store too if the catalog lacks some of the log. */
   async refresh(): Promise<SegmentList> {
-    const { isLed, leaderEpoch, log } = this.partition;
-    const list = await this.#catalog.refresh(this.id);
-    if (log !== this.log || !log.isOpen || !log.config.remoteStorageEnable) return list;
-    for (let earlier; (earlier = earlierEpochs(list, this.view)).length > 0;) log.extendEpochs(earlier);
-    if (isLed && this.#leads(leaderEpoch)) {
-      this.#moveStart(firstStoredOffset(list, this.view), "remote storage has no earlier segment");
-    }
-    log.copiedUpTo = list.copiedUpTo(log.localStartOffset, this.view);
+    const list = await this.history.readCatalog();
+    if (gapsIn(list.finished, this.view).length > 0) await this.history.reconcile();
     return list;
   }
 
-  /** Copies for at most `copyingMs`, so that retention has its turn. */
-  async pass(copyingMs: number): Promise<void> {
-    const { clock } = this.#context;
-    const { isLed, leaderEpoch } = this.partition;
-    if (!this.log.config.remoteStorageEnable) return this.#deleteAll();
-    this.#mayHaveCopies = true;
-    const list = await this.refresh();
-    await this.#deleteLocal();
-    const leads = (): boolean => isLed && this.#leads(leaderEpoch) && this.log.config.remoteStorageEnable;
-    if (leads()) this.#applyRetention(list);
-    // First, so that a store that is away leaves one failed copy in the catalog, not one per attempt.
-    await this.#deleteAbandoned();
-    const untilMs = clock.monotonicMs() + copyingMs;
-    for (let next; leads() && (next = this.#nextToCopy()) !== null && clock.monotonicMs() <= untilMs;) {
-      await this.#copy(next, leads);
-      await this.refresh();
-      await this.#deleteLocal();
+  async retain(): Promise<void> {
+    if (!this.history.isTiered) return;
+    if (this.partition.isLed) {
+      const start = startAfterRetention(
+        this.#catalog.listOf(this.id),
+        this.view,
+        localPartOf(this.log),
+        this.#retention,
+      );
+      this.history.moveStart(start, "retention");
     }
-    if (!leads()) return;
-    this.remoteBytes = remoteBytes(list, this.view);
-    const { copiedUpTo, logStartOffset } = this.log;
+    await this.#deleteLocal();
+  }
+
+  /** After `history.readCatalog`. Copies for at most one task interval, so that others have their turn. */
+  async copy(): Promise<void> {
+    const [{ clock, intervalMs }, { history }] = [this.#context, this];
+    if (!history.isTiered) return;
+    this.#mayHaveCopies = true;
+    const isOwner = await this.#owner()
+      .poll()
+      .finally(() => history.reconcile());
+    const { leaderEpoch } = this.partition;
+    const leads = (): boolean => history.survey?.leaderEpoch === leaderEpoch;
+    const untilMs = clock.monotonicMs() + intervalMs;
+    for (let copied = 0; isOwner;) {
+      await history.verifyCopies(this.#catalog.listOf(this.id));
+      await this.#deleteLocal();
+      if (!leads()) return;
+      await history.saveNote();
+      const next = leads() ? this.#nextToCopy() : null;
+      if (next === null || (copied > 0 && clock.monotonicMs() > untilMs)) break;
+      if (next.nextOffset <= copied)
+        throw new ObjectStoreError(`the copy of offset ${next.baseOffset} does not read back`);
+      await this.#upload(next, leads);
+      copied = next.nextOffset;
+    }
+    if (leads()) this.remoteBytes = remoteBytes(history.survey!.list, this.view);
+  }
+
+  async clean(): Promise<void> {
+    const [context, catalog, { history }] = [this.#context, this.#catalog, this];
+    if (!this.log.config.remoteStorageEnable) await this.#deleteAll();
+    const { listed, unlisted } = this.#obsolete();
+    if (listed.length + unlisted.length + this.#abandoned.size === 0) return;
+    await this.#owner().confirm();
+    if (listed.length + unlisted.length > 0) {
+      await context.host.persistLogStarts();
+      await history.saveNote();
+    }
+    await removeCopies(context.notes, unlisted);
+    for (const { id } of unlisted) history.survey?.unlisted.delete(id);
+    const abandoned = [...this.#abandoned];
+    const list = await catalog.refresh(this.id);
+    // A leader that lacked its records may have finished an abandoned copy.
+    const unused = abandoned.filter(
+      (each) => !list.isFinished(each) && !listed.some(({ id }) => id === each.id),
+    );
+    await deleteSegments(context, catalog, this.id, [...listed, ...unused]);
+    for (const segment of abandoned) this.#abandoned.delete(segment);
+  }
+
+  #obsolete(): { readonly listed: readonly RemoteSegment[]; readonly unlisted: readonly StoredCopy[] } {
+    const { survey, view } = this.history;
+    if (survey?.isOfOwner !== true || !this.#owner().isOwner) return { listed: [], unlisted: [] };
+    const [gap] = gapsIn(survey.list.finished, view, survey.absent);
+    const copiedUpTo = gap?.from ?? (Math.max(this.log.copiedUpTo, view.logStartOffset) as Offset);
     const isStale = (segment: RemoteSegment): boolean => this.#catalog.isStale(segment);
-    const obsolete = obsoleteSegments(list, { leaderEpoch, logStartOffset, copiedUpTo, isStale });
-    if (obsolete.length === 0) return;
-    await this.#context.host.persistLogStarts();
-    await deleteSegments(this.#context, this.#catalog, this.id, obsolete);
+    const leader = { ...view, ...this.#retention, leaderEpoch: survey.leaderEpoch, copiedUpTo, isStale };
+    // What an interrupted upload or deletion has left says nothing about where its records end.
+    const isLeftOver = (copy: StoredCopy): boolean =>
+      gap === undefined &&
+      !isComplete(copy) &&
+      copy.baseOffset < copiedUpTo &&
+      this.#context.isStale(survey.atMs);
+    const unlisted = [...survey.unlisted.values()].filter(({ copy, segment }) =>
+      segment === undefined ? isLeftOver(copy) : isPassed(segment, leader),
+    );
+    const known = new Set(unlisted.length === 0 ? [] : survey.list.all.map(({ id }) => id));
+    return {
+      listed: obsoleteSegments(survey.list, leader),
+      unlisted: unlisted.map(({ copy }) => copy).filter(({ id }) => !known.has(id)),
+    };
   }
 
-  #leads(leaderEpoch: number): boolean {
-    return this.partition.isLed && this.partition.leaderEpoch === leaderEpoch;
-  }
-
-  #uncopied(): Uncopied[] {
-    const { copiedUpTo, logStartOffset, readableSegments, sealedSegments } = this.log;
-    return sealedSegments
-      .map((local, at) => ({ local, nextOffset: readableSegments[at + 1]!.baseOffset }))
-      .filter(({ nextOffset }) => nextOffset > Math.max(copiedUpTo, logStartOffset));
+  get #retention(): Retention {
+    const [{ config }, nowMs] = [this.log, this.#context.clock.wallMs()];
+    const isOff = !config.cleanupPolicy.includes("delete") || this.#context.delaysRetention;
+    return {
+      retentionMs: isOff ? -1 : config.retentionMs,
+      retentionBytes: isOff ? -1 : config.retentionBytes,
+      nowMs,
+    };
   }
 
   /** Only below the last stable offset: no election and no open transaction changes what is there. */
   #nextToCopy(): Uncopied | null {
-    if (!this.partition.isLed || !isOffloaded(this.log.config)) return null;
-    const [first] = this.#uncopied();
-    return first !== undefined && first.nextOffset <= this.partition.lastStableOffset ? first : null;
+    const next = this.partition.isLed && isOffloaded(this.log.config) ? nextUpload(this.log) : null;
+    return next !== null && next.nextOffset <= this.partition.lastStableOffset ? next : null;
   }
 
-  async #copy(uncopied: Uncopied, leads: () => boolean): Promise<void> {
+  #upload(uncopied: Uncopied, leads: () => boolean): Promise<void> {
     const { log } = this;
-    const requireLeading = (): void => {
-      this.#context.requireRunning();
-      if (leads() && log === this.log && log.sealedSegments.includes(uncopied.local)) return;
-      throw new KafkaError(
-        ErrorCode.NOT_LEADER_OR_FOLLOWER,
-        "the partition changed while a segment was copied",
-      );
-    };
-    const abandon = (segment: RemoteSegment): void => void this.#abandoned.push(segment);
-    await uploadSegment(this.#context, this.#catalog, {
+    return uploadSegment(this.#context, this.#catalog, {
       ...uncopied,
       partition: this.id,
       log,
-      requireLeading,
-      abandon,
+      requireLeading: () => {
+        this.#context.requireRunning();
+        if (leads() && log === this.log && log.sealedSegments.includes(uncopied.local)) return;
+        throw new KafkaError(
+          ErrorCode.NOT_LEADER_OR_FOLLOWER,
+          "the partition changed while a segment was copied",
+        );
+      },
+      confirmStore: () => this.#owner().confirm(),
+      abandon: (segment) => {
+        this.#abandoned.add(segment);
+        // The next attempt writes the note first, so an outage leaves one failed copy in the catalog.
+        this.history.doubtNote();
+      },
     });
-  }
-
-  async #deleteAbandoned(): Promise<void> {
-    await deleteSegments(this.#context, this.#catalog, this.id, this.#abandoned);
-    this.#abandoned = [];
   }
 
   async #deleteLocal(): Promise<void> {
     const { clock, logger } = this.#context;
     for (let isMoreDue = true; isMoreDue && this.log.isOpen && !this.#context.isStopped;) {
       await this.log.deletionSync;
+      if (!this.#owner().isOwner) this.log.copiedUpTo = 0 as Offset;
       isMoreDue = await enforceAndTell(this.log, logger, clock.wallMs(), this.partition.highWatermark, 1);
     }
   }
 
-  #applyRetention(list: SegmentList): void {
-    const { activeBytes, config } = this.log;
-    if (!config.cleanupPolicy.includes("delete")) return;
-    const uncopiedBytes = this.#uncopied().reduce((sum, { local }) => sum + local.readableBytes, activeBytes);
-    const retention = { ...config, uncopiedBytes, nowMs: this.#context.clock.wallMs() };
-    this.#moveStart(startAfterRetention(list, this.view, retention), "retention");
-  }
-
-  #moveStart(wanted: Offset, reason: string): void {
-    const logStartOffset = Math.min(wanted, this.partition.highWatermark) as Offset;
-    if (logStartOffset <= this.log.logStartOffset) return;
-    this.partition.deleteRecordsBefore(logStartOffset);
-    const fields = { topic: this.id.topic, partition: this.id.index, reason, logStartOffset };
-    this.#context.logger.info("the start of a tiered log has moved", fields);
-  }
-
   /** remote.log.delete.on.disable */
   async #deleteAll(): Promise<void> {
-    const { isLed, leaderEpoch } = this.partition;
-    await this.#deleteAbandoned();
+    const [{ notes }, { isLed, leaderEpoch }] = [this.#context, this.partition];
+    this.history.forgetSurvey();
     if (!isLed || !this.#mayHaveCopies) return;
+    const copies = await listCopies(notes, this.id);
     const { all } = await this.#catalog.refresh(this.id);
-    if (!this.#leads(leaderEpoch) || this.log.config.remoteStorageEnable) return;
+    await this.#owner().confirm();
+    const stillLeads = this.partition.isLed && this.partition.leaderEpoch === leaderEpoch;
+    if (!stillLeads || this.log.config.remoteStorageEnable) return;
+    await notes.partition(this.id).remove();
     await deleteSegments(this.#context, this.#catalog, this.id, all);
-    this.#mayHaveCopies = false;
+    const deleted = new Set(all.map(({ id }) => id));
+    await removeCopies(
+      notes,
+      copies.filter(({ id }) => !deleted.has(id)),
+    );
+    this.#mayHaveCopies = this.log.config.remoteStorageEnable;
     this.remoteBytes = 0;
   }
 }

@@ -1,7 +1,8 @@
-/** Copying one sealed segment, and deleting copies. Promises reject with KafkaError. */
+/** Copying one sealed segment. Promises reject with KafkaError. */
+import { readInt32, writeInt32 } from "../../core/base/int64.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import type { Offset } from "../../core/model/offsets.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { formatEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
@@ -9,10 +10,13 @@ import type { Log } from "../../storage/log/log.ts";
 import { replayProducers } from "../../storage/producers/producer_replay.ts";
 import { encodeProducerSnapshot, parseProducerSnapshot } from "../../storage/producers/producer_snapshot.ts";
 import { ProducerState } from "../../storage/producers/producer_state.ts";
+import { OFFSET_ENTRY_BYTES } from "../../storage/segment/offset_index.ts";
 import type { SealedSegment } from "../../storage/segment/sealed_segment.ts";
 import { SNAPSHOT_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
+import { TIME_ENTRY_BYTES } from "../../storage/segment/time_index.ts";
 import type { Catalog } from "./catalog.ts";
 import { fileSource } from "./file_source.ts";
+import { newestMsOf } from "./local_segments.ts";
 import { formatManifest, joinIndexes, keysOf } from "./object_layout.ts";
 import type { Indexes } from "./object_layout.ts";
 import { SegmentState, epochsWithin } from "./remote_segment.ts";
@@ -24,30 +28,34 @@ export interface Upload {
   readonly partition: PartitionId;
   readonly log: Log;
   readonly local: SealedSegment;
+  /** Below that of `local` when the copy also stands for empty segments before it. */
+  readonly baseOffset: Offset;
   readonly nextOffset: Offset;
   /** Throws KafkaError once this node may not go on. */
   requireLeading(): void;
+  /** Rejects unless the objects have gone to this cluster's store. */
+  confirmStore(): Promise<void>;
   /** Told of a copy that is certain never to be finished. */
   abandon(segment: RemoteSegment): void;
 }
 
-const DELETED_AT_ONCE = 100;
-const REMOVED_AT_ONCE = 10;
-
 /** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
 export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<void> {
-  const { clock, counts, settings, transfers } = context;
+  const { counts, settings, transfers } = context;
   const { log, partition, requireLeading } = upload;
   const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
   const segment = describe(context, upload, indexes);
   const keys = keysOf(settings.keyPrefix, partition, segment);
-  const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: clock.wallMs() });
+  const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: segment.copiedAtMs });
   try {
     await catalog.publish(partition, [{ kind: "added", segment }]);
     const permit = (bytes: number): Promise<void> => context.pace("upload", bytes).then(requireLeading);
     await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
     await transfers.put(keys.indexes, joinIndexes(indexes));
+    // A rebuilt catalog takes every copy with a manifest for a valid one.
+    requireLeading();
     await transfers.put(keys.manifest, manifest);
+    await upload.confirmStore();
     requireLeading();
   } catch (error) {
     upload.abandon(segment);
@@ -85,9 +93,10 @@ async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<
   requireLeading();
   const timestamp = await whole(local.files.timeIndex, local.timeIndexBytes);
   requireLeading();
+  const shift = local.baseOffset - upload.baseOffset;
   return {
-    offset,
-    timestamp,
+    offset: shifted(offset, OFFSET_ENTRY_BYTES, 0, shift),
+    timestamp: shifted(timestamp, TIME_ENTRY_BYTES, BigInt64Array.BYTES_PER_ELEMENT, shift),
     producerSnapshot: producersAt(context, log, nextOffset),
     leaderEpoch: formatEpochCheckpoint(
       log.epochs.entries.filter(({ startOffset }) => startOffset < nextOffset),
@@ -115,59 +124,25 @@ function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Arra
 }
 
 function describe({ host }: TierContext, upload: Upload, indexes: Indexes<Uint8Array>): RemoteSegment {
-  const { local, log, nextOffset } = upload;
-  const { timestamp } = local.largestTimestamp();
+  const { baseOffset, local, log, nextOffset } = upload;
   return {
     id: host.environment.random.uuid(),
-    baseOffset: local.baseOffset,
+    baseOffset,
     nextOffset,
-    maxTimestamp: timestamp >= 0 ? timestamp : (log.disk.modifiedMs(local.file.path) as TimestampMs),
+    maxTimestamp: newestMsOf(log, local),
     sizeBytes: local.readableBytes,
     brokerId: host.nodeId,
+    copiedAtMs: host.environment.clock.wallMs(),
     hasAborted: indexes.transaction.length > 0,
-    epochs: epochsWithin(log.epochs.entries, local.baseOffset, nextOffset),
+    epochs: epochsWithin(log.epochs.entries, baseOffset, nextOffset),
   };
 }
 
-/** DELETE_STARTED -> the objects -> DELETE_FINISHED. Whoever finds a deletion unfinished repeats it. */
-export async function deleteSegments(
-  context: TierContext,
-  catalog: Catalog,
-  partition: PartitionId,
-  segments: readonly RemoteSegment[],
-): Promise<void> {
-  const { settings, transfers } = context;
-  const known = catalog.listOf(partition);
-  const tell = async (some: readonly RemoteSegment[], state: SegmentState): Promise<void> => {
-    if (some.length > 0)
-      await catalog.publish(
-        partition,
-        some.map(({ id }) => ({ kind: "updated", id, state })),
-      );
-  };
-  for (const group of groupsOf(segments, DELETED_AT_ONCE)) {
-    const unfinished = new Set(group.filter((segment) => !known.isFinished(segment)));
-    await tell(
-      group.filter(({ id }) => !known.deleting.has(id)),
-      SegmentState.DELETE_STARTED,
-    );
-    const remove = async (segment: RemoteSegment): Promise<void> => {
-      const { indexes, log, manifest } = keysOf(settings.keyPrefix, partition, segment);
-      for (const key of [manifest, indexes, log]) {
-        if (unfinished.has(segment)) await transfers.removeUnfinished(key);
-        await transfers.remove(key);
-      }
-    };
-    for (const some of groupsOf(group, REMOVED_AT_ONCE)) {
-      const outcomes = await Promise.allSettled(some.map(remove));
-      const isGone = ({ id }: RemoteSegment, at: number): boolean =>
-        outcomes[at]!.status === "fulfilled" && known.deleting.has(id);
-      await tell(some.filter(isGone), SegmentState.DELETE_FINISHED);
-      for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
-    }
-  }
-}
-
-function* groupsOf<Item>(items: readonly Item[], size: number): Generator<readonly Item[]> {
-  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
+/** Index entries count from the segment's base offset, which is `shift` lower in the copy. */
+function shifted(index: Uint8Array, entryBytes: number, offsetAt: number, shift: number): Uint8Array {
+  if (shift === 0) return index;
+  const copy = new Uint8Array(index);
+  for (let at = offsetAt; at < copy.length; at += entryBytes)
+    writeInt32(copy, at, readInt32(copy, at) + shift);
+  return copy;
 }

@@ -15,6 +15,8 @@ export const PROBLEM_LEVELS = {
   certificate_expires_soon: "warn",
   compaction_stopped: "warn",
   remote_copy_failed: "warn",
+  remote_read_only: "warn",
+  remote_data_unused: "warn",
   upkeep_failed: "warn",
   checkpoint_not_written: "warn",
   folder_not_used: "warn",

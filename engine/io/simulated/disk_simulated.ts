@@ -47,6 +47,8 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   /** Of one process: a machine that starts another on this disk replaces it. */
   pendingSyncs = new PendingSyncs();
   readonly knowsPageCache = true;
+  /** A test raises it for a disk whose files were copied one by one. */
+  copies = 0;
   readonly #options: SimulatedDiskOptions;
   readonly #latch: FaultLatch = new FaultLatch(false);
   #root = new SimulatedDirectory();
@@ -125,6 +127,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   crash(choice: CrashChoice): SimulatedDisk {
     const after = new SimulatedDisk(this.#options);
     after.#root = crashTree(this.#root, this.#changes, choice);
+    after.copies = this.copies;
     after.#inodeCount = this.#inodeCount;
     after.#changeCount = this.#changeCount;
     after.#capacityBytes = this.#capacityBytes;
@@ -264,6 +267,10 @@ export class SimulatedDisk implements Disk, SimulatedHost {
 
   isWritable(dir: string): boolean {
     return this.isDirectory(dir);
+  }
+
+  identityOf(path: string): string | null {
+    return this.exists(path) ? `copy ${this.copies}` : null;
   }
 
   realPath(path: string): string {

@@ -153,6 +153,12 @@ export class NodeDisk implements Disk {
     }
   }
 
+  identityOf(path: string): string | null {
+    const stats = this.#stat(path);
+    // Whole seconds, which every runtime reports alike.
+    return stats && `${stats.ino}-${Math.floor(stats.birthtimeMs / 1000)}`;
+  }
+
   realPath(path: string): string {
     if (!this.exists(path)) return path;
     return this.#latch.run("resolve", path, () => fs.realpathSync(path));

@@ -63,6 +63,8 @@ export class LogDirectories {
   readonly cleaner = { configure: (settings: CleanerSettings) => this.#configureCleaners(settings) };
   /** The first holds only the metadata log. */
   readonly isFirstApart: boolean;
+  /** One of them had no partition at the start, so it may replace a lost disk. */
+  readonly hasNewDirectory: boolean;
   readonly #members: readonly Member[];
   /** Those that may hold partitions. */
   readonly #holders: readonly Member[];
@@ -82,6 +84,7 @@ export class LogDirectories {
     this.#members = members.map((member) => ({ ...member, id: null, expected: new Set() }));
     this.#first = members[0]!.directory;
     this.#holders = this.#members.slice(isFirstApart ? 1 : 0);
+    this.hasNewDirectory = this.#holders.some(({ directory }) => directory.partitionCount === 0);
     if (isFirstApart) this.#checkApart();
     this.#findDoubles();
     this.#lost = new Set(members.flatMap(({ directory }) => [...directory.lostFolders]).filter((name) =>

@@ -34,6 +34,7 @@ import {
   METADATA_LOG_DIRECTORY,
   ZNODE_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
+  REMOTE_OWNER_FILE,
   parsePartitionDirectory,
 } from "../log/directory_names.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../directory/meta_properties.ts";
@@ -342,6 +343,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   RUN_NOTE_FILE,
   SCRUB_NOTE_FILE,
   CRASH_NOTE_FILE,
+  REMOTE_OWNER_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);
 

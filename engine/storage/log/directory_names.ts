@@ -110,5 +110,8 @@ function hexOf(id: Uuid): string {
 /** See cluster/store/crash_notes.ts. Kafka ignores a file of this name. */
 export const CRASH_NOTE_FILE = "millrace.epoch";
 
+/** See cluster/tier/owner_file.ts. Kafka ignores a file of this name. */
+export const REMOTE_OWNER_FILE = "millrace.remote";
+
 /** Where the data is when neither --dir nor log.dirs names a directory. */
 export const DEFAULT_DIRECTORY = "./data";

@@ -816,7 +816,8 @@ export class Log {
     const { all, sealed } = this.#segments;
     const safeUpTo = Math.max(this.copiedUpTo, this.#logStartOffset);
     const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
-    if (expired === all.length && copied === sealed.length) yield* waitFor(this.#rollTo(this.logEndOffset));
+    const isAllCopied = sealed.slice(copied).every(({ readableBytes }) => readableBytes === 0);
+    if (expired === all.length && isAllCopied) yield* waitFor(this.#rollTo(this.logEndOffset));
     return Math.min(expired, copied);
   }
 

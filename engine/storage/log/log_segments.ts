@@ -5,7 +5,7 @@ import type { Cancel } from "../../io/clock.ts";
 import type { DiskFile, Soon } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
-import { isCompacted } from "../../core/config/log_config.ts";
+import { isCompacted, isOffloaded } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -300,14 +300,16 @@ export class LogSegments {
     const modifiedMs = new Map<ReadableSegment, number>();
     while (!this.#isClosed) {
       const unknown: ReadableSegment[] = [];
+      const bounds = boundsNow();
       const newestMs = (segment: ReadableSegment): TimestampMs => {
         const isLoaded = segment === this.#active || (segment as SealedSegment).knowsLargest;
         const timestamp = isLoaded ? segment.largestTimestamp().timestamp : -1;
-        const known = timestamp >= 0 ? timestamp : modifiedMs.get(segment);
+        // The store keeps the records, so a timestamp in the future need not keep them on this disk.
+        const isAhead = timestamp > bounds.nowMs && isOffloaded(bounds.config);
+        const known = timestamp >= 0 && !isAhead ? timestamp : modifiedMs.get(segment);
         if (known === undefined) unknown.push(segment);
         return (known ?? Infinity) as TimestampMs;
       };
-      const bounds = boundsNow();
       const count = countExpired(this.#retained(bounds.logEndOffset, newestMs), bounds);
       const [segment] = unknown;
       if (segment === undefined) return count;

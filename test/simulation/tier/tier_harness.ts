@@ -13,7 +13,7 @@ import { ClusterHarness } from "../cluster_harness.ts";
 import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
 import { SimulatedCodecs } from "../world.ts";
 
-const TIERING = {
+export const TIERING = {
   "remote.log.storage.system.enable": "true",
   "rsm.config.storage.root": "/simulated",
   "rsm.config.chunk.size": "400",
@@ -30,6 +30,8 @@ const TIERED = {
   "retention.ms": "-1",
   "file.delete.delay.ms": "10",
 };
+
+export const isOfSegment = (key: string) => !key.startsWith("millrace/");
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -119,7 +121,7 @@ export class TierHarness extends ClusterHarness {
 
   /** The first offsets of the segments that have any object. */
   storedSegments(): number[] {
-    const stems = new Set([...this.bucket.objects.keys(), ...this.bucket.unfinished].map((key) => key.split("/").at(-1)!.split(".")[0]!));
+    const stems = new Set([...this.bucket.objects.keys(), ...this.bucket.unfinished].filter(isOfSegment).map((key) => key.split("/").at(-1)!.split(".")[0]!));
     return Array.from(stems, (stem) => Number(stem.slice(0, 20))).sort((one, other) => one - other);
   }
 

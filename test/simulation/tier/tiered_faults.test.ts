@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Chance } from "../../support/chance.ts";
 import { SECOND_DIR } from "../cluster.ts";
-import { TierHarness } from "./tier_harness.ts";
+import { TierHarness, isOfSegment } from "./tier_harness.ts";
 
 const SEEDS = Number(process.env["MILLRACE_ROUNDS"] ?? 12);
 const TIMEOUT_MS = 300_000;
@@ -18,7 +18,7 @@ function expectWhole(harness: TierHarness, start: number): void {
   harness.until(() => [1, 2, 3].every((id) => harness.node(id).store!.partitions.find("t", 0)!.highWatermark === harness.written.length));
   for (const at of [1, 2, 3]) expect(harness.read(start, { at })).toEqual(harness.written.slice(start));
   // What is left of a failed copy goes while the topic lives.
-  harness.until(() => harness.bucket.unfinished.size === 0 && harness.bucket.objects.size === 3 * harness.storedSegments().length);
+  harness.until(() => ![...harness.bucket.unfinished].some(isOfSegment) && [...harness.bucket.objects.keys()].filter(isOfSegment).length === 3 * harness.storedSegments().length);
   harness.deleteTopic("t");
   harness.untilBucketEmpty();
 }
@@ -56,7 +56,7 @@ test.each(Array.from({ length: 11 }, (_, step) => step))("the leader loses power
   const harness = new TierHarness(100 + step, [1, 2, 3], { "remote.log.copy.disable": "true", "local.retention.bytes": "-2" });
   harness.write(40);
   let left = step;
-  harness.bucket.onStep = () => (left-- === 0 && harness.world.time.after(0, () => harness.node(1).powerOff(new Chance(step))), 1);
+  harness.bucket.onStep = ({ key, operation }) => (operation === "put" && isOfSegment(key) && left-- === 0 && harness.world.time.after(0, () => harness.node(1).powerOff(new Chance(step))), 1);
   harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
   harness.until(() => !harness.node(1).isUp);
   revive(harness);
@@ -68,7 +68,7 @@ test.each(Array.from({ length: 6 }, (_, step) => step))("the leader is killed at
   harness.write(40);
   harness.untilOffloaded([1, 2, 3]);
   let left = step;
-  harness.bucket.onStep = () => (left-- === 0 && harness.world.time.after(0, () => harness.node(1).kill()), 1);
+  harness.bucket.onStep = ({ key, operation }) => (operation === "remove" && isOfSegment(key) && left-- === 0 && harness.world.time.after(0, () => harness.node(1).kill()), 1);
   harness.node(1).store!.partitions.find("t", 0)!.deleteRecordsBefore(12 as never);
   harness.until(() => !harness.node(1).isUp);
   revive(harness);

@@ -5,6 +5,8 @@
  *    4  -1 partitions or replicas mean the broker's defaults (KIP-464)
  *    5  the answer tells counts and configs (KIP-525);  6: may be throttled (KIP-599)
  *    7  the answer tells the topic id (KIP-516)
+ *
+ * `recoveredId` and `recoveries` are Millrace's, for `millrace recover-topics`.
  */
 import {
   array,
@@ -18,6 +20,7 @@ import {
   string,
   uuid,
 } from "../schema.ts";
+import { OWN_TAGS_FROM } from "../own_tags.ts";
 
 export const createTopicsRequest = message({
   name: "CreateTopicsRequest",
@@ -33,6 +36,8 @@ export const createTopicsRequest = message({
       replicationFactor: int16(),
       assignments: array({ partitionIndex: int32(), brokerIds: array(int32()) }),
       configs: array({ name: string(), value: nullableString() }),
+      recoveredId: uuid({ versions: "7+", tag: OWN_TAGS_FROM }),
+      recoveries: int16({ versions: "7+", tag: OWN_TAGS_FROM + 1 }),
     }),
     timeoutMs: int32({ default: 60000 }),
     validateOnly: bool({ default: false }),

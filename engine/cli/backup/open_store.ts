@@ -1,0 +1,34 @@
+/** A tiered store, for commands. */
+import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
+import { StoreNotes } from "../../cluster/tier/store_notes.ts";
+import { DirectTransfers } from "../../cluster/tier/transfers.ts";
+import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { SystemClock } from "../../io/clock.ts";
+import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
+import { SystemRandom } from "../../io/random.ts";
+
+/** `text`: as for `serve --remote`. Throws UsageError. */
+export function parseLocation(text: string): StoreLocation {
+  const url = parseS3Url(text);
+  if (url !== null) return { address: defaultBucket(url.bucket), keyPrefix: url.prefix };
+  if (text === "" || text.includes("://"))
+    throw new UsageError("--remote: give s3://BUCKET/PREFIX, or a folder");
+  return { address: { kind: "folder", root: text }, keyPrefix: "" };
+}
+
+export async function withStore<Result>(
+  { address, keyPrefix }: StoreLocation,
+  work: (notes: StoreNotes) => Promise<Result>,
+): Promise<Result> {
+  const clock = new SystemClock();
+  const transfers = new DirectTransfers(openObjects(storeSetup(address), clock, new SystemRandom()), clock);
+  const mayEnd = keepProcessAlive();
+  try {
+    return await work(new StoreNotes(transfers, keyPrefix));
+  } finally {
+    await transfers.close();
+    mayEnd();
+  }
+}

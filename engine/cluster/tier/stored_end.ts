@@ -1,0 +1,69 @@
+/** Where a leader without a log continues: behind the last record that the store has. */
+import type { Offset } from "../../core/model/offsets.ts";
+import { ObjectStoreError } from "../../io/object_store.ts";
+import { scans } from "../../io/scans.ts";
+import type { RemoteStart } from "../../storage/log/remote_start.ts";
+import { encodeProducerSnapshot, parseProducerSnapshot } from "../../storage/producers/producer_snapshot.ts";
+import type { Downloads } from "./downloads.ts";
+import { findRemoteStart } from "./follower_start.ts";
+import { lastEpochOf } from "./remote_segment.ts";
+import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
+import { SegmentList } from "./segment_list.ts";
+import type { PartitionNote } from "./store_notes.ts";
+import { describeCopies, listCopies } from "./stored_segments.ts";
+import type { TierContext } from "./tier_context.ts";
+
+/** Of the latest leader epoch, and of those the one that ends last. */
+export function lastSegment(
+  segments: readonly RemoteSegment[],
+  note: PartitionNote | null,
+): RemoteSegment | undefined {
+  const dropped = new Set(note?.dropped);
+  return segments
+    .filter(({ id }) => !dropped.has(id))
+    .sort((one, other) => lastEpochOf(one) - lastEpochOf(other) || one.nextOffset - other.nextOffset)
+    .at(-1);
+}
+
+/** Null: the store has nothing of the partition. Rejects with KafkaError. */
+export async function findStoredEnd(
+  context: TierContext,
+  downloads: Downloads,
+  id: PartitionId,
+  leaderEpoch: number,
+): Promise<RemoteStart | null> {
+  const { notes } = context;
+  const segments = await describeCopies(notes, await listCopies(notes, id));
+  const note = await notes.partition(id).read();
+  const last = lastSegment(segments, note);
+  const logStartOffset = note?.logStartOffset ?? segments[0]?.baseOffset ?? (0 as Offset);
+  if (last === undefined || last.nextOffset <= logStartOffset) {
+    return logStartOffset === 0
+      ? null
+      : { logStartOffset, localStartOffset: logStartOffset, epochs: [], producers: null };
+  }
+  if (lastEpochOf(last) > leaderEpoch) {
+    throw new ObjectStoreError(
+      `the store has leader epoch ${lastEpochOf(last)}, and the metadata only ${leaderEpoch}: use ` +
+        "`millrace recover-topics` on a new cluster",
+    );
+  }
+  const leader = {
+    logStartOffset,
+    localStartOffset: last.nextOffset,
+    endOfEpoch: () => Promise.resolve(last.nextOffset),
+  };
+  const start = await findRemoteStart(context, downloads, SegmentList.of(id, [last]), leader);
+  return { ...start, producers: start.producers && openTransactionsOf(start.producers) };
+}
+
+/** The other producers have written on, and their old sequence numbers would get their next batch refused. */
+function openTransactionsOf(snapshot: Uint8Array): Uint8Array | null {
+  const { crc32c } = scans();
+  const parsed = parseProducerSnapshot(snapshot, crc32c);
+  if (!parsed.ok) return null;
+  return encodeProducerSnapshot(
+    parsed.value.filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0),
+    crc32c,
+  );
+}

@@ -1,0 +1,115 @@
+/** A leader compares the catalog with the store, and adds to the catalog what its log needs. */
+import type { Uuid } from "../../core/base/uuid.ts";
+import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
+import type { Log } from "../../storage/log/log.ts";
+import type { Catalog } from "./catalog.ts";
+import type { SegmentEvent } from "./metadata_records.ts";
+import { gapsIn } from "./plans.ts";
+import type { TieredLog } from "./plans.ts";
+import { SegmentState, agreedEnd } from "./remote_segment.ts";
+import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
+import { SegmentList } from "./segment_list.ts";
+import type { PartitionNote } from "./store_notes.ts";
+import { describeCopies, groupsOf, isComplete, listCopies } from "./stored_segments.ts";
+import type { StoredCopy } from "./stored_segments.ts";
+import type { TierContext } from "./tier_context.ts";
+import { isCopyOf } from "./verify_copy.ts";
+
+export interface Survey {
+  /** The catalog that was compared. */
+  readonly list: SegmentList;
+  readonly note: PartitionNote | null;
+  /** Finished by the catalog, but not complete in the store. */
+  readonly absent: ReadonlySet<Uuid>;
+  /** In the store, but not in the catalog. `segment` is undefined where the manifest is missing. */
+  readonly unlisted: Map<Uuid, { readonly copy: StoredCopy; readonly segment: RemoteSegment | undefined }>;
+  /** Those of them with records that the log does not have, as after the restore of an earlier backup. */
+  readonly discarded: readonly RemoteSegment[];
+}
+
+export interface SurveyedReplica {
+  readonly id: PartitionId;
+  readonly log: Log;
+  readonly view: TieredLog;
+  recallEpochs(list: SegmentList): void;
+}
+
+const ADDED_AT_ONCE = 200;
+
+/** Writes only to the catalog, so a node that only reads does this too. Rejects with KafkaError. */
+export async function surveyPartition(
+  context: TierContext,
+  catalog: Catalog,
+  replica: SurveyedReplica,
+): Promise<Survey> {
+  const [{ logger, notes }, { id }] = [context, replica];
+  // A copy may finish, and another may begin, while the store is being listed.
+  const finishedBefore = [...(await catalog.refresh(id)).finished];
+  const copies = await listCopies(notes, id);
+  const note = await notes.partition(id).read();
+  const list = await catalog.refresh(id);
+  const complete = idsOf(copies.filter(isComplete));
+  const absent = idsOf(finishedBefore.filter((segment) => !complete.has(segment.id)));
+  const settled = idsOf([...finishedBefore, ...list.finished, ...list.deleting.values()]);
+  const others = copies.filter((copy) => !settled.has(copy.id));
+  const copying = new Set(list.copying.keys());
+  const described = await describeCopies(notes, others);
+  const dropped = new Set(note?.dropped);
+  const candidates = described.filter((segment) => !dropped.has(segment.id));
+  const needed = new Set(gapFillers(replica, list, absent, candidates));
+  for (const segment of candidates.filter((each) => !copying.has(each.id))) {
+    const { log, view } = replica;
+    const isLocal =
+      segment.nextOffset > view.localStartOffset && agreedEnd(segment, view) === segment.nextOffset;
+    if (isLocal && (await isCopyOf(context, id, segment, log))) needed.add(segment);
+  }
+  for (const group of groupsOf([...needed], ADDED_AT_ONCE))
+    await catalog.publish(id, group.flatMap(finishedEvents));
+  if (needed.size > 0) {
+    const fields = { topic: id.topic, partition: id.index, segments: needed.size };
+    logger.warn(`added segments from the store that ${REMOTE_METADATA_TOPIC} lacked`, fields);
+  }
+  const segments = new Map(described.map((segment) => [segment.id, segment]));
+  const rest = others.filter((copy) => !copying.has(copy.id) && !needed.has(segments.get(copy.id)!));
+  const unlisted = new Map(rest.map((copy) => [copy.id, { copy, segment: segments.get(copy.id) }]));
+  const discarded = described.filter(
+    (each) =>
+      unlisted.has(each.id) && (dropped.has(each.id) || each.nextOffset > replica.log.localStartOffset),
+  );
+  if (discarded.some((each) => !dropped.has(each.id))) {
+    const fields = { topic: id.topic, partition: id.index, segments: discarded.length };
+    logger.warn(
+      "the store has later records than this log: `millrace recover-topics` can serve them elsewhere",
+      fields,
+    );
+  }
+  return { list, note, absent, unlisted, discarded };
+}
+
+/** The candidates with records below the local start that no listed segment has. */
+function gapFillers(
+  replica: SurveyedReplica,
+  list: SegmentList,
+  absent: ReadonlySet<Uuid>,
+  candidates: readonly RemoteSegment[],
+): RemoteSegment[] {
+  if (candidates.length === 0) return [];
+  replica.recallEpochs(SegmentList.of(replica.id, [...list.finished, ...candidates]));
+  const { view } = replica;
+  const gaps = gapsIn(list.finished, view, absent);
+  return candidates.filter((segment) => {
+    const end = agreedEnd(segment, view);
+    return gaps.some(({ from, upTo }) => Math.max(from, segment.baseOffset) < Math.min(upTo, end));
+  });
+}
+
+function idsOf(items: readonly { readonly id: Uuid }[]): Set<Uuid> {
+  return new Set(items.map(({ id }) => id));
+}
+
+function finishedEvents(segment: RemoteSegment): SegmentEvent[] {
+  return [
+    { kind: "added", segment },
+    { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED },
+  ];
+}
