@@ -29,11 +29,15 @@ const KEYS = ["a", "b", "c", "d", "e"];
 const IDLE_MS_MAX = 3_000;
 const utf8 = new TextDecoder();
 
+export const TIERED_TOPIC = "tiered";
+
 export type Policy = "compact" | "delete";
 
 export interface HousekeeperOptions {
   readonly caller: Caller;
   readonly policy: Policy;
+  /** With the policy "delete": its records move to the store, and only DeleteRecords removes them. */
+  readonly isTiered?: boolean;
   readonly brokers: number;
   readonly replicasMin: number;
   /** A clean stop and a start, unless the story is over. */
@@ -59,26 +63,36 @@ export class Housekeeper {
   constructor(options: HousekeeperOptions) {
     this.#options = options;
     this.#caller = options.caller;
-    this.#topic = options.policy === "compact" ? "compacted" : "expiring";
+    this.#topic = options.isTiered === true ? TIERED_TOPIC : options.policy === "compact" ? "compacted" : "expiring";
+  }
+
+  get deletableBelow(): number {
+    return this.#deletableBelow;
+  }
+
+  /** The only disk that had the records from there on is lost. */
+  forgetFrom(offset: number): void {
+    while ((this.#acknowledged.at(-1)?.offset ?? -1) >= offset) this.#acknowledged.pop();
   }
 
   async act(chance: Chance): Promise<void> {
-    const { brokers, policy, replicasMin } = this.#options;
+    const { brokers, isTiered = false, policy, replicasMin } = this.#options;
     if (!this.#isCreated) {
       await createTopic(this.#caller, this.#topic, [someBrokers(chance, brokers, replicasMin)], {
         "cleanup.policy": policy, "min.insync.replicas": "2", "internal.segment.bytes": "400", "segment.ms": "1000",
         "min.cleanable.dirty.ratio": "0.01", "file.delete.delay.ms": "1000",
+        ...(isTiered && { "remote.storage.enable": "true", "internal.segment.bytes": "200", "local.retention.bytes": "1", "retention.ms": "-1" }),
       });
       this.#isCreated = true;
     }
-    await this.#produce(chance);
-    if (chance.is(0.15)) await this.#reconfigure(chance);
-    if (policy === "delete" && chance.is(0.4)) await this.#deleteRecords(chance);
+    for (let left = isTiered ? 3 : 1; left > 0; left--) await this.produce(chance);
+    if (!isTiered && chance.is(0.15)) await this.#reconfigure(chance);
+    if (policy === "delete" && chance.is(isTiered ? 0.15 : 0.4)) await this.#deleteRecords(chance);
     if (chance.is(0.35)) await this.#move(chance);
     if (chance.is(0.3)) await this.check();
   }
 
-  async #produce(chance: Chance): Promise<void> {
+  async produce(chance: Chance): Promise<void> {
     const sent = Array.from({ length: 1 + chance.below(4) }, () => ({ key: chance.one(KEYS), value: `v${this.#count++}` }));
     const records = [makeBatch(sent.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) })))];
     const body = { acks: -1, timeoutMs: 1_500, topicData: [{ name: this.#topic, partitionData: [{ index: 0, records }] }] };
@@ -104,7 +118,7 @@ export class Housekeeper {
   /** All of them, or up to an offset that may lie inside a batch. */
   async #deleteRecords(chance: Chance): Promise<void> {
     const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
-    const offset = Math.max(0, end - chance.one([0, 0, 1, 2, 5]));
+    const offset = Math.max(0, end - chance.one(this.#options.isTiered === true ? [0, 5, 12, 20] : [0, 0, 1, 2, 5]));
     this.#deletableBelow = Math.max(this.#deletableBelow, offset);
     const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, offset }] }];
     await this.#ask(async (host) =>
@@ -120,15 +134,24 @@ export class Housekeeper {
     if (chance.is(0.2)) restart(chance.one(replicas));
   }
 
-  /** Reads the topic as a new consumer does. */
   async check(): Promise<void> {
+    await this.#verify();
+  }
+
+  /** Goes on until it has seen every record. */
+  async checkAll(): Promise<void> {
+    while (!await this.#verify()) await this.#caller.pause();
+  }
+
+  /** Reads the topic as a new consumer does. False: not to its end. */
+  async #verify(): Promise<boolean> {
     const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
-    if (end === 0) return;
+    if (end === 0) return true;
     const start = await this.#offsetAt(EARLIEST);
-    if (start === null) return;
+    if (start === null) return false;
     if (start > this.#deletableBelow) throw new Violation(`${this.#topic} starts at ${start}, and may start at ${this.#deletableBelow}`);
     const read = await this.#readFrom(start, end);
-    if (read === null) return;
+    if (read === null) return false;
     const { found, position } = read;
     const values = new Map(found.map(({ offset, value }) => [offset, value]));
     const newest = new Map(found.map(({ key, offset }) => [key, offset]));
@@ -138,9 +161,10 @@ export class Housekeeper {
       if (isCompacted) continue;
       // The newer value may lie above a new leader's high watermark. Only the end offset tells a consumer that it has all.
       const mayFollow = this.#options.policy === "compact" && !values.has(offset);
-      if (mayFollow && (await this.#offsetAt(LATEST) ?? Infinity) > position) return;
+      if (mayFollow && (await this.#offsetAt(LATEST) ?? Infinity) > position) return false;
       throw new Violation(`${this.#topic} has ${values.get(offset) ?? "nothing"} at ${offset}, and should have ${value}`);
     }
+    return true;
   }
 
   async #offsetAt(timestamp: number): Promise<number | null> {
@@ -153,10 +177,11 @@ export class Housekeeper {
   /** Up to the high watermark, from one leader. Null: it has gone, lags behind `end`, or has deleted some meanwhile. */
   async #readFrom(start: number, end: number): Promise<{ found: Stored[]; position: number } | null> {
     const found: Stored[] = [];
+    const wait = this.#options.isTiered === true ? { maxWaitMs: 300, minBytes: 1 } : { maxWaitMs: 0, minBytes: 0 };
     for (let fetchOffset = start; ; ) {
       const topics = [{ topic: this.#topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
       const answer = await this.#ask(async (host) =>
-        (await this.#caller.ask(host, FETCH, { maxWaitMs: 0, minBytes: 0, topics }, BY_NAME)).responses[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
+        (await this.#caller.ask(host, FETCH, { ...wait, topics }, BY_NAME)).responses[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
       if (answer === null || answer.highWatermark < end) return null;
       const bytes = answer.records ?? new Uint8Array();
       const before = fetchOffset;
@@ -168,6 +193,7 @@ export class Housekeeper {
         fetchOffset = batch.nextOffsetOf(bytes, span.start);
       }
       if (fetchOffset >= answer.highWatermark) return { found, position: fetchOffset };
+      if (fetchOffset === before && this.#options.isTiered === true) return null; // a download is under way
       if (fetchOffset === before) throw new Violation(`${this.#topic} gives nothing at ${before}, below ${answer.highWatermark}`);
     }
   }

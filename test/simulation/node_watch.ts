@@ -6,6 +6,8 @@ import type { Store } from "../../engine/cluster/store/store.ts";
 
 /** The timeout that the stories' clients give, and the steps in which a broker looks at deadlines. */
 const OWN_TIMEOUT_MS = 1_500 + 1_100;
+/** The same for a broker that writes to `__remote_log_metadata`. */
+const CATALOG_TIMEOUT_MS = 5_000 + 1_100;
 /** Requests without a timeout of their own: the longest chain of the broker's. */
 const BROKER_TIMEOUT_MS = 16_000;
 /** Not fetches, which a broker drops with their connection, nor forwarded requests, which close it when they time out. */
@@ -81,7 +83,8 @@ export class NodeWatch {
         continue;
       }
       const waitedMs = Math.min(clock.monotonicMs() - takenUpAt, nowMs - this.#frozenUntilMs);
-      if (waitedMs > RESPONSE_MS_MAX[name]!) return `${name} of ${call.clientId} has no response after ${Math.round(waitedMs)} ms`;
+      const isOfCatalog = name === "Produce" && call.clientId?.startsWith("broker-") === true;
+      if (waitedMs > (isOfCatalog ? CATALOG_TIMEOUT_MS : RESPONSE_MS_MAX[name]!)) return `${name} of ${call.clientId} has no response after ${Math.round(waitedMs)} ms`;
     }
     return this.#wrong;
   }

@@ -33,6 +33,7 @@ import { SteadyCluster } from "./steady_cluster.ts";
 import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import { World } from "./world.ts";
+import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -135,6 +136,7 @@ class Story {
   /** The scrub runs all the time, and bits flip when the first faults are over. */
   readonly #endsInRot: boolean;
   #hasRotted = false;
+  readonly #tier: StoryTier | null;
   readonly #replicasMin: number;
   readonly #metadataVersion: number | undefined;
 
@@ -157,11 +159,13 @@ class Story {
     this.#replicasMin = isDurable && !this.#endsInRot && chance.is(0.8) ? 1 : 2;
     this.#metadataVersion = isDurable && chance.is(0.3) ? chance.one(OLD_METADATA_VERSIONS) : undefined;
     this.#world.network.deliversAbandoned = chance.is(0.7);
+    const isTiered = this.#world.random("tiered").below(3) === 0;
     const common: ClusterOptions = {
       brokers: nodes,
       metadataVersion: this.#metadataVersion,
       properties: {
         ...PROPERTIES,
+        ...(isTiered && STORY_TIERING),
         ...(this.#endsInRot && { "log.scrub.interval.ms": "4000" }),
         ...(losesMemory && { "flush.mode": "os" }),
         // Recovery then begins in the middle of logs.
@@ -179,6 +183,14 @@ class Story {
       progress: () => this.#history.operations,
       tell: (line) => this.#tell(line),
       failed: (error) => this.#fail(error),
+    });
+    this.#tier = !isTiered ? null : new StoryTier({
+      cluster: this.#cluster, caller: this.#caller("tiered keeper"), brokers: nodes, replicasMin: this.#replicasMin,
+      restart: (id) => this.#faults.restart(this.#cluster.nodes[id - 1]!),
+      tell: (line) => this.#tell(line),
+      failed: (error) => this.#fail(error),
+      step: () => this.#step(),
+      isAtRest: () => this.#cluster.whatIsMissing() === "" && this.#whatIsMissing() === "",
     });
   }
 
@@ -260,6 +272,7 @@ class Story {
     }
     for (const { check, name } of actors) if (check !== undefined) this.#waitFor(name, check());
     this.#comeToRest();
+    this.#tier?.end();
     return {
       operations: this.#history.operations, events: time.events, messages: network.messages, faults: this.#faults.count,
       elections: this.#whole?.invariants.elections ?? 0, transforms: this.#output.commits, simulatedMs: time.nowMs,
@@ -389,6 +402,7 @@ class Story {
       client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
       ...this.#groups(),
+      ...(this.#tier === null ? [] : [this.#tier.client]),
       ...moreClients({
         nodes, caller, isOver: () => this.#isDone, filled: this.#filled, replicasMin: this.#replicasMin,
         hasShareGroups: this.#metadataVersion === undefined,

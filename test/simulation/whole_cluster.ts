@@ -10,8 +10,8 @@ import type { Way } from "./machine.ts";
 import { QuorumInvariants } from "./quorum_invariants.ts";
 import { WholeNode } from "./whole_node.ts";
 import type { Seat, WholeNodeOptions } from "./whole_node.ts";
-import { PORT } from "./world.ts";
-import type { World } from "./world.ts";
+import { PORT, World } from "./world.ts";
+import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 
 export interface WholeClusterOptions extends ClusterOptions, Pick<WholeNodeOptions, "gaveUp"> {
   readonly controllers: number;
@@ -26,6 +26,7 @@ export interface WholeClusterOptions extends ClusterOptions, Pick<WholeNodeOptio
 }
 
 const CONTROLLER_PORT = 9093;
+const CLONE_SEEDS = 1_000_000_000;
 const LISTENER = "CONTROLLER";
 const FIRST_LONE_ID = 11;
 
@@ -52,6 +53,7 @@ export class WholeCluster {
   readonly nodes: readonly WholeNode[];
   readonly controllers: readonly WholeNode[];
   readonly invariants: QuorumInvariants;
+  readonly #options: WholeClusterOptions;
   readonly #all: readonly WholeNode[];
   readonly sparesController: boolean;
   image!: MetadataImage;
@@ -62,6 +64,7 @@ export class WholeCluster {
 
   constructor(world: World, options: WholeClusterOptions) {
     this.world = world;
+    this.#options = options;
     this.invariants = new QuorumInvariants(options.failed);
     const seats = seatsOf(options);
     const voting = seats.filter(({ controllerHost }) => controllerHost !== null);
@@ -93,6 +96,13 @@ export class WholeCluster {
 
   startAll(): void {
     this.world.wait(Promise.all(this.#all.map((node) => node.start())), 60_000);
+  }
+
+  /** Copies of all disks as they are now, on another network and with the same bucket. A snapshot keeps the inodes. */
+  clone(kind: "files" | "snapshot"): WholeCluster {
+    const clone = new WholeCluster(new World(this.world.seed + CLONE_SEEDS, this.world.bucket), { ...this.#options, logger: () => SILENT_LOGGER });
+    for (const [at, node] of clone.#all.entries()) node.copyDiskOf(this.#all[at]!, kind);
+    return clone;
   }
 
   /** What has to be cut so that nothing gets through. One of the two may be CONTROLLER. */

@@ -41,6 +41,8 @@ const HAND_OVER_MS_MAX = 5_000;
 export class WholeNode extends Machine {
   readonly seat: Seat;
   directoryId!: Uuid;
+  /** The store of its next start. */
+  bucket = this.world.bucket;
   /** While a controller runs here. */
   controller: ControllerNode | null = null;
   readonly #options: WholeNodeOptions;
@@ -76,6 +78,21 @@ export class WholeNode extends Machine {
     this.secondDisk = this.newDisk();
     const meta = { clusterId: CLUSTER_ID, nodeId: this.id, directoryId: numberedId(this.id + 60) };
     this.secondDisk.install(`${SECOND_DIR}/meta.properties`, formatMetaProperties(meta, 0));
+  }
+
+  copyDiskOf({ directoryId, disk: original }: WholeNode, kind: "files" | "snapshot"): void {
+    const [from, to] = [original.kill(), this.disk = this.newDisk()];
+    const copy = (dir: string): void => {
+      to.makeDirectory(dir);
+      for (const { isDirectory, name } of from.listEntries(dir)) {
+        if (isDirectory) copy(`${dir}/${name}`);
+        else to.install(`${dir}/${name}`, from.readAll(`${dir}/${name}`)!);
+      }
+    };
+    copy(DATA_DIR);
+    to.settle();
+    to.copies = from.copies + Number(kind === "files");
+    this.directoryId = directoryId;
   }
 
   start(): Promise<void> {
@@ -115,7 +132,7 @@ export class WholeNode extends Machine {
     const netOf = (role: NodeRole) => at((role === "broker" ? brokerHost : controllerHost)!);
     const { disk, secondDisk } = this;
     const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);
-    const objects = this.world.bucket.clientOf(this.name, parts.clock);
+    const objects = this.bucket.clientOf(this.name, parts.clock);
     const node = await startNode({ ...parts, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects }, {
       config: this.#options.config,
       dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],

@@ -59,9 +59,10 @@ export class World {
   readonly seed: number;
   readonly time = new SimulatedTime();
   readonly network: SimulatedNetwork;
-  readonly bucket = new SimulatedBucket();
+  readonly bucket: SimulatedBucket;
 
-  constructor(seed: number) {
+  constructor(seed: number, bucket = new SimulatedBucket()) {
+    this.bucket = bucket;
     this.seed = seed;
     this.network = new SimulatedNetwork(this.time, this.random("network"));
   }

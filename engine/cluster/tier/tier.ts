@@ -164,14 +164,18 @@ export class Tier {
       yield { kind: "remote_read_failed", reason, topic: partition.topic, partition: partition.index };
     }
     yield* this.emptyLeaders.problems();
-    for (const jobs of this.#replicas())
-      yield* problemsOf(jobs, this.#ownership.isOwner, clock.monotonicMs());
+    const ofReplicas = [...this.#replicas()].flatMap((jobs) => [
+      ...problemsOf(jobs, this.#ownership.isOwner, clock.monotonicMs()),
+    ]);
+    yield* ofReplicas;
     if (this.#refused?.logged != null) yield { kind: "remote_read_only", reason: this.#refused.logged };
+    yield* this.#deleted.problems();
+    // An outage fails every job, and the partitions have reported it.
+    if (ofReplicas.some(({ kind }) => kind === "remote_copy_failed")) return;
     const failure = own.failure ?? probe.failure;
     if (failure !== null) yield { kind: "remote_copy_failed", reason: `checking the store: ${failure}` };
     else if (sweep.failure !== null)
       yield { kind: "upkeep_failed", reason: `deleted topics: ${sweep.failure}` };
-    yield* this.#deleted.problems();
   }
 
   #ownerOf(topicId: Uuid): TopicOwner {

@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { Chance } from "../../support/chance.ts";
 import { SECOND_DIR } from "../cluster.ts";
-import { TierHarness, isOfSegment } from "./tier_harness.ts";
+import { TierHarness } from "./tier_harness.ts";
+import { isOfSegment } from "./settings.ts";
 
 const SEEDS = Number(process.env["MILLRACE_ROUNDS"] ?? 12);
 const TIMEOUT_MS = 300_000;

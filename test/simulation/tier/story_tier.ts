@@ -1,0 +1,210 @@
+/**
+ * The tiered topic of a story. While the story's faults last, the store is slow and fails at times. Afterwards an operator
+ * makes one mistake.
+ *
+ * Invariants:
+ *  OnlyAskedDeletions   an object goes only below a requested DeleteRecords, or if its records are on a disk or in other objects
+ *  OnlyTheOwnerWrites   a clone changes nothing in the store, and no segment goes to a wrong store
+ *  HistoryIsServed      in the end every acknowledged record can be read, and copying goes on
+ */
+import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";
+import { newPartition } from "../../../engine/cluster/metadata/placement.ts";
+import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";
+import { topicConfigRecord } from "../../../engine/cluster/metadata/topic_configs.ts";
+import { batchesIn } from "../../../engine/core/model/batch_run.ts";
+import { REMOTE_METADATA_TOPIC } from "../../../engine/core/model/topic_name.ts";
+import { SimulatedBucket } from "../../../engine/io/simulated/objects_simulated.ts";
+import { Chance } from "../../support/chance.ts";
+import { DATA_DIR } from "../../support/log_harness.ts";
+import { configure, reassign } from "../admin.ts";
+import type { Caller } from "../caller.ts";
+import { Violation } from "../history.ts";
+import { Housekeeper, TIERED_TOPIC } from "../housekeeper.ts";
+import type { HousekeeperOptions } from "../housekeeper.ts";
+import type { StoryClient } from "../more_clients.ts";
+import type { WholeCluster } from "../whole_cluster.ts";
+import type { WholeNode } from "../whole_node.ts";
+import { TIERING, isOfSegment } from "./settings.ts";
+
+export const STORY_TIERING = { ...TIERING, "remote.log.manager.task.interval.ms": "1000" };
+
+export interface StoryTierOptions extends Omit<HousekeeperOptions, "isTiered" | "policy"> {
+  readonly cluster: WholeCluster;
+  readonly tell: (line: string) => void;
+  readonly failed: (error: unknown) => void;
+  /** Lets one event happen, and throws what has failed. */
+  readonly step: () => void;
+  /** Every node runs, and every replica is in sync. */
+  readonly isAtRest: () => boolean;
+}
+
+const WAIT_MS_MAX = 90_000;
+const MISTAKE_MS = 3_000;
+
+export class StoryTier {
+  readonly client: StoryClient;
+  readonly #options: StoryTierOptions;
+  readonly #cluster: WholeCluster;
+  readonly #caller: Caller;
+  readonly #keeper: Housekeeper;
+  readonly #chance: Chance;
+  #isCalm = false;
+  #isCloneRunning = false;
+
+  constructor(options: StoryTierOptions) {
+    const { bucket, seed } = options.cluster.world;
+    [this.#options, this.#cluster, this.#caller] = [options, options.cluster, options.caller];
+    const chance = this.#chance = new Chance(Bun.hash.xxHash32(`${seed} tier`));
+    this.#keeper = new Housekeeper({ ...options, policy: "delete", isTiered: true });
+    this.client = { name: "tiered keeper", act: (each) => this.#keeper.act(each) };
+    bucket.onStep = ({ isDone, key, operation }) => {
+      if (this.#isCloneRunning && (operation === "put" || operation === "remove")) options.failed(new Violation(`a clone calls ${operation} ${key}`));
+      if (operation === "remove" && !isDone) this.#checkDeletion(key);
+      return this.#isCalm ? 1 : chance.is(0.01) ? "fail" : chance.is(0.01) ? 1_000 : chance.one([1, 1, 10]);
+    };
+  }
+
+  /** When the rest of the story is over. */
+  end(): void {
+    this.#isCalm = true;
+    if (this.#cluster.image.topic(TIERED_TOPIC) === undefined) this.#wait("a tiered topic", this.#keeper.act(this.#chance));
+    this.#offload();
+    const [name, make] = this.#chance.one(Object.entries({
+      "a partition's directory is lost": () => this.#loseDirectory(),
+      "the catalog is an old one": () => this.#rewindCatalog(),
+      "the catalog is deleted, or gets more partitions": () => this.#alterCatalog(),
+      "the leader gets a wrong store": () => this.#mistypeStore(),
+      "a clone runs": () => this.#runClone(),
+    }));
+    this.#options.tell(name);
+    make();
+    this.#offload();
+    this.#wait("every tiered record", this.#keeper.checkAll());
+  }
+
+  get #state() {
+    return this.#cluster.image.topic(TIERED_TOPIC)!.partitions[0]!;
+  }
+
+  get #leader(): WholeNode | undefined {
+    return this.#cluster.nodes[this.#state.leader - 1];
+  }
+
+  get #log() {
+    return this.#leader?.store?.partitions.find(TIERED_TOPIC, 0)?.log;
+  }
+
+  #checkDeletion(key: string): void {
+    const { objects } = this.#cluster.world.bucket;
+    const rangeOf = (name: string) => JSON.parse(Buffer.from(objects.get(name)!).toString()).remoteLogSegmentMetadata;
+    const manifest = key.replace(/\.[^.]+$/, ".rsm-manifest");
+    if (!isOfSegment(key) || !objects.has(manifest)) return;
+    const others = [...objects.keys()].filter((each) => each !== manifest && each.endsWith(".rsm-manifest")).map(rangeOf);
+    const localStarts = this.#cluster.nodes.map(({ store }) => store?.partitions.openedAt(TIERED_TOPIC, 0)?.log.localStartOffset ?? 0);
+    const { endOffset, startOffset } = rangeOf(manifest);
+    for (let offset = Math.max(startOffset, this.#keeper.deletableBelow); offset <= endOffset && offset < Math.max(...localStarts); offset++) {
+      if (others.some((other) => other.startOffset <= offset && offset <= other.endOffset)) continue;
+      return this.#options.failed(new Violation(`${key} is deleted with the only copy of offset ${offset}`));
+    }
+  }
+
+  #offload(): void {
+    this.#until("rest", this.#options.isAtRest);
+    this.#produce();
+    this.#until("all sealed segments in the store", () => this.#log?.sealedSegments.length === 0);
+  }
+
+  #produce(): void {
+    for (let left = 5; left > 0; left--) this.#wait("a response", this.#keeper.produce(this.#chance));
+  }
+
+  #loseDirectory(): void {
+    const { id } = this.#leader!;
+    if (this.#chance.is(0.6)) {
+      this.#wait("a reassignment", reassign(this.#caller, TIERED_TOPIC, 0, [id]));
+      this.#until("one replica", () => this.#state.replicas.length === 1 && this.#log?.sealedSegments.length === 0);
+    }
+    if (this.#state.replicas.length === 1) this.#keeper.forgetFrom(this.#log!.activeBaseOffset);
+    this.#restart([this.#leader!], ({ disk }) => disk.removeTree(`${DATA_DIR}/${TIERED_TOPIC}-0`));
+  }
+
+  /** As after a restore of backups that were taken at different times. */
+  #rewindCatalog(): void {
+    const kept = this.#chance.below(8);
+    this.#restart(this.#cluster.nodes, ({ disk }) => {
+      for (const name of disk.list(DATA_DIR)) {
+        const path = `${DATA_DIR}/${name}`;
+        if (/^(recovery-point|replication)-offset|cleanshutdown/.test(name)) disk.remove(path);
+        if (!name.startsWith(REMOTE_METADATA_TOPIC)) continue;
+        for (const file of disk.list(path).filter((each) => /^\d/.test(each))) {
+          const bytes = disk.readAll(`${path}/${file}`)!;
+          if (!/^0+\.log$/.test(file)) disk.remove(`${path}/${file}`);
+          else disk.replaceFile(`${path}/${file}`, bytes.slice(0, [...batchesIn(bytes, 0, bytes.length)][kept]?.start));
+        }
+      }
+    });
+  }
+
+  /** A Kafka controller allows both. */
+  #alterCatalog(): void {
+    const { image } = this.#cluster;
+    const { id: topicId, partitions } = image.topic(REMOTE_METADATA_TOPIC)!;
+    const added = [0, 1, 2].map((more) => partitionRecord(topicId, partitions.length + more, newPartition(image, [1, 2, 3]), image.metadataVersion));
+    this.#wait("the controller", commit(this.#cluster, this.#chance.is(0.5) ? added : [{ kind: "removeTopic", version: 0, value: { topicId } }]));
+  }
+
+  #mistypeStore(): void {
+    const [wrong, nodes] = [new SimulatedBucket(), [this.#leader!]];
+    this.#restart(nodes, (node) => (node.bucket = wrong));
+    this.#produce();
+    this.#wait("time", this.#caller.pause(MISTAKE_MS));
+    if (wrong.objects.size > 0) throw new Violation(`the wrong store got ${[...wrong.objects.keys()].join()}`);
+    this.#restart(nodes, (node) => (node.bucket = this.#cluster.world.bucket));
+  }
+
+  #runClone(): void {
+    const { objects } = this.#cluster.world.bucket;
+    const { id: topicId } = this.#cluster.image.topic(TIERED_TOPIC)!;
+    const kind = this.#chance.one(["files", "snapshot"] as const);
+    const clone = this.#cluster.clone(kind);
+    if (kind === "snapshot") {
+      // Nothing tells a snapshot from its original until that has changed something.
+      this.#wait("a config", configure(this.#caller, TIERED_TOPIC, "segment.ms", "123456"));
+      this.#until("the topic's note", () => Buffer.from(objects.get(`millrace/topics/${topicId}.json`) ?? []).includes("123456"));
+    }
+    this.#isCloneRunning = true;
+    clone.startAll();
+    const expire = topicConfigRecord(TIERED_TOPIC, topicId, "retention.ms", "1");
+    clone.world.wait(commit(clone, [this.#chance.is(0.5) ? expire : { kind: "removeTopic", version: 0, value: { topicId } }]));
+    clone.world.time.advance(MISTAKE_MS);
+    this.#isCloneRunning = false;
+  }
+
+  #restart(nodes: readonly WholeNode[], meanwhile: (node: WholeNode) => unknown): void {
+    this.#until("rest", this.#options.isAtRest);
+    this.#wait("a stop", Promise.all(nodes.map((node) => node.stop())));
+    for (const node of nodes) meanwhile(node);
+    for (const node of nodes) void node.start();
+    this.#until("rest after a start", this.#options.isAtRest);
+  }
+
+  #wait(what: string, work: Promise<unknown>): void {
+    let isDone = false;
+    work.then(() => (isDone = true), this.#options.failed);
+    this.#until(what, () => isDone);
+  }
+
+  #until(what: string, isSo: () => boolean): void {
+    const { time } = this.#cluster.world;
+    for (const endMs = time.nowMs + WAIT_MS_MAX; !isSo();) {
+      for (const lookMs = time.nowMs + 20; time.nowMs < lookMs;) this.#options.step();
+      if (time.nowMs < endMs) continue;
+      const problems = this.#cluster.nodes.flatMap(({ name, store }) => store?.problems.list(3).problems.map(({ reason }) => `${name}: ${reason}`) ?? []);
+      throw new Violation(`waited in vain for ${what}; ${problems.join("; ")}`);
+    }
+  }
+}
+
+function commit({ active }: WholeCluster, records: readonly MetadataRecord[]): Promise<unknown> {
+  return active!.controller!.role.require().change(() => ({ records, results: [] }));
+}
