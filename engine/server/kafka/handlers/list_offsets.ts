@@ -9,6 +9,7 @@
  * - A mark that is newer than the request's version, and any other negative time, is
  *   UNSUPPORTED_VERSION. A time later than every record answers offset -1 without an error.
  * - A partition named twice is INVALID_REQUEST both times.
+ * - Lookups that may wait for remote storage run side by side, remote.log.reader.threads at a time.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError, describeError } from "../../../core/model/errors.ts";
@@ -56,16 +57,31 @@ export const listOffsets = servedApi(
 );
 
 async function handle(request: Request, call: Call): Promise<Response> {
-  const { clock } = call.services;
+  const { clock, store } = call.services;
+  const remote: (() => Promise<void>)[] = [];
   const topics = await mapInTurns(clock, request.topics, async ({ name, partitions }) => {
     const repeated = repeatedIndexes(partitions);
-    const answers = await mapInTurns(clock, partitions, (asked) =>
-      repeated.has(asked.partitionIndex)
-        ? failed(asked, ErrorCode.INVALID_REQUEST)
-        : answerOne(name, asked, request, call));
+    const answers: Answer[] = await mapInTurns(clock, partitions.entries(), ([at, asked]) => {
+      if (repeated.has(asked.partitionIndex)) return failed(asked, ErrorCode.INVALID_REQUEST);
+      if (!mayBeRemote(name, asked, call)) return answerOne(name, asked, request, call);
+      remote.push(async () => {
+        answers[at] = await answerOne(name, asked, request, call);
+      });
+      return failed(asked, notAvailable(call)); // holds its place
+    });
     return { name, partitions: answers };
   });
+  if (remote.length === 0) return { topics };
+  // Not all at once: the timeout of a lookup would pass while it waits for its turn to download.
+  const length = Math.min(remote.length, Number(store.config.effectiveText("remote.log.reader.threads")));
+  const lookups = remote.values();
+  await Promise.all(Array.from({ length }, () => mapInTurns(clock, lookups, (lookUp) => lookUp())));
   return { topics };
+}
+
+function mayBeRemote(topic: string, { partitionIndex, timestamp }: Asked, call: Call): boolean {
+  if (timestamp === LATEST || timestamp === EARLIEST || timestamp === EARLIEST_LOCAL) return false;
+  return call.services.store.partitions.find(topic, partitionIndex)?.log.config.remoteStorageEnable === true;
 }
 
 function repeatedIndexes(partitions: readonly Asked[]): Set<number> {
