@@ -38,6 +38,8 @@ export interface Disk {
   useThreads(configured: () => number | null): void;
   /** Calls from now on are made on the caller's time again. */
   leaveThreads(): void;
+  /** For files outside of the data directory: it shares neither faults, stalls nor threads with this one. */
+  sibling(): Disk;
   /** Checks a producer's batch on an I/O thread. Null: the event loop is to do it. */
   scanBeside(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null;
   /** The first latched fault of this data directory (K1). */

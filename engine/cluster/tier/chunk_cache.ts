@@ -1,6 +1,9 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { KafkaError } from "../../core/model/errors.ts";
-import { REMOTE_INDEX_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import { Places } from "../../storage/segment/places.ts";
+import { CacheFolder, LOOK_MS } from "./cache_folder.ts";
 import { CachedChunk } from "./cached_chunk.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
@@ -8,109 +11,258 @@ import type { TierContext } from "./tier_context.ts";
 
 interface Entry {
   readonly chunk: CachedChunk;
-  /** Not evicted before then. */
-  keptUntilMs: number;
+  readonly keys: readonly string[];
+  usedAtMs: number;
 }
 
-/** For the reader who asked for it to come back. */
-const UNREAD_MS = 5_000;
+/** Creates the file. */
+type Download = (path: string, disk: Disk) => Promise<ChunkIndex>;
+
 /** For a response that names the file to be sent. */
-const READ_MS = 250;
+const SENT_MS = 250;
+/** For the reader of an unfinished chunk to come back. */
+const RETURN_MS = 5_000;
+/** A reader who has not come back by then has left. */
+export const LEFT_MS = 60_000;
 const ROOM_LOOK_MS = 50;
 const ROOM_WAIT_MS_MAX = 30_000;
+/** What readers may use of a disk that has nothing to spare. */
+const WORKING_BYTES = 4 * 1024 * 1024;
+/** These say nothing about the directory. */
+const DESCRIPTOR_CODES: readonly string[] = ["EMFILE", "ENFILE"];
 
 /**
- * ChunkCache: downloaded chunks as files, the least recently used of which give way. It starts empty.
+ * ChunkCache: downloaded chunks as files. Those that were read to their end give way first. It starts empty.
  *
  * Invariant: room is reserved before a download, so the files never take more than the limit, unless a single
- * chunk is larger.
+ * chunk is larger. The limit follows the disk's free space.
  */
 export class ChunkCache {
+  /** Files and reservations. */
   usedBytes = 0;
   readonly #context: TierContext;
-  readonly #dir: string;
-  /** The least recently used first. */
-  readonly #entries = new Map<string, Entry>();
-  #made: Promise<void> | null = null;
-  #fileCount = 0;
+  readonly #inDataDirectory: CacheFolder;
+  readonly #configured: CacheFolder | null;
+  readonly #byKey = new Map<string, Entry>();
+  /** Both have the least recently used first. */
+  readonly #unfinished = new Map<DiskFile, Entry>();
+  readonly #finished = new Map<DiskFile, Entry>();
+  readonly #queue = new Places(1);
+  #folder: CacheFolder;
+  #waitingCount = 0;
+  #grantedAtMs = -Infinity;
+  #storedBytes = 0;
+  /** What the disk can spare. Null: the folder is not open. */
+  #spareBytes: number | null = null;
+  #cancelLooks: Cancel | null = null;
 
   constructor(context: TierContext) {
+    const { cacheDir } = context.settings;
     this.#context = context;
-    this.#dir = `${context.host.dir}/${REMOTE_INDEX_DIRECTORY}`;
+    this.#inDataDirectory = new CacheFolder(context, null);
+    this.#configured = cacheDir ? new CacheFolder(context, cacheDir) : null;
+    this.#folder = this.#configured ?? this.#inDataDirectory;
+    this.#configured?.disk.onFault((fault) => this.#leaveConfigured(fault));
   }
 
-  has(key: string): boolean {
-    return this.#entries.has(key);
+  get limitBytes(): number {
+    return Math.min(this.#context.settings.cacheBytes, Math.max(WORKING_BYTES, this.#spareBytes ?? 0));
   }
 
-  /** For a read. */
-  get(key: string): CachedChunk | undefined {
-    const entry = this.#entries.get(key);
-    if (entry === undefined) return undefined;
-    this.#entries.delete(key);
-    this.#entries.set(key, entry);
-    entry.keptUntilMs = this.#context.clock.monotonicMs() + READ_MS;
-    return entry.chunk;
-  }
-
-  /** True: `fill` has to follow. */
-  tryReserve(bytes: number): boolean {
-    const { clock, settings } = this.#context;
-    const fits = (): boolean => this.usedBytes === 0 || this.usedBytes + bytes <= settings.cacheBytes;
-    const nowMs = clock.monotonicMs();
-    for (const [key, { chunk, keptUntilMs }] of this.#entries) {
-      if (fits()) break;
-      if (keptUntilMs > nowMs) continue;
-      this.#entries.delete(key);
-      this.#drop(chunk);
+  /** Creates the folder, and learns the limit. Rejects with KafkaError. */
+  async open(): Promise<void> {
+    this.#context.requireRunning();
+    this.#cancelLooks ??= this.#context.clock.every(LOOK_MS, () => this.#look());
+    const folder = this.#folder;
+    try {
+      await folder.make();
+      const freeBytes = await folder.unlessStalled(() => folder.freeBytes());
+      if (folder === this.#folder) this.#noteSpace(this.#storedBytes + freeBytes);
+    } catch (error) {
+      this.#noteFailure(folder, error);
+      if (folder === this.#folder) throw error;
+      await this.open();
     }
-    if (!fits()) return false;
+  }
+
+  get isOpen(): boolean {
+    return this.#spareBytes !== null;
+  }
+
+  peek(key: string): CachedChunk | undefined {
+    return this.#byKey.get(key)?.chunk;
+  }
+
+  /** `isFinished`: the reader has no more use for it. */
+  noteRead({ file }: CachedChunk, isFinished: boolean): void {
+    const entry = this.#unfinished.get(file) ?? this.#finished.get(file);
+    if (entry === undefined) return;
+    this.#unfinished.delete(file);
+    this.#finished.delete(file);
+    (isFinished ? this.#finished : this.#unfinished).set(file, entry);
+    entry.usedAtMs = this.#context.clock.monotonicMs();
+  }
+
+  /** A chunk that cannot be read is downloaded again. True: to another disk. */
+  noteUnreadable(path: string): boolean {
+    for (const entry of this.#byKey.values()) if (entry.chunk.file.path === path) this.#drop(entry);
+    const configured = this.#configured;
+    return configured !== null && configured !== this.#folder && path.startsWith(configured.path);
+  }
+
+  /** For read-ahead, which takes nothing that a reader still needs. True: `fill` has to follow. */
+  tryReserve(bytes: number): boolean {
+    const mostBytes = Math.min(this.limitBytes, this.#spareBytes ?? 0) - bytes;
+    if (this.#waitingCount > 0 || mostBytes < 0 || !this.#shrink(mostBytes, LEFT_MS)) return false;
     this.usedBytes += bytes;
     return true;
   }
 
-  /** Rejects with KafkaError. */
+  /** Readers get room in the order of their calls. `fill` has to follow. Rejects with KafkaError. */
   async reserve(bytes: number): Promise<void> {
-    for (let waitedMs = 0; !this.tryReserve(bytes); waitedMs += ROOM_LOOK_MS) {
-      const text = "the cache has no room for so many readers: raise rsm.config.fetch.chunk.cache.size";
-      if (waitedMs >= ROOM_WAIT_MS_MAX) throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text);
-      await this.#context.sleep(ROOM_LOOK_MS);
-    }
-  }
-
-  /** `download` creates the file. Rejects with KafkaError. */
-  async fill(key: string, sizeBytes: number, download: (path: string) => Promise<ChunkIndex>): Promise<void> {
-    const { clock, host } = this.#context;
-    const file = host.environment.disk.file(`${this.#dir}/${this.#fileCount++}.tmp`);
+    const { clock } = this.#context;
+    const askedAtMs = clock.monotonicMs();
+    this.#waitingCount++;
+    await this.#queue.take();
     try {
-      await (this.#made ??= this.#makeFolder());
-      const chunk = new CachedChunk(file, sizeBytes, await download(file.path));
-      this.#entries.set(key, { chunk, keptUntilMs: clock.monotonicMs() + UNREAD_MS });
-    } catch (error) {
-      this.#drop({ file, readableBytes: sizeBytes });
-      throw error;
+      for (;;) {
+        const waitedMs = clock.monotonicMs() - Math.max(askedAtMs, this.#grantedAtMs);
+        const isRoomNear = this.#finished.size > 0 && waitedMs <= SENT_MS;
+        if (this.#shrink(Math.max(0, this.limitBytes - bytes), isRoomNear ? LEFT_MS : RETURN_MS)) break;
+        if (waitedMs >= ROOM_WAIT_MS_MAX) throw this.#noRoom();
+        await this.#folder.unlessStalled(() => this.#context.sleep(ROOM_LOOK_MS));
+      }
+      this.usedBytes += bytes;
+      this.#grantedAtMs = clock.monotonicMs();
+    } finally {
+      this.#waitingCount--;
+      this.#queue.leave();
     }
   }
 
-  /** Also what a killed process has left. */
+  /** If the folder is lost meanwhile, it resolves without the chunk. Rejects with KafkaError. */
+  async fill(keys: readonly string[], sizeBytes: number, download: Download): Promise<void> {
+    const folder = this.#folder;
+    const file = folder.newFile();
+    let writing: Promise<ChunkIndex> | undefined;
+    const write = async (): Promise<ChunkIndex> => {
+      const index = await download(file.path, folder.disk);
+      // An I/O thread opens the file, or else the first read would do so on the event loop.
+      if (folder.disk.hasThreads) await file.warm(0, 0);
+      return index;
+    };
+    try {
+      const chunk = new CachedChunk(file, sizeBytes, await folder.unlessStalled(() => (writing = write())));
+      if (folder === this.#folder)
+        return this.#add({ chunk, keys, usedAtMs: this.#context.clock.monotonicMs() });
+    } catch (error) {
+      const isLost = this.#noteFailure(folder, error);
+      if (!isLost) throw error;
+    } finally {
+      if (!this.#unfinished.has(file)) void this.#discard(folder, file, sizeBytes, writing);
+    }
+  }
+
   async clear(): Promise<void> {
-    for (const { chunk } of this.#entries.values()) chunk.file.close();
-    this.#entries.clear();
-    await this.#context.host.environment.disk.removeLater(this.#dir).catch(onlyKafkaErrors);
+    this.#cancelLooks?.();
+    this.#cancelLooks = null;
+    this.#dropAll();
+    await Promise.all([this.#inDataDirectory.remove(), this.#configured?.remove()]);
   }
 
-  async #makeFolder(): Promise<void> {
-    try {
-      await this.clear();
-      await this.#context.host.environment.disk.makeDirectorySoon(this.#dir);
-    } catch (error) {
-      this.#made = null;
-      throw error;
+  #look(): void {
+    const [folder, storedBytes] = [this.#folder, this.#storedBytes];
+    if (folder !== this.#configured && this.#configured?.isAwaited === true) this.#configured.look(() => {});
+    folder.look((freeBytes) => {
+      if (folder === this.#folder && this.isOpen) this.#noteSpace(storedBytes + freeBytes);
+    });
+  }
+
+  /**
+   * The cache takes half of what lies above the level at which producers are refused, and the other half
+   * absorbs their writes between two looks. A configured directory may be on a log's file system too.
+   */
+  #noteSpace(availableBytes: number): void {
+    this.#spareBytes = Math.max(0, availableBytes - this.#context.host.environment.gate.neededBytes) / 2;
+    this.#shrink(this.#spareBytes, RETURN_MS);
+    // Producers do not wait for readers to come back. A single chunk stays, or its reader might never get it.
+    if (this.#unfinished.size > 1) this.#shrink(1.5 * this.limitBytes, SENT_MS);
+  }
+
+  /** Unfinished chunks go only after `idleMs`. False: more than `mostBytes` remain. */
+  #shrink(mostBytes: number, idleMs: number): boolean {
+    const nowMs = this.#context.clock.monotonicMs();
+    const evict = (entries: ReadonlyMap<DiskFile, Entry>, ageMs: number): void => {
+      for (const entry of entries.values()) {
+        if (this.usedBytes <= mostBytes || nowMs - entry.usedAtMs < ageMs) return;
+        this.#drop(entry);
+      }
+    };
+    evict(this.#finished, SENT_MS);
+    evict(this.#unfinished, idleMs);
+    return this.usedBytes <= mostBytes;
+  }
+
+  #noRoom(): KafkaError {
+    const isDiskFull = this.limitBytes < this.#context.settings.cacheBytes;
+    const advice = isDiskFull
+      ? `free space in ${this.#folder.path}`
+      : "raise rsm.config.fetch.chunk.cache.size";
+    return new KafkaError(
+      ErrorCode.KAFKA_STORAGE_ERROR,
+      `the cache has no room for so many readers: ${advice}`,
+    );
+  }
+
+  /** True: the folder is lost, and the next attempt gets a new one. */
+  #noteFailure(folder: CacheFolder, error: unknown): boolean {
+    if (!(error instanceof DiskFault) || DESCRIPTOR_CODES.includes(error.systemCode)) return false;
+    if (error.systemCode === "ENOENT" && folder.wasMade) {
+      folder.noteMissing();
+      if (folder === this.#folder) this.#dropAll();
+      return true;
     }
+    if (folder === this.#configured) this.#leaveConfigured(error);
+    return folder !== this.#folder;
   }
 
-  #drop({ file, readableBytes }: Pick<CachedChunk, "file" | "readableBytes">): void {
+  #leaveConfigured({ message: reason }: DiskFault): void {
+    if (this.#folder !== this.#configured) return;
+    const text = "cannot use rsm.config.fetch.chunk.cache.path: the cache moves to the data directory";
+    this.#context.logger.warn(text, { reason });
+    this.#dropAll();
+    this.#folder = this.#inDataDirectory;
+  }
+
+  /** A write that hangs keeps its room, for it may still create the file. */
+  async #discard(
+    folder: CacheFolder,
+    file: DiskFile,
+    bytes: number,
+    writing?: Promise<unknown>,
+  ): Promise<void> {
+    await writing?.catch(onlyKafkaErrors);
+    this.usedBytes -= bytes;
+    if (writing !== undefined) folder.removeFile(file);
+  }
+
+  #add(entry: Entry): void {
+    for (const key of entry.keys) this.#byKey.set(key, entry);
+    this.#unfinished.set(entry.chunk.file, entry);
+    this.#storedBytes += entry.chunk.readableBytes;
+  }
+
+  #dropAll(): void {
+    for (const entry of this.#byKey.values()) this.#drop(entry);
+    this.#spareBytes = null;
+  }
+
+  #drop({ chunk: { file, readableBytes }, keys }: Entry): void {
+    for (const key of keys) this.#byKey.delete(key);
+    this.#unfinished.delete(file);
+    this.#finished.delete(file);
     this.usedBytes -= readableBytes;
-    void this.#context.track(file.removeLater());
+    this.#storedBytes -= readableBytes;
+    this.#folder.removeFile(file);
   }
 }

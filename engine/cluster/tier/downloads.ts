@@ -1,11 +1,13 @@
 import type { ByteRange } from "../../io/object_store.ts";
-import type { Places } from "../../storage/segment/places.ts";
+import { Places } from "../../storage/segment/places.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
-import { ChunkCache } from "./chunk_cache.ts";
+import { ChunkCache, LEFT_MS } from "./chunk_cache.ts";
+import { framesFor, parseFrameTable } from "./compressed_layout.ts";
 import { keysOf, parseManifest } from "./object_layout.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
 import { outlineOf } from "./segment_outline.ts";
 import type { SegmentOutline } from "./segment_outline.ts";
+import type { ChunkPlace } from "./segment_slices.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
 
@@ -26,6 +28,12 @@ export interface ReadFailure {
   readonly atMs: number;
 }
 
+export interface FoundChunk {
+  readonly chunk: CachedChunk;
+  /** The slice behind it. */
+  readonly end: number;
+}
+
 const OUTLINES_MAX = 4096;
 /** Readers ask again at once, so a download that has failed ends only after this. */
 const FAILED_MS = 1_000;
@@ -36,15 +44,21 @@ export class Downloads {
   /** By what failed, until it succeeds or the owner has told of it for long enough. */
   readonly failures = new Map<string, ReadFailure>();
   readonly #context: TierContext;
-  readonly #places: Places;
+  readonly #chunkPlaces: Places;
+  /** For what needs no disk, and so must not wait behind chunks. */
+  #smallPlaces: Places | null = null;
   /** The least recently used first. */
   readonly #outlines = new Map<string, SegmentOutline>();
   readonly #running = new Map<string, Promise<void>>();
+  /** By slice. */
+  readonly #arriving = new Map<string, Promise<void>>();
+  /** When each partition was last read, the oldest first. */
+  readonly #readers = new Map<string, number>();
 
   constructor(context: TierContext, places: Places) {
     this.#context = context;
     this.cache = new ChunkCache(context);
-    this.#places = places;
+    this.#chunkPlaces = places;
   }
 
   /** Throws NotYet. */
@@ -58,36 +72,80 @@ export class Downloads {
     return known;
   }
 
-  /** Throws NotYet. */
-  chunk(partition: PartitionId, outline: SegmentOutline, at: number): CachedChunk {
-    const key = chunkKey(outline, at);
-    const known = this.cache.get(key);
-    if (known !== undefined) return known;
-    const load = async (): Promise<void> => {
-      await this.cache.reserve(outline.chunks[at]!.length);
-      await this.#loadChunk(outline, at);
-    };
-    throw new NotYet(this.once(partition, key, load));
+  /** The partitions that are being read share the cache equally. */
+  noteReader({ index, topicId }: PartitionId): void {
+    const [key, nowMs] = [`${topicId} ${index}`, this.#context.clock.monotonicMs()];
+    this.#readers.delete(key);
+    this.#readers.set(key, nowMs);
+    for (const [oldest, atMs] of this.#readers) {
+      if (nowMs - atMs < LEFT_MS) return;
+      this.#readers.delete(oldest);
+    }
   }
 
-  hasChunk(outline: SegmentOutline, at: number): boolean {
-    return this.cache.has(chunkKey(outline, at));
+  /** The chunk with slice `at`. `isBrief`: the caller may need no other slice. Throws NotYet. */
+  chunk(partition: PartitionId, outline: SegmentOutline, at: number, isBrief = false): FoundChunk {
+    const known = this.cachedChunk(outline, at);
+    if (known !== null) return known;
+    const arriving = this.#arriving.get(sliceKey(outline, at));
+    if (arriving !== undefined) throw new NotYet(arriving);
+    if (!this.cache.isOpen) throw new NotYet(this.once(partition, "cache", () => this.cache.open()));
+    const end = isBrief ? at + 1 : this.#endOfNewChunk(outline, at);
+    const room = this.cache.reserve(outline.slices.place(at, end).length);
+    throw new NotYet(this.#begin(partition, outline, [at, end], room));
+  }
+
+  cachedChunk(outline: SegmentOutline, at: number): FoundChunk | null {
+    const chunk = this.cache.peek(sliceKey(outline, at));
+    if (chunk === undefined) return null;
+    let end = at + 1;
+    while (this.cache.peek(sliceKey(outline, end)) === chunk) end++;
+    outline.slices.noteBoundary(end, chunk.readableEnd);
+    return { chunk, end };
+  }
+
+  /** How far beyond a reader's slice a download may start. */
+  get readAheadBytes(): number {
+    return Math.min(this.#context.settings.readAheadBytes, this.#shareBytes / 3);
   }
 
   /** False: the cache has no room to spare. */
   readAhead(partition: PartitionId, outline: SegmentOutline, at: number): boolean {
-    const key = chunkKey(outline, at);
-    if (this.cache.has(key) || this.#running.has(key)) return true;
-    if (!this.cache.tryReserve(outline.chunks[at]!.length)) return false;
-    void this.once(partition, key, () => this.#loadChunk(outline, at));
+    if (this.#isCovered(outline, at)) return true;
+    const end = this.#endOfNewChunk(outline, at);
+    const { length } = outline.slices.place(at, end);
+    // A share has to hold the reader's chunk, the read-ahead, and the chunk in which that ends.
+    if (length > this.#shareBytes / 3 || !this.cache.tryReserve(length)) return false;
+    void this.#begin(partition, outline, [at, end], Promise.resolve());
     return true;
+  }
+
+  get #shareBytes(): number {
+    return this.cache.limitBytes / Math.max(1, this.#readers.size);
+  }
+
+  #isCovered(outline: SegmentOutline, at: number): boolean {
+    const key = sliceKey(outline, at);
+    return this.cache.peek(key) !== undefined || this.#arriving.has(key);
+  }
+
+  #endOfNewChunk(outline: SegmentOutline, first: number): number {
+    const { frames, slices } = outline;
+    // A part of a compressed frame costs as much as all of it.
+    const least = Math.min(frames?.frameBytes ?? 0, this.cache.limitBytes);
+    const bytes = Math.max(least, Math.min(this.#context.settings.chunkBytes, this.#shareBytes / 2));
+    let end = first + 1;
+    while (end < slices.count && slices.place(first, end).length < bytes && !this.#isCovered(outline, end))
+      end++;
+    return end;
   }
 
   /** Rejects with KafkaError. */
   async get(key: string, range?: ByteRange): Promise<Uint8Array> {
     if (range?.length === 0) return new Uint8Array(0);
     const { counts, transfers } = this.#context;
-    const bytes = await this.#inTurn(range?.length ?? 0, () => transfers.get(key, range));
+    const places = (this.#smallPlaces ??= new Places(this.#context.number("remote.log.reader.threads")));
+    const bytes = await this.#inTurn(places, range?.length ?? 0, () => transfers.get(key, range));
     counts.downloadedBytes += bytes.length;
     return bytes;
   }
@@ -124,35 +182,56 @@ export class Downloads {
     const keys = keysOf(keyPrefix, partition, segment);
     const [manifest, indexes] = await Promise.all([this.get(keys.manifest), this.get(keys.indexes)]);
     const places = parseManifest(keys.manifest, manifest);
-    this.#outlines.set(segment.id, outlineOf({ segment, keys, places }, indexes, chunkBytes));
+    const frames = parseFrameTable(keys.manifest, manifest, segment.sizeBytes);
+    this.#outlines.set(segment.id, outlineOf({ segment, keys, places, frames }, indexes, chunkBytes));
     if (this.#outlines.size > OUTLINES_MAX) this.#outlines.delete(this.#outlines.keys().next().value!);
   }
 
-  #loadChunk(outline: SegmentOutline, at: number): Promise<void> {
-    const { chunks, keys, segment } = outline;
-    const place = chunks[at]!;
-    const { counts, host, transfers } = this.#context;
-    const local = { disk: host.environment.disk };
-    return this.cache.fill(chunkKey(outline, at), place.length, async (path) => {
-      const order = { key: keys.log, place, epochs: segment.epochs, path };
-      const index = await this.#inTurn(place.length, () => transfers.getChunk(order, local));
-      counts.downloadedBytes += place.length;
+  /** Downloads the slices [first, end) as one chunk, once `room` is reserved for it. */
+  #begin(
+    partition: PartitionId,
+    outline: SegmentOutline,
+    [first, end]: readonly [number, number],
+    room: Promise<void>,
+  ): Promise<void> {
+    const keys = Array.from({ length: end - first }, (_, at) => sliceKey(outline, first + at));
+    const load = async (): Promise<void> => {
+      await room;
+      await this.#loadChunk(outline, outline.slices.place(first, end), keys);
+      for (const key of keys) this.failures.delete(key);
+    };
+    const arriving = this.#context.track(
+      this.#noted(partition, keys[0]!, load).finally(() => keys.forEach((key) => this.#arriving.delete(key))),
+    );
+    for (const key of keys) this.#arriving.set(key, arriving);
+    return arriving;
+  }
+
+  #loadChunk(outline: SegmentOutline, place: ChunkPlace, keys: readonly string[]): Promise<void> {
+    const { counts, transfers } = this.#context;
+    const frames = outline.frames === null ? undefined : framesFor(outline.frames, place);
+    return this.cache.fill(keys, place.length, async (path, disk) => {
+      const order = { key: outline.keys.log, place, frames, epochs: outline.segment.epochs, path };
+      const index = await this.#inTurn(this.#chunkPlaces, place.length, () =>
+        transfers.getChunk(order, { disk }),
+      );
+      counts.downloadedBytes += index.downloadedBytes;
       return index;
     });
   }
 
   /** Keeps to the limits on concurrent downloads and on their rate. */
-  async #inTurn<Result>(bytes: number, download: () => Promise<Result>): Promise<Result> {
-    await this.#places.take();
+  async #inTurn<Result>(places: Places, bytes: number, download: () => Promise<Result>): Promise<Result> {
+    await places.take();
     try {
       await this.#context.pace("download", bytes);
       return await download();
     } finally {
-      this.#places.leave();
+      places.leave();
     }
   }
 }
 
-function chunkKey({ segment }: SegmentOutline, at: number): string {
+function sliceKey({ segment }: SegmentOutline, at: number): string {
   return `${segment.id} ${at}`;
 }

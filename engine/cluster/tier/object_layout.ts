@@ -1,4 +1,4 @@
-/** The objects of a segment, as Aiven's plugin lays them out without compression and encryption. Pure. */
+/** The objects of a segment, as Aiven's plugin lays them out without encryption. Pure. */
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { ByteRange } from "../../io/object_store.ts";
@@ -73,17 +73,17 @@ export function formatManifest({ chunkBytes, indexes, nowMs, partition, segment 
 interface Manifest {
   readonly version?: unknown;
   readonly compression?: unknown;
+  readonly chunkIndex?: Readonly<Record<string, unknown>> | null;
   readonly encryption?: unknown;
   readonly segmentIndexes?: Partial<Indexes<{ readonly position: number; readonly size: number } | null>>;
 }
 
 /** Where the indexes lie in their object. Throws KafkaError. */
 export function parseManifest(key: string, bytes: Uint8Array): Indexes<ByteRange> {
-  const { compression, encryption, segmentIndexes, version } = jsonOf(key, bytes);
+  const { encryption, segmentIndexes, version } = jsonOf(key, bytes);
   const unreadable = (what: string): KafkaError =>
     new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${key}: Millrace cannot read a segment that is ${what}`);
   if (encryption != null) throw unreadable("encrypted");
-  if (compression === true) throw unreadable("compressed by the plugin");
   if (version !== "1") throw unreadable(`of version ${String(version)}`);
   const places = INDEX_NAMES.map((name) => {
     const { position, size: length } = segmentIndexes?.[name] ?? {
@@ -96,7 +96,8 @@ export function parseManifest(key: string, bytes: Uint8Array): Indexes<ByteRange
   return Object.fromEntries(places) as Indexes<ByteRange>;
 }
 
-function jsonOf(key: string, bytes: Uint8Array): Manifest {
+/** Throws KafkaError. */
+export function jsonOf(key: string, bytes: Uint8Array): Manifest {
   try {
     return (JSON.parse(new TextDecoder().decode(bytes)) as Manifest | null) ?? {};
   } catch {

@@ -1,10 +1,10 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { KafkaError } from "../../core/model/errors.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { planRead } from "../../storage/log/read_planner.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import { findTimestamp } from "../../storage/log/timestamp_lookup.ts";
-import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
+import type { TimestampHit, TimestampQuery } from "../../storage/log/timestamp_lookup.ts";
 import type {
   RemotePart,
   RemotePlan,
@@ -18,14 +18,15 @@ import { collectAborted } from "../../storage/segment/txn_index.ts";
 import type { AbortedTransaction } from "../../storage/segment/txn_index.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
 import { NotYet } from "./downloads.ts";
-import type { Downloads } from "./downloads.ts";
+import type { Downloads, FoundChunk } from "./downloads.ts";
 import { findRemoteStart } from "./follower_start.ts";
-import { countWhile } from "./remote_segment.ts";
 import type { AgreedSegment } from "./segment_list.ts";
 import type { SegmentOutline } from "./segment_outline.ts";
 import type { TierContext } from "./tier_context.ts";
 import type { TieredReplica } from "./tiered_replica.ts";
 import { Turn } from "../../io/turn.ts";
+
+type TimeBounds = Pick<TimestampQuery, "from" | "timestamp" | "upTo">;
 
 const NO_POSITION = { offset: -1 as Offset, file: null, position: 0 };
 
@@ -40,6 +41,8 @@ export class RemoteReader implements RemotePart {
   readonly #context: TierContext;
   readonly #downloads: Downloads;
   readonly #replica: TieredReplica;
+  /** A fetch of many partitions asks each again whenever one of them has records. */
+  #waiting: { readonly read: RemoteRead; readonly download: Promise<void> } | null = null;
 
   constructor(context: TierContext, downloads: Downloads, replica: TieredReplica) {
     this.#context = context;
@@ -48,13 +51,30 @@ export class RemoteReader implements RemotePart {
   }
 
   planRead(read: RemoteRead): RemotePlan | Promise<void> {
+    const waiting = this.#waiting;
+    if (waiting?.read.from === read.from && waiting.read.isCommitted === read.isCommitted) {
+      return waiting.download;
+    }
+    this.#downloads.noteReader(this.#replica.id);
     try {
       return this.#plan(read);
     } catch (error) {
       if (error instanceof ColdRead) return error.warm();
-      if (error instanceof NotYet) return error.download;
+      if (error instanceof NotYet) return this.#waitFor(read, error.download);
+      if (error instanceof DiskFault && this.#downloads.cache.noteUnreadable(error.path)) {
+        return Promise.resolve();
+      }
       throw error;
     }
+  }
+
+  #waitFor(read: RemoteRead, download: Promise<void>): Promise<void> {
+    const ended = (): void => {
+      if (this.#waiting?.download === download) this.#waiting = null;
+    };
+    this.#waiting = { read, download };
+    void download.then(ended, ended);
+    return download;
   }
 
   async copiedUpTo(): Promise<Offset> {
@@ -82,6 +102,10 @@ export class RemoteReader implements RemotePart {
       const upTo = Math.min(read.upTo, found.end) as Offset;
       const request = { ...read, from, upTo, known: NO_POSITION, mayWait: false };
       const plan = planRead(chunks, this.#context.host.environment.scanner, request);
+      for (const { file, length, position } of plan.ranges) {
+        const chunk = chunks.find((each) => each.file === file)!;
+        this.#downloads.cache.noteRead(chunk, position + length === chunk.readableBytes);
+      }
       const isFiltered = read.isCommitted && plan.byteCount > 0;
       return { ...plan, aborted: isFiltered ? this.#abortedIn(found, plan.startOffset, plan.endOffset) : [] };
     }
@@ -112,31 +136,36 @@ export class RemoteReader implements RemotePart {
   /** The chunk with the first record from `offset` on, and the next one if that is cached. */
   #chunksFrom(outline: SegmentOutline, found: AgreedSegment, offset: Offset): CachedChunk[] {
     const [downloads, { id }] = [this.#downloads, this.#replica];
-    for (let at = firstChunkFor(outline, offset); at < outline.chunks.length; at++) {
-      let chunk: CachedChunk;
+    for (let at = outline.slices.firstFor(offset); at < outline.slices.count;) {
+      let first: FoundChunk;
       try {
-        chunk = downloads.chunk(id, outline, at);
+        first = downloads.chunk(id, outline, at);
+        // Before the read-ahead, which looks for chunks to evict.
+        downloads.cache.noteRead(first.chunk, first.chunk.readableEnd <= offset);
       } finally {
         this.#readAhead(found, at + 1);
       }
-      if (chunk.readableEnd <= offset) continue;
-      return downloads.hasChunk(outline, at + 1) ? [chunk, downloads.chunk(id, outline, at + 1)] : [chunk];
+      at = first.end;
+      if (first.chunk.readableEnd <= offset) continue;
+      const next = downloads.cachedChunk(outline, at);
+      return next === null ? [first.chunk] : [first.chunk, next.chunk];
     }
     return [];
   }
 
-  #readAhead(first: AgreedSegment, firstChunk: number): void {
+  #readAhead(first: AgreedSegment, firstSlice: number): void {
     const { id, log } = this.#replica;
-    let left = this.#context.settings.readAheadBytes;
+    let left = this.#downloads.readAheadBytes;
     try {
       for (
-        let [found, at]: [AgreedSegment | null, number] = [first, firstChunk];
+        let [found, at]: [AgreedSegment | null, number] = [first, firstSlice];
         found !== null && left > 0;
         at = 0
       ) {
         const outline = this.#downloads.outline(id, found.segment);
-        for (; at < outline.chunks.length && left > 0; left -= outline.chunks[at++]!.length) {
+        for (; at < outline.slices.count && left > 0; at++) {
           if (!this.#downloads.readAhead(id, outline, at)) return;
+          left -= outline.slices.place(at, at + 1).length;
         }
         found = found.end < log.localStartOffset ? this.#replica.find(found.end) : null;
       }
@@ -209,10 +238,7 @@ export class RemoteReader implements RemotePart {
     return null;
   }
 
-  async #searchSegment(
-    { segment }: AgreedSegment,
-    bounds: { readonly timestamp: TimestampMs; readonly from: Offset; readonly upTo: Offset },
-  ): Promise<TimestampHit | null> {
+  async #searchSegment({ segment }: AgreedSegment, bounds: TimeBounds): Promise<TimestampHit | null> {
     const [downloads, { id }] = [this.#downloads, this.#replica];
     const outline = await whenThere(() => downloads.outline(id, segment));
     const index = await downloads.get(outline.keys.indexes, outline.places.timestamp);
@@ -220,20 +246,32 @@ export class RemoteReader implements RemotePart {
     // An entry names the last offset of a batch, whose first record may be the one that is wanted.
     const near =
       entry < 0 ? bounds.from : Math.max(bounds.from, timeEntryOffset(index, entry, segment.baseOffset));
-    const { codecs, scanner } = this.#context.host.environment;
-    for (let at = firstChunkFor(outline, near); at < outline.chunks.length; at++) {
-      if (outline.chunks[at]!.from >= bounds.upTo) break;
-      const chunk = await whenThere(() => downloads.chunk(id, outline, at));
-      const hit = await findTimestamp({ ...bounds, segments: () => [chunk], scanner, codecs });
+    const { slices } = outline;
+    const first = slices.firstFor(near);
+    for (let at = first; at < slices.count && slices.place(at, at + 1).from < bounds.upTo;) {
+      const { chunk, end } = await whenThere(() => downloads.chunk(id, outline, at, at <= first + 1));
+      const hit = await this.#searchChunk(chunk, bounds);
       if (hit !== null) return hit;
+      at = end;
     }
     return null;
   }
-}
 
-/** That chunk has the offset, or the first batch of the next one has. */
-function firstChunkFor({ chunks }: SegmentOutline, offset: number): number {
-  return Math.max(0, countWhile(chunks, ({ indexedOffset }) => indexedOffset <= offset) - 1);
+  async #searchChunk(chunk: CachedChunk, bounds: TimeBounds): Promise<TimestampHit | null> {
+    const { codecs, scanner } = this.#context.host.environment;
+    const { cache } = this.#downloads;
+    cache.noteRead(chunk, false);
+    try {
+      // The search reads on the event loop.
+      if (!chunk.file.isResident(0, chunk.readableBytes)) await chunk.file.warm(0, chunk.readableBytes);
+      return await findTimestamp({ ...bounds, segments: () => [chunk], scanner, codecs });
+    } catch (error) {
+      if (error instanceof DiskFault) cache.noteUnreadable(error.path);
+      throw error;
+    } finally {
+      cache.noteRead(chunk, true);
+    }
+  }
 }
 
 async function whenThere<Result>(lookUp: () => Result): Promise<Result> {

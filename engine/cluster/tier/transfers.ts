@@ -1,15 +1,20 @@
+import { DiskFault } from "../../core/model/errors.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { ObjectStoreError, bytesSource } from "../../io/object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../../io/object_store.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { REMOTE_INDEX_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { verifyBatches } from "../../storage/log/verify_batches.ts";
 import type { VerifiedBatch } from "../../storage/log/verify_batches.ts";
 import { newChunkIndex, noteBatch } from "./cached_chunk.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";
+import type { Frame } from "./compressed_layout.ts";
 import { fileSource } from "./file_source.ts";
+import { FrameReader } from "./frame_reader.ts";
 import { epochAt } from "./remote_segment.ts";
 import type { RemoteSegment } from "./remote_segment.ts";
-import type { ChunkPlace } from "./segment_outline.ts";
+import type { ChunkPlace } from "./segment_slices.ts";
 
 /**
  * Transfers: all that tiered storage does with the store, and with the bytes on their way. Apart from
@@ -24,15 +29,19 @@ export interface Transfers extends Pick<ObjectStore, "get" | "remove" | "removeU
   verifySegment(segment: SegmentFile, local: Local): Promise<void>;
   putSegment(key: string, segment: SegmentFile, local: Local): Promise<void>;
   /** Creates the file only for bytes that it has verified. The caller removes it, after a failure too. */
-  getChunk(order: ChunkOrder, local: Local): Promise<ChunkIndex>;
+  getChunk(order: ChunkOrder, local: Local): Promise<DownloadedChunk>;
+  removeChunk(path: string, local: Local): Promise<void>;
+  /** Its parent must exist. */
+  makeCacheFolder(path: string, local: Local): Promise<void>;
+  freeBytes(cacheFolder: string, local: Local): Promise<number>;
   /** Calls that are under way, and later ones, reject. */
   close(): Promise<void>;
 }
 
 /** What a call needs to use a local file. */
 export interface Local {
-  /** Of the log directory that has the file. A fault latches there, and in no other. */
-  readonly disk: Pick<Disk, "file" | "report">;
+  /** Of the directory that has the file. A fault latches there, and in no other. */
+  readonly disk: Pick<Disk, "file" | "freeBytesSoon" | "makeDirectorySoon" | "report" | "statSoon">;
   /** Awaited before each read of an upload. Its rejection ends the upload. */
   readonly permit?: (bytes: number) => Promise<void>;
 }
@@ -48,19 +57,27 @@ export interface SegmentFile {
 export interface ChunkOrder {
   readonly key: string;
   readonly place: ChunkPlace;
+  /** Absent: the segment is not compressed. */
+  readonly frames?: readonly Frame[] | undefined;
   readonly epochs: RemoteSegment["epochs"];
   readonly path: string;
+}
+
+export interface DownloadedChunk extends ChunkIndex {
+  readonly downloadedBytes: number;
 }
 
 /** DirectTransfers: does the work on the caller's thread. */
 export class DirectTransfers implements Transfers {
   readonly #objects: ObjectStore;
   readonly #clock: Clock;
+  readonly #frames: FrameReader;
   #isClosed = false;
 
   constructor(objects: ObjectStore, clock: Clock) {
     this.#objects = objects;
     this.#clock = clock;
+    this.#frames = new FrameReader(objects);
   }
 
   put(key: string, bytes: Uint8Array): Promise<void> {
@@ -96,8 +113,43 @@ export class DirectTransfers implements Transfers {
     return this.#read(segment, local, (source) => this.#objects.put(key, source));
   }
 
-  async getChunk({ epochs, key, path, place }: ChunkOrder, { disk }: Local): Promise<ChunkIndex> {
-    const bytes = await this.#objects.get(key, place);
+  async getChunk(order: ChunkOrder, local: Local): Promise<DownloadedChunk> {
+    const { frames, key, place } = order;
+    try {
+      const { bytes, downloadedBytes } =
+        frames === undefined
+          ? { bytes: await this.#objects.get(key, place), downloadedBytes: place.length }
+          : await this.#frames.read(key, frames, place);
+      return { ...(await this.#keepChunk(order, bytes, local)), downloadedBytes };
+    } catch (error) {
+      this.#frames.forget(key);
+      throw error;
+    }
+  }
+
+  async removeChunk(path: string, { disk }: Local): Promise<void> {
+    await disk.file(path).removeSoon();
+  }
+
+  async makeCacheFolder(path: string, { disk }: Local): Promise<void> {
+    if ((await disk.statSoon(path))?.isDirectory === true) return;
+    // A data directory does not open with a folder that it does not know.
+    const marker = path.replace(/[^/]*\/*$/, META_PROPERTIES_FILE);
+    if (!path.endsWith(`/${REMOTE_INDEX_DIRECTORY}`) && (await disk.statSoon(marker)) !== null) {
+      throw new DiskFault("mkdir", path, "IN_DATA_DIRECTORY");
+    }
+    await disk.makeDirectorySoon(path);
+  }
+
+  async freeBytes(cacheFolder: string, { disk }: Local): Promise<number> {
+    return disk.freeBytesSoon(cacheFolder);
+  }
+
+  async #keepChunk(
+    { epochs, key, path, place }: ChunkOrder,
+    bytes: Uint8Array,
+    { disk }: Local,
+  ): Promise<ChunkIndex> {
     const index = newChunkIndex();
     const accept = (batch: VerifiedBatch): boolean => {
       noteBatch(index, batch);

@@ -57,6 +57,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   #inodeCount = 0;
   #pointCount = 0;
   #isCut = false;
+  #sibling: SimulatedDisk | null = null;
   #held: (() => void)[] = [];
   #capacityBytes = Infinity;
   /** What was found at each path since names last changed. */
@@ -132,6 +133,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     after.#changeCount = this.#changeCount;
     after.#capacityBytes = this.#capacityBytes;
     after.#starts = this.#starts + 1;
+    after.#sibling = this.#sibling?.kill() ?? null;
     return after;
   }
 
@@ -211,6 +213,11 @@ export class SimulatedDisk implements Disk, SimulatedHost {
 
   leaveThreads(): void {
     this.hasThreads = false;
+  }
+
+  /** Always the same one, so that a test can reach it. */
+  sibling(): SimulatedDisk {
+    return (this.#sibling ??= new SimulatedDisk());
   }
 
   scanBeside(): null {

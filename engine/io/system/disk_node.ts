@@ -87,6 +87,10 @@ export class NodeDisk implements Disk {
     this.#fileContext.threads = null;
   }
 
+  sibling(): Disk {
+    return new NodeDisk({ native: this.#native, descriptors: this.#descriptors, readOnly: this.#readOnly });
+  }
+
   scanBeside(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null {
     return this.#threads?.scan(pieces, bytes) ?? null;
   }

@@ -28,6 +28,7 @@ export class SpaceGuard {
   constructor(environment: LogEnvironment, dir: string, floorBytes: number, logger: Logger) {
     this.#disk = environment.disk;
     this.#gate = environment.gate;
+    this.#gate.neededBytes = floorBytes * RESUME_SHARE;
     this.#dir = dir;
     this.#floorBytes = floorBytes;
     this.#logger = logger;
@@ -64,7 +65,7 @@ export class SpaceGuard {
         freeBytes: free,
         floorBytes: this.#floorBytes,
       });
-    } else if (this.isLow && free >= this.#floorBytes * RESUME_SHARE) {
+    } else if (this.isLow && free >= this.#gate.neededBytes) {
       this.#gate.reason = null;
       this.#logger.info("disk has free space again: records are accepted", {
         dir: this.#dir,

@@ -18,6 +18,8 @@ export interface AppendGate {
   reason: string | null;
   /** So little is left that followers stop copying, too. */
   isExhausted: boolean;
+  /** With this much free space the gate is open. Caches leave it alone. */
+  neededBytes: number;
 }
 
 /** What all logs of one data directory share. Made once, by whoever opens the directory. */
@@ -78,7 +80,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     stagePool: new StagePool(),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
-    gate: { reason: null, isExhausted: false },
+    gate: { reason: null, isExhausted: false, neededBytes: 0 },
     suspects: new Suspects(options.clock),
     stall: new StallWatch(options.disk, options.clock),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),

@@ -120,7 +120,7 @@ test.each([
   ["its index", ".indexes", flipped(4), "is damaged"],
   ["its manifest", ".rsm-manifest", edited("{", "["), "is damaged"],
   ["encryption", ".rsm-manifest", edited('"compression"', '"encryption":{"aad":""},"compression"'), "is encrypted"],
-  ["compression", ".rsm-manifest", edited('"compression":false', '"compression":true'), "compressed by the plugin"],
+  ["compression", ".rsm-manifest", edited('"compression":false', '"compression":true'), "rsm-manifest is damaged"],
 ])("an object that is wrong in %s is not served until it is right", (_, suffix, change, reason) => {
   const harness = offloaded(7);
   const [key, bytes] = [...harness.bucket.objects].find(([each]) => each.endsWith(suffix))!;

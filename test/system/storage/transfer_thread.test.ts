@@ -1,5 +1,7 @@
 /** The transfer thread of tiered storage, with a folder as its store. */
 import { afterEach, expect, test } from "bun:test";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -42,7 +44,7 @@ function world(address?: StoreAddress) {
   const segment = { path: join(dir, "0.log"), sizeBytes: bytes.length, from: 0, upTo: BATCHES };
   writeFileSync(segment.path, bytes);
   const [from, upTo] = [2 as Offset, 4 as Offset];
-  const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo, indexedOffset: from };
+  const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo };
   return { bytes, dir, disk, faults, root, segment, transfers, warnings, order: { key: "a/0.log", place, epochs: [], path: join(dir, "chunk") } };
 }
 
@@ -120,3 +122,25 @@ test.skipIf(process.platform !== "linux")("close waits for an upload to end, lea
   expect(await upload).toMatchObject({ message: "stopping" });
   expect(filesOpenBelow(dir)).toEqual([]);
 });
+
+/** Whoever opens a leased file waits in the kernel, as for a disk that hangs. The holder hears of it. */
+const HOLD_LEASE = `
+import fcntl, os, signal, sys
+signal.signal(signal.SIGIO, lambda *_: os.write(1, b"blocked"))
+fcntl.fcntl(os.open(sys.argv[1], os.O_RDONLY | os.O_CREAT), fcntl.F_SETLEASE, fcntl.F_RDLCK)
+os.write(1, b"held")
+sys.stdin.read()`;
+
+test.skipIf(process.platform !== "linux" || Bun.which("python3") === null)("a cache file that hangs holds up no other transfer, and no close", async () => {
+  const { disk, order, segment, transfers } = world();
+  const holder = spawn("python3", ["-c", HOLD_LEASE, order.path]);
+  cleanups.push(async () => void holder.kill());
+  await once(holder.stdout, "data");
+  const hanging = failureOf(transfers.removeChunk(order.path, { disk }));
+  await once(holder.stdout, "data");
+  await transfers.putSegment(order.key, segment, { disk });
+  expect(await transfers.get(order.key, { position: 0, length: 8 })).toHaveLength(8);
+  await transfers.remove(order.key);
+  await transfers.close();
+  expect(await hanging).toMatchObject({ message: "the store is closed" });
+}, 30_000);
