@@ -9,6 +9,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { NO_CLOUD } from "./support/no_cloud.ts";
 
 /** For tests that name none. Only against hanging: Bun's own 5 s are too few for a slow disk. */
 const TIMEOUT_MS = 180_000;
@@ -22,7 +23,7 @@ const TIERS = new Map([[undefined, [QUICK]], ["--rest", [REST]], ["--all", [QUIC
 
 /** Resolves to the exit code. */
 async function bunTest(args: readonly string[]): Promise<number> {
-  const child = Bun.spawn([process.execPath, "test", `--timeout=${TIMEOUT_MS}`, ...args], { stdio: ["inherit", "inherit", "inherit"] });
+  const child = Bun.spawn([process.execPath, "test", `--timeout=${TIMEOUT_MS}`, ...args], { env: { ...process.env, ...NO_CLOUD }, stdio: ["inherit", "inherit", "inherit"] });
   const forward = (signal: NodeJS.Signals) => child.kill(signal);
   const signals = ["SIGHUP", "SIGINT", "SIGTERM"] as const;
   for (const signal of signals) process.on(signal, forward);

@@ -52,8 +52,8 @@ function filesOpenBelow(dir: string): string[] {
   return openDescriptors().filter((path) => path.startsWith(dir));
 }
 
-// A bucket without credentials ends the thread while it starts.
-test.each([["in the thread", undefined, 0], ["on the event loop, with one warning, if no thread starts", defaultBucket("none"), 1]] as const)(
+// An endpoint that is no URL ends the thread while it starts.
+test.each([["in the thread", undefined, 0], ["on the event loop, with one warning, if no thread starts", { ...defaultBucket("none"), endpoint: "no URL" }, 1]] as const)(
   "a segment is uploaded, and a chunk of it downloaded %s",
   async (_, address, warningCount) => {
     const { bytes, disk, order, segment, transfers, warnings } = world(address);
