@@ -2,7 +2,7 @@ import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
 import { isCompacted } from "../core/config/log_config.ts";
 import type { Offset } from "../core/model/offsets.ts";
-import { isInternalTopic } from "../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../core/model/topic_name.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
 
@@ -17,6 +17,9 @@ export async function deleteRecords(store: Store, partition: Partition, before: 
   }
   if (isInternalTopic(topic)) {
     throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, `${topic} belongs to the coordinators`);
+  }
+  if (topic === REMOTE_METADATA_TOPIC) {
+    throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, `${topic} lists the remote segments`);
   }
   if (isCompacted(log.config) && !log.config.cleanupPolicy.includes("delete")) {
     const reason = `${topic} keeps the last record of each key: add delete to its cleanup.policy`;

@@ -15,6 +15,7 @@ import { MIN_ISR_CONFIG, clearElrRecords, hasElr } from "./eligible_leaders.ts";
 import { groupConfigsRefusal } from "./group_configs.ts";
 import type { MetadataImage } from "./image.ts";
 import { ConfigResourceType } from "./image.ts";
+import { internalConfigRefusal } from "./internal_topics.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, Refusal, attempt, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "./records.ts";
@@ -248,7 +249,8 @@ function planTopicChanges(
   after: Values,
 ): MetadataRecord[] {
   const refusal = topicConfigsRefusal(config, after, changes.keys(), target.values) ??
-    internalTieringRefusal(target.resourceName, changes);
+    internalTieringRefusal(target.resourceName, changes) ??
+    internalConfigRefusal(target.resourceName, config.logConfig(target.values), config.logConfig(after));
   if (refusal !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, refusal);
   const topic = image.topic(target.resourceName);
   if (topic === undefined) {

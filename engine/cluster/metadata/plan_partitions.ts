@@ -1,6 +1,7 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { PARTITIONS_PER_REQUEST_MAX } from "../../core/model/limits.ts";
 import { partitionRecord } from "./image_records.ts";
+import { internalGrowthRefusal } from "./internal_topics.ts";
 import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import {
@@ -72,6 +73,8 @@ function planGrowth(context: PlanContext, request: PartitionsRequest): MetadataR
         `${request.count} would not be an increase.`,
     );
   }
+  const harm = internalGrowthRefusal(topic.name);
+  if (harm !== null) throw new Refusal(ErrorCode.POLICY_VIOLATION, harm);
   if (additional > PARTITIONS_PER_REQUEST_MAX) {
     throw new Refusal(ErrorCode.POLICY_VIOLATION, TOO_MANY_PARTITIONS);
   }

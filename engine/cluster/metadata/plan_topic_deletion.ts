@@ -2,6 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { TopicImage } from "./image.ts";
+import { internalDeletionRefusal } from "./internal_topics.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_NAME, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "./records.ts";
@@ -58,6 +59,11 @@ export function planDeleteTopics(
   }
   const records: MetadataRecord[] = [];
   for (const topic of doomed.values()) {
+    const harm = internalDeletionRefusal(context, topic.name, ({ id }) => doomed.has(id));
+    if (harm !== null) {
+      answer(topic.name, topic.id, refused(ErrorCode.POLICY_VIOLATION, harm));
+      continue;
+    }
     records.push({ kind: "removeTopic", version: 0, value: { topicId: topic.id } });
     records.push(...topicRemovalRecords(image, topic.id));
     answer(topic.name, topic.id, DONE);

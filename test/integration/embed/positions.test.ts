@@ -145,6 +145,7 @@ describe("deleteBefore", () => {
     ["t", "compact", "POLICY_VIOLATION"],
     ["t", "compact,delete", "nothing"],
     ["t", "", "nothing"],
+    ["__remote_log_metadata", "delete", "INVALID_TOPIC_EXCEPTION"],
     ["__consumer_offsets", "delete", "INVALID_TOPIC_EXCEPTION"],
   ])("in topic %s with cleanup.policy %p answers as a broker does: %s", async (topic, policy, code) => {
     await using log = await openLog({ dir: newFolder(), topic, flush: "os", config: { "cleanup.policy": policy } });

@@ -1,7 +1,7 @@
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { endOfTick } from "../../../io/turn.ts";
-import type { PartitionImage } from "../../../cluster/metadata/image.ts";
+import type { PartitionImage, TopicImage } from "../../../cluster/metadata/image.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
@@ -62,6 +62,8 @@ interface Failure {
  *  C4  what was unloaded by a failure is loaded again, asked for or not: its timers, what was under way in
  *      it, concern others too
  *  C5  a shard is here exactly while this node leads its partition
+ *  C6  keys stay in their partitions when a Kafka controller adds more, until the next start. Kafka's brokers
+ *      do the same, and all brokers must agree on a key's coordinator
  *
  * Owner: the broker. Errors: KafkaError with the codes that clients take as "find the coordinator again"
  * or "come again": NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS.
@@ -77,6 +79,8 @@ export class Coordinator<S extends StateMachine> {
   /** Why partitions were unloaded, until they are loaded: each try would say it again. */
   readonly #told = new Map<number, string>();
   #creating: Promise<void> | null = null;
+  /** C6. Null: no partitions were added since the start. */
+  #keptCount: number | null = null;
   #isStopped = false;
 
   constructor(options: CoordinatorOptions<S>) {
@@ -98,11 +102,27 @@ export class Coordinator<S extends StateMachine> {
         if (deleted.name === topic.name) this.#unloadAll(`${topic.name} was deleted`);
       }
       const present = image.topic(topic.name);
+      this.#keepCount(delta.base.topic(topic.name), present);
       if (store.peers === null || present === undefined) return;
       if (delta.changedTopics.has(present.id)) this.#followLeaders();
     }));
     if (store.image.topic(topic.name) === undefined) return;
     this.#cancels.push(clock.after(0, () => void this.#loadAll()));
+  }
+
+  /** C6 */
+  #keepCount(before: TopicImage | undefined, now: TopicImage | undefined): void {
+    if (now === undefined || before?.id !== now.id) this.#keptCount = null;
+    else if (before.partitions.length > 0 && now.partitions.length > before.partitions.length) {
+      this.#keptCount ??= before.partitions.length;
+      this.#options.logger.warn("partitions were added to an internal topic", { reason: this.#growthReason });
+    }
+  }
+
+  get #growthReason(): string {
+    return `${this.topicName} has grown from ${this.#keptCount} to ${this.#partitionCount} partitions. ` +
+      "After its next start, a broker no longer finds the state in it: stop the clients, export the " +
+      "groups' offsets, restart all brokers, and import the offsets";
   }
 
   /** C5 */
@@ -144,7 +164,7 @@ export class Coordinator<S extends StateMachine> {
 
   /** Also before the topic exists: then it is where the key will be. */
   partitionOf(key: string): number {
-    return partitionOfKey(key, this.#partitionCount);
+    return partitionOfKey(key, this.#keptCount ?? this.#partitionCount);
   }
 
   get #partitionCount(): number {
@@ -304,6 +324,7 @@ export class Coordinator<S extends StateMachine> {
 
   *#problems(): Generator<Problem, void, undefined> {
     const { name: topic } = this.#options.topic;
+    if (this.#keptCount !== null) yield { kind: "config_not_in_force", reason: this.#growthReason, topic };
     for (const partition of new Set([...this.#failures.keys(), ...this.#retries.keys()])) {
       if (this.#slots.get(partition)?.shard.isLoaded === true) continue;
       const reason = this.#failures.get(partition)?.error.message ?? "it is about to be loaded again";

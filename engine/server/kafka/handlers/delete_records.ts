@@ -12,7 +12,7 @@ import { KafkaError } from "../../../core/model/errors.ts";
 import { isCompacted } from "../../../core/config/log_config.ts";
 import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
-import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../../core/model/topic_name.ts";
 import { whenDeleted } from "../../../storage/partition/deletion_wait.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
 import { findApi } from "../../../core/wire/apis.ts";
@@ -95,7 +95,9 @@ async function persistenceFailure(call: Call, timeoutMs: number): Promise<ErrorC
 
 function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call: Call): Answer {
   const failed = (errorCode: ErrorCode) => ({ partitionIndex, lowWatermark: -1, errorCode });
-  if (isInternalTopic(topic)) return failed(ErrorCode.INVALID_TOPIC_EXCEPTION);
+  if (isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC) {
+    return failed(ErrorCode.INVALID_TOPIC_EXCEPTION);
+  }
   const partition = findLed(call.services, topic, partitionIndex, NO_EPOCH);
   if (typeof partition === "number") return failed(partition);
   const { config } = partition.log;

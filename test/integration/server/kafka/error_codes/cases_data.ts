@@ -125,6 +125,11 @@ export const DATA_CASES: readonly ErrorCase[] = [
   },
   {
     api: "DeleteRecords",
+    code: "INVALID_TOPIC_EXCEPTION",
+    answer: (world) => world.ask("DeleteRecords", deleteOf("__remote_log_metadata", 0)),
+  },
+  {
+    api: "DeleteRecords",
     code: "KAFKA_STORAGE_ERROR",
     answer: () => onFailingDisk((world) => world.ask("DeleteRecords", deleteOf("plain", 1))),
   },

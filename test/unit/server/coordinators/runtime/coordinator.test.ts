@@ -1,6 +1,6 @@
 /** Shards of an internal topic: what is written is replayed, durable, found again, and gone when it failed. */
 import { describe, expect, test } from "bun:test";
-import { deleteTopics, incrementalAlterConfigs } from "../../../../../engine/cluster/store/metadata_changes.ts";
+import { createPartitions, deleteTopics, incrementalAlterConfigs } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import type { Coordinator } from "../../../../../engine/server/coordinators/runtime/coordinator.ts";
 import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
 import { Codec } from "../../../../../engine/core/model/compression.ts";
@@ -384,6 +384,17 @@ describe("the topic", () => {
     expect(await codeOf(coordinator.shardFor("k"))).toBe("NOT_COORDINATOR");
     await coordinator.ensureTopic();
     expect((await coordinator.shardFor("k")).state.values.size).toBe(0);
+  });
+
+  test("keeps its keys where they are when a controller adds partitions, and reports it", async () => {
+    const opened = await open();
+    const [{ coordinator, store }, keys] = [opened, [..."abcdefgh"]];
+    for (const key of keys) await (await coordinator.shardFor(key)).write([set(key, "1")]);
+    for (const count of [7, 9]) await createPartitions(store, [{ name: "__toys", count, assignments: null }], { validateOnly: false });
+    for (const key of keys) expect((await valuesAt(opened, key))[key]).toBe("1");
+    expect(store.problems.list(9).problems).toMatchObject([{ kind: "config_not_in_force", topic: "__toys" }]);
+    await deleteTopics(store, [{ name: "__toys", topicId: ZERO_UUID }]);
+    expect(store.problems.list(9).count).toBe(0);
   });
 
   test("is refused to a broker that stops", async () => {
