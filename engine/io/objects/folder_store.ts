@@ -5,6 +5,7 @@ import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object
 import type { Random } from "../random.ts";
 
 const WRITE_BYTES = 4 * 1024 * 1024;
+const CREATE_ATTEMPTS_MAX = 20;
 const UNFINISHED = ".unfinished-";
 
 /** A file for each object, as the plugin's FileSystemStorage has it. No call blocks the event loop. */
@@ -21,8 +22,7 @@ export class FolderStore implements ObjectStore {
   put(key: string, source: ByteSource): Promise<void> {
     return this.#at(key, async (path) => {
       const temporary = path + UNFINISHED + this.#random.uuid();
-      await fs.mkdir(dirname(path), { recursive: true });
-      const file = await fs.open(temporary, "wx");
+      const file = await create(temporary);
       try {
         for (const range of rangesOf(source.sizeBytes, WRITE_BYTES))
           await file.writeFile(await source.read(range));
@@ -36,13 +36,13 @@ export class FolderStore implements ObjectStore {
       }
       // Another call may have made the folders, and not have synced them yet.
       for (let dir = dirname(path); dir.startsWith(this.name) && dir !== "/"; dir = dirname(dir))
-        await syncFolder(dir);
+        await syncFolder(dir).catch(noneIfMissing); // the object may be removed already
       await syncFolder(dirname(this.name));
     });
   }
 
   get(key: string, range?: ByteRange): Promise<Uint8Array> {
-    return this.#at(key, async (path) => {
+    const read = async (path: string): Promise<Uint8Array> => {
       if (range === undefined) return fs.readFile(path);
       const [file, bytes] = [await fs.open(path), new Uint8Array(range.length)];
       const { bytesRead } = await file
@@ -50,7 +50,8 @@ export class FolderStore implements ObjectStore {
         .finally(() => file.close());
       if (bytesRead < range.length) throw new ObjectStoreError(`${path} is shorter than it should be`);
       return bytes;
-    });
+    };
+    return this.#at(key, read, true);
   }
 
   remove(key: string): Promise<void> {
@@ -79,12 +80,15 @@ export class FolderStore implements ObjectStore {
   }
 
   async *list(folder: string): AsyncGenerator<ListedObject> {
-    const read = (path: string) =>
-      fs.readdir(path, { recursive: true, withFileTypes: true }).catch(noneIfMissing);
+    // One folder at a time: a recursive `readdir` fails as a whole when a folder below it vanishes.
+    const read = (path: string) => fs.readdir(path, { withFileTypes: true }).catch(noneIfMissing);
     for (const entry of await this.#at(folder, read)) {
+      const key = relative(this.name, join(this.name, folder, entry.name));
+      if (entry.isDirectory()) yield* this.list(`${key}/`);
       if (!entry.isFile() || entry.name.includes(UNFINISHED)) continue;
-      const key = relative(this.name, join(entry.parentPath, entry.name));
-      yield { key, sizeBytes: (await this.#at(key, (path) => fs.stat(path))).size };
+      yield* await this.#at(key, (path) =>
+        fs.stat(path).then(({ size }) => [{ key, sizeBytes: size }], noneIfMissing),
+      );
     }
   }
 
@@ -92,7 +96,7 @@ export class FolderStore implements ObjectStore {
     this.#isClosed = true;
   }
 
-  async #at<Result>(key: string, work: (path: string) => Promise<Result>): Promise<Result> {
+  async #at<Result>(key: string, work: (path: string) => Promise<Result>, isGet = false): Promise<Result> {
     const path = join(this.name, key);
     if (this.#isClosed) throw new ObjectStoreError(`${this.name} is closed`);
     if (key.split("/").includes("..")) throw new ObjectStoreError(`${key} is outside of ${this.name}`);
@@ -101,7 +105,21 @@ export class FolderStore implements ObjectStore {
     } catch (error) {
       const { code, syscall } = error as NodeJS.ErrnoException;
       if (syscall === undefined) throw error;
-      throw new ObjectStoreError(`${syscall} ${path}: ${code}`, code === "ENOENT");
+      throw new ObjectStoreError(`${syscall} ${path}: ${code}`, isGet && code === "ENOENT");
+    }
+  }
+}
+
+/** Until the file is in it, a `remove` of another key may prune the folder. */
+async function create(path: string): Promise<fs.FileHandle> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await fs.mkdir(dirname(path), { recursive: true });
+      return await fs.open(path, "wx");
+    } catch (error) {
+      // `mkdir` says EEXIST if the folder that it has just met is gone when it looks closer.
+      const isRace = /^(ENOENT|EEXIST)$/.test((error as NodeJS.ErrnoException).code ?? "");
+      if (!isRace || attempt === CREATE_ATTEMPTS_MAX) throw error;
     }
   }
 }
