@@ -12,7 +12,7 @@ import { KafkaError } from "../core/model/errors.ts";
 export interface ObjectStore {
   /** For messages. It holds no secret. */
   readonly name: string;
-  /** Resolves when the store has the object durably, and has confirmed its checksum or its size. */
+  /** Resolves when the store has the object durably, and has confirmed its size and its checksum. */
   put(key: string, source: ByteSource): Promise<void>;
   get(key: string, range?: ByteRange): Promise<Uint8Array>;
   /** Nothing there is no error. */

@@ -8,6 +8,8 @@ export interface Credentials {
   readonly sessionToken: string | null;
 }
 
+export type CredentialsProvider = "environment" | "webIdentity" | "profile" | "container" | "instance";
+
 /** What is null comes from the `AWS_*` variables, or has S3's default. */
 export interface Bucket {
   readonly kind: "s3";
@@ -16,8 +18,11 @@ export interface Bucket {
   readonly region: string | null;
   readonly isPathStyle: boolean | null;
   readonly credentials: Credentials | null;
+  readonly credentialsFile: string | null;
+  readonly credentialsProvider: CredentialsProvider | null;
   readonly storageClass: string | null;
   readonly partBytes: number;
+  /** How long an attempt may make no progress. */
   readonly attemptMsMax: number;
 }
 
@@ -56,16 +61,29 @@ export const KEY_PREFIX = "rsm.config.key.prefix";
 export const TAKE_OVER = "rsm.config.take.over";
 
 const OFF = /^(false)?$/i;
-const UNSET = /^$/;
 const STATIC_KEYS = `set ${STORAGE}aws.access.key.id and .secret.access.key, or the AWS_* variables`;
+const CREDENTIALS_FILE = `${STORAGE}aws.credentials.file`;
+const PROVIDER_CLASS = `${STORAGE}aws.credentials.provider.class`;
+const STORAGE_CLASS = `${STORAGE}s3.storage.class`;
+
+/** The classes of Amazon's SDK for Java. */
+const PROVIDERS: ReadonlyMap<string, CredentialsProvider | "static" | null> = new Map([
+  ["DefaultCredentialsProvider", null],
+  ["StaticCredentialsProvider", "static"],
+  ["EnvironmentVariableCredentialsProvider", "environment"],
+  ["WebIdentityTokenFileCredentialsProvider", "webIdentity"],
+  ["ProfileCredentialsProvider", "profile"],
+  ["ContainerCredentialsProvider", "container"],
+  ["InstanceProfileCredentialsProvider", "instance"],
+]);
 
 /** Name, the values that are allowed, and why no others are. */
 const REFUSED: readonly (readonly [string, RegExp, string])[] = [
   ["rsm.config.encryption.enabled", OFF, "Millrace cannot read segments that the plugin has encrypted"],
   ["rsm.config.segment.format", /^(kafka)?$/i, "Millrace cannot read Iceberg tables"],
   [`${STORAGE}backend.class`, /\.(S3|FileSystem)Storage$/, "the store must be S3 or a folder"],
-  [`${STORAGE}aws.credentials.provider.class`, /^$|\.EnvironmentVariableCredentialsProvider$/, STATIC_KEYS],
-  [`${STORAGE}aws.credentials.file`, UNSET, STATIC_KEYS],
+  [STORAGE_CLASS, /^(?!(GLACIER|DEEP_ARCHIVE)$)/i, "consumers cannot read archived objects: use GLACIER_IR"],
+  [STORAGE_CLASS, /^[\w.-]+$/, "that is not the name of a storage class"],
   [`${STORAGE}aws.certificate.check.enabled`, /^true$/i, "trust the store's CA with NODE_EXTRA_CA_CERTS"],
   ["remote.log.storage.manager.class.name", /^$|^io\.aiven\./, "only Aiven's object layout can be read"],
   ["remote.log.metadata.manager.class.name", /\.TopicBasedRemoteLogMetadataManager$/, "remove it"],
@@ -86,7 +104,8 @@ export function parseS3Url(text: string): { readonly bucket: string; readonly pr
 
 export function defaultBucket(name: string): Bucket {
   const unset = { endpoint: null, region: null, isPathStyle: null, credentials: null, storageClass: null };
-  return { kind: "s3", name, ...unset, partBytes: 8 * MIB, attemptMsMax: 60_000 };
+  const sources = { credentialsFile: null, credentialsProvider: null };
+  return { kind: "s3", name, ...unset, ...sources, partBytes: 8 * MIB, attemptMsMax: 60_000 };
 }
 
 /** Null: no store is named. Adds to `findings`; no message repeats a secret. */
@@ -137,10 +156,29 @@ function readBucket(file: Properties): Bucket | null {
     region: file.text(`${STORAGE}s3.region`),
     isPathStyle: file.parsed(`${STORAGE}s3.path.style.access.enabled`, "boolean", null) as boolean | null,
     credentials: hasKey ? { accessKeyId, secretAccessKey, sessionToken } : null,
-    storageClass: file.text(`${STORAGE}s3.storage.class`),
+    ...readCredentialSource(file, hasKey),
+    storageClass: file.text(STORAGE_CLASS),
     partBytes: file.number(`${STORAGE}s3.multipart.upload.part.size`, 5 * MIB) ?? usual.partBytes,
     attemptMsMax: file.number(`${STORAGE}s3.api.call.attempt.timeout`, 1) ?? usual.attemptMsMax,
   };
+}
+
+function readCredentialSource(
+  file: Properties,
+  hasKey: boolean,
+): Pick<Bucket, "credentialsFile" | "credentialsProvider"> {
+  const [credentialsFile, className] = [file.text(CREDENTIALS_FILE), file.text(PROVIDER_CLASS)];
+  const provider = className === null ? null : PROVIDERS.get(className.split(".").at(-1)!);
+  if (provider === undefined) {
+    const known = [...PROVIDERS.keys()].join(", ");
+    file.problems.push(`${PROVIDER_CLASS}=${className}: no Java class is loaded; use one of ${known}`);
+  }
+  if (provider === "static" && !hasKey) file.problems.push(`${PROVIDER_CLASS}=${className}: ${STATIC_KEYS}`);
+  const yieldsToKey = hasKey && (provider === "static" || provider === "environment");
+  if ([hasKey, credentialsFile !== null, className !== null && !yieldsToKey].filter(Boolean).length > 1) {
+    file.problems.push(`set only one of ${STORAGE}aws.access.key.id, ${CREDENTIALS_FILE}, ${PROVIDER_CLASS}`);
+  }
+  return { credentialsFile, credentialsProvider: provider === "static" ? null : (provider ?? null) };
 }
 
 class Properties {

@@ -5,8 +5,8 @@ import type { ObjectStore } from "../object_store.ts";
 import type { Random } from "../random.ts";
 import { FolderStore } from "./folder_store.ts";
 import { S3Requests } from "./s3_requests.ts";
-import type { Environment } from "./s3_requests.ts";
 import { S3Store } from "./s3_store.ts";
+import type { Environment } from "./s3_values.ts";
 
 /** Plain data that opens the same store on any thread, and at any later time. */
 export interface StoreSetup {
@@ -17,7 +17,8 @@ export interface StoreSetup {
 /** Takes the working directory and the environment as they are now. */
 export function storeSetup(address: StoreAddress): StoreSetup {
   if (address.kind === "folder") return { address: { ...address, root: resolve(address.root) }, env: {} };
-  return { address, env: { ...process.env } };
+  const credentialsFile = address.credentialsFile && resolve(address.credentialsFile);
+  return { address: { ...address, credentialsFile }, env: { ...process.env } };
 }
 
 /** Touches neither disk nor network. Throws UsageError. */

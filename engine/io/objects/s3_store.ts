@@ -1,13 +1,26 @@
 import type { Bucket } from "../../core/config/remote_settings.ts";
 import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
+import { hasEtag, md5Of } from "./s3_requests.ts";
 import type { S3Request, S3Requests } from "./s3_requests.ts";
 import { elementsOf, escapeText, textOf } from "./s3_xml.ts";
 
 const PARTS_AT_ONCE = 3;
+const NO_CONTENT = 204;
 const PARTIAL_CONTENT = 206;
 
-/** S3Store: a bucket. Every body goes with its MD5, which S3 verifies before it stores anything. */
+/** A part, or a whole object, that the store has accepted. */
+interface Sent {
+  readonly range: ByteRange;
+  readonly md5: Buffer;
+  /** Of the response. */
+  readonly headers: Headers;
+}
+
+/**
+ * S3Store: a bucket. Every body goes with its MD5, which S3 verifies before it stores anything. A gateway
+ * can send status 200 too, so an object is read back unless the response shows that its MD5 was verified.
+ */
 export class S3Store implements ObjectStore {
   readonly name: string;
   readonly #requests: S3Requests;
@@ -24,26 +37,47 @@ export class S3Store implements ObjectStore {
   async put(key: string, source: ByteSource): Promise<void> {
     const headers = this.#ofNewObjects;
     if (source.sizeBytes <= this.#partBytes) {
-      const body = await source.read({ position: 0, length: source.sizeBytes });
-      return void (await this.#requests.send({ method: "PUT", key, headers, body }));
+      const range = { position: 0, length: source.sizeBytes };
+      const sent = await this.#putBody({ key, headers }, range, await source.read(range));
+      if (hasEtag(sent.headers, sent.md5)) return;
+      return this.#confirm(key, source.sizeBytes, isVerified(sent) ? [] : [sent]);
     }
     const root = "InitiateMultipartUploadResult";
     const begun = await this.#xml({ method: "POST", key, headers, query: { uploads: "" }, root });
     const uploadId = textOf(begun, "UploadId") ?? "";
+    let doubted: Sent[];
     try {
-      await this.#complete(key, uploadId, await this.#putParts(key, uploadId, source));
+      const parts = await this.#putParts(key, uploadId, source);
+      const etags = parts.map((part) => part.headers.get("etag") ?? "");
+      const isComplete = await this.#complete(key, uploadId, etags);
+      doubted = parts.filter((part) => !isComplete || !isVerified(part));
     } catch (error) {
       await this.#abort(key, uploadId).catch(ignore); // `removeUnfinished` finds it later
       throw error;
     }
-    const stored = (await this.#requests.send({ method: "HEAD", key })).headers.get("content-length");
-    if (Number(stored) === source.sizeBytes) return;
-    throw new ObjectStoreError(`${this.name}/${key} has ${stored} bytes instead of ${source.sizeBytes}`);
+    await this.#confirm(key, source.sizeBytes, doubted);
   }
 
-  /** Resolves to their ETags. */
-  async #putParts(key: string, uploadId: string, source: ByteSource): Promise<string[]> {
-    const parts: Promise<string>[] = [];
+  async #putBody(request: Omit<S3Request, "method">, range: ByteRange, body: Uint8Array): Promise<Sent> {
+    const md5 = md5Of(body);
+    const { headers } = await this.#requests.send({ ...request, method: "PUT", body, md5 });
+    return { range, md5, headers };
+  }
+
+  async #confirm(key: string, sizeBytes: number, doubted: readonly Sent[]): Promise<void> {
+    const stored = (await this.#requests.send({ method: "HEAD", key })).headers.get("content-length");
+    if (Number(stored) !== sizeBytes) {
+      throw new ObjectStoreError(`${this.name}/${key} has ${stored} bytes instead of ${sizeBytes}`);
+    }
+    for (const { md5, range } of doubted) {
+      const bytes = await this.get(key, range.length === sizeBytes ? undefined : range).catch(unlessMissing);
+      if (bytes && md5Of(bytes).equals(md5)) continue;
+      throw new ObjectStoreError(`${this.name}/${key} does not have the bytes that were uploaded`);
+    }
+  }
+
+  async #putParts(key: string, uploadId: string, source: ByteSource): Promise<Sent[]> {
+    const parts: Promise<Sent>[] = [];
     const bodies: Uint8Array[] = [];
     try {
       for (const range of rangesOf(source.sizeBytes, this.#partBytes)) {
@@ -51,8 +85,7 @@ export class S3Store implements ObjectStore {
         const query = { partNumber: String(parts.length + 1), uploadId };
         const slot = parts.length % PARTS_AT_ONCE;
         const body = (bodies[slot] = await source.read(range, bodies[slot]));
-        const sent = this.#requests.send({ method: "PUT", key, query, body });
-        parts.push(sent.then(({ headers }) => headers.get("etag") ?? ""));
+        parts.push(this.#putBody({ key, query }, range, body));
         parts.at(-1)!.catch(ignore); // it is awaited in its turn
       }
       return await Promise.all(parts);
@@ -61,14 +94,15 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async #complete(key: string, uploadId: string, etags: readonly string[]): Promise<void> {
+  async #complete(key: string, uploadId: string, etags: readonly string[]): Promise<boolean> {
     const parts = etags.map(
       (etag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${escapeText(etag)}</ETag></Part>`,
     );
     const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
     const root = "CompleteMultipartUploadResult";
     // An upload that is gone may have been completed by an attempt whose response was lost: `put` looks.
-    await this.#requests.send({ method: "POST", key, query: { uploadId }, body, root }).catch(unlessMissing);
+    const sent = this.#requests.send({ method: "POST", key, query: { uploadId }, body, root });
+    return (await sent.catch(unlessMissing)) !== undefined;
   }
 
   async #abort(key: string, uploadId: string): Promise<void> {
@@ -87,7 +121,12 @@ export class S3Store implements ObjectStore {
   }
 
   async remove(key: string): Promise<void> {
-    await this.#requests.send({ method: "DELETE", key }).catch(unlessMissing);
+    const response = await this.#requests.send({ method: "DELETE", key }).catch(unlessMissing);
+    if (response === undefined || response.status === NO_CONTENT) return;
+    // Some stores say 200, but so do gateways. Only a GET tells a missing key from another 404.
+    const look = this.#requests.send({ method: "GET", key, headers: { range: "bytes=0-0" } });
+    if ((await look.catch(unlessMissing)) === undefined) return;
+    throw new ObjectStoreError(`${this.name} has not confirmed that ${key} is deleted`);
   }
 
   async removeUnfinished(key: string): Promise<void> {
@@ -123,7 +162,15 @@ export class S3Store implements ObjectStore {
   }
 }
 
-function unlessMissing(error: unknown): void {
+/** With SSE-KMS and SSE-C the ETag is no MD5, but a store that has them verifies `Content-MD5`. */
+function isVerified({ headers, md5 }: Sent): boolean {
+  const isEncrypted =
+    headers.get("x-amz-server-side-encryption")?.startsWith("aws:kms") === true ||
+    headers.has("x-amz-server-side-encryption-customer-algorithm");
+  return hasEtag(headers, md5) || (isEncrypted && headers.has("etag"));
+}
+
+function unlessMissing(error: unknown): undefined {
   if (!(error instanceof ObjectStoreError && error.isMissing)) throw error;
 }
 

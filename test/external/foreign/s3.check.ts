@@ -29,6 +29,16 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     expect(message).not.toMatch(/wrong-secret|test-key-id/);
   });
 
+  test("misses no key in a bucket that does not exist", async () => {
+    expect(await failureOf(s3.store({ ...s3.bucket, name: "mistyped" }).get("ready"))).toMatchObject({ isMissing: false });
+  });
+
+  test("confirms uploads without sending them back", async () => {
+    const store = s3.store();
+    store.get = () => Promise.reject(new Error("it was read back"));
+    for (const size of [0, 1, 8 << 20, 17 << 20]) await store.put("confirmed", bytesSource(new Uint8Array(size)));
+  });
+
   test("lists more than a page, and forgets the parts of a killed upload", async () => {
     const store = s3.store();
     for (let at = 0; at < 1100; at += 20) {

@@ -10,11 +10,24 @@ import { SystemRandom } from "../../../engine/io/random.ts";
 import { SimulatedBucket } from "../../../engine/io/simulated/objects_simulated.ts";
 import { newPaths } from "../../support/backup/world.ts";
 import { failureOf, objectContract } from "../../support/objects/contract.ts";
+import { etagOf } from "../../support/objects/mock_aws.ts";
 
 const path = newPaths();
 
 describe("a folder", () => objectContract(() => new FolderStore(path(), new SystemRandom())));
 describe("the simulated bucket", () => objectContract(() => new SimulatedBucket().clientOf("test", new SystemClock())));
+
+test("a folder is written and listed while other keys in it come and go", async () => {
+  const [store, source] = [new FolderStore(path(), new SystemRandom()), bytesSource(new Uint8Array(1))];
+  await store.put("stays", source);
+  const repeat = async (step: () => Promise<void>) => {
+    for (let round = 0; round < 150; round++) await step();
+  };
+  await Promise.all([
+    ...["a/b/c/1", "a/b/c/2", "a/b/3"].map((key) => repeat(() => store.put(key, source).then(() => store.remove(key)))),
+    repeat(async () => expect(await Array.fromAsync(store.list(""))).toContainEqual({ key: "stays", sizeBytes: 1 })),
+  ]);
+});
 
 describe("an S3 server that misbehaves", () => {
   const credentials = { accessKeyId: "the-id", secretAccessKey: "the-secret", sessionToken: "the-token" };
@@ -22,7 +35,7 @@ describe("an S3 server that misbehaves", () => {
     new Response(`<Error><Code>${code}</Code><Message>no &amp; no</Message><Token>the-token</Token></Error>`, { status });
 
   /** Gives these responses in turn, and never one where it has null. */
-  function scripted(responses: (Response | null)[], settings = {}) {
+  function scripted(responses: (Response | ((body: Uint8Array) => Response) | null)[], settings = {}) {
     const asked: string[] = [];
     const server = Bun.serve({
       hostname: "127.0.0.1",
@@ -31,7 +44,8 @@ describe("an S3 server that misbehaves", () => {
         const [{ pathname, search }, body] = [new URL(request.url), await request.bytes()];
         asked.push(`${request.method} ${pathname}${search}`);
         if (body.length > 0) expect(request.headers.get("content-md5")).toBe(createHash("md5").update(body).digest("base64"));
-        return responses.shift() ?? new Promise<never>(() => {});
+        const next = responses.shift();
+        return typeof next === "function" ? next(body) : next ?? new Promise<never>(() => {});
       },
     });
     const bucket = { ...defaultBucket("b"), endpoint: `http://127.0.0.1:${server.port}`, credentials, partBytes: 4, ...settings };
@@ -57,7 +71,8 @@ describe("an S3 server that misbehaves", () => {
   });
 
   const begun = () => new Response("<InitiateMultipartUploadResult><UploadId>u&amp;1</UploadId></InitiateMultipartUploadResult>");
-  const parts = () => [begun(), new Response("", { headers: { etag: '"1"' } }), new Response("", { headers: { etag: '"2"' } })];
+  const accepted = (body: Uint8Array) => new Response("", { headers: { etag: etagOf(body) } });
+  const parts = () => [begun(), accepted, accepted];
   const completed = () => new Response("<CompleteMultipartUploadResult></CompleteMultipartUploadResult>\n");
 
   test("may fail inside a response with status 200, or break it off", async () => {
@@ -71,6 +86,59 @@ describe("an S3 server that misbehaves", () => {
     expect((await failureOf(s3.store.put("k", bytesSource(Buffer.from("sixsix")))))!.message).toContain("has 4 bytes instead of 6");
     expect((await failureOf(s3.store.put("k", bytesSource(Buffer.from("sixsix")))))!.message).toContain("InvalidPart");
     expect(s3.asked.at(-1)).toBe("DELETE /b/k?uploadId=u%261");
+  });
+
+  const [four, six] = [bytesSource(Buffer.from("four")), bytesSource(Buffer.from("sixsix"))];
+  const always = (response: () => Response) => Array.from({ length: 100 }, () => response);
+
+  test.each([
+    ["a maintenance page", () => new Response("<hr>", { headers: { "content-type": "text/html" } })],
+    ["a maintenance page that has an ETag", () => new Response("<hr>", { headers: { "content-type": "text/html", etag: '"5f-4"' } })],
+    ["a gateway's 404", () => new Response("<html>Not found</html>", { status: 404 })],
+    ["NoSuchBucket", () => refusal(404, "NoSuchBucket")],
+    ["NoSuchKey in a 503", () => refusal(503, "NoSuchKey")],
+  ])("has done nothing, and misses nothing, if it sends %s", async (_, response) => {
+    using s3 = scripted(always(response));
+    const { store } = s3;
+    const calls = [store.put("k", four), store.put("k", six), store.get("k"), store.get("k", { position: 0, length: 2 }), store.remove("k"), store.removeUnfinished("k"), Array.fromAsync(store.list(""))];
+    expect(await Promise.all(calls.map(failureOf))).toMatchObject(calls.map(() => ({ isMissing: false })));
+  });
+
+  test("has neither stored nor deleted by an empty 200, unless a second look says so", async () => {
+    using s3 = scripted([new Response(""), refusal(404, "NoSuchKey"), ...always(() => new Response(""))]);
+    await s3.store.remove("k");
+    expect((await failureOf(s3.store.remove("k")))!.message).toContain("has not confirmed");
+    expect((await failureOf(s3.store.put("k", four)))!.message).toContain("has 0 bytes instead of 4");
+  });
+
+  test.each([
+    [{ etag: etagOf("four").toUpperCase() }, "PUT"],
+    [{ etag: etagOf("x"), "x-amz-server-side-encryption": "aws:kms" }, "PUT HEAD"],
+    [{ etag: etagOf("x"), "x-amz-server-side-encryption-customer-algorithm": "AES256" }, "PUT HEAD"],
+    [{ etag: '"opaque"' }, "PUT HEAD GET"],
+  ])("that responds with %j confirms an upload in %s", async (headers, methods) => {
+    using s3 = scripted([new Response("", { headers }), ...always(() => new Response("four"))]);
+    await s3.store.put("k", four);
+    expect(s3.asked.map((line) => line.split(" ")[0]).join(" ")).toBe(methods);
+  });
+
+  const opaque = () => new Response("", { headers: { etag: etagOf("other") } });
+  test.each([
+    ["an object", four, [opaque], "FOUR"],
+    ["a part", six, [begun, opaque, opaque, completed], "sixsiX"],
+    ["an older object, and has forgotten the upload", six, [...parts(), refusal(404, "NoSuchUpload")], "SIXSIX"],
+  ])("is found out if it has other bytes in %s", async (_, source, responses, held) => {
+    using s3 = scripted([...responses, ...always(() => new Response(held))]);
+    expect((await failureOf(s3.store.put("k", source)))!.message).toContain("does not have the bytes");
+  });
+
+  test("is given up when it falls silent within a response, or after a large body", async () => {
+    const stalled = () => new Response(new ReadableStream({ start: (stream) => stream.enqueue(new Uint8Array(1)) }));
+    using s3 = scripted(always(stalled).slice(0, 6), { attemptMsMax: 20, partBytes: 1 << 20 });
+    expect((await failureOf(s3.store.get("k")))!.message).toContain("no response in 20 ms");
+    using deaf = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+    using other = scripted([], { attemptMsMax: 20, partBytes: 1 << 20, endpoint: `http://127.0.0.1:${deaf.port}` });
+    expect((await failureOf(other.store.put("k", bytesSource(new Uint8Array(1 << 20)))))!.message).toContain("no response in");
   });
 
   test("lists in pages, of which one may be empty", async () => {
@@ -91,7 +159,7 @@ describe("an S3 server that misbehaves", () => {
       async fetch(request) {
         if (lengths.push(request.headers.get("content-length")) === 1) return refusal(503, "SlowDown");
         stored = Buffer.from(await request.arrayBuffer());
-        return new Response("");
+        return accepted(stored);
       },
     });
     const bucket = { ...defaultBucket("b"), endpoint: `http://127.0.0.1:${server.port}`, credentials };

@@ -1,0 +1,93 @@
+/** One HTTP request, whose deadline measures silence: a slow link may take as long as it needs. */
+import type { Cancel, Clock } from "../clock.ts";
+
+export interface HttpRequest {
+  readonly url: URL;
+  readonly method: string;
+  readonly headers: Headers;
+  readonly body: Uint8Array | undefined;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: Uint8Array;
+}
+
+const PIECE_BYTES = 64 * 1024;
+/** Socket buffers take megabytes at once and drain unseen. Each MiB in them gets one more timeout. */
+const BUFFERED_BYTES_PER_TIMEOUT = 1024 * 1024;
+const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
+/** After so many timeouts, a request has to keep up the least rate, so that an endless trickle ends too. */
+const TIMEOUTS_AT_ANY_RATE = 30;
+const BYTES_PER_MS_MIN = 1;
+
+/** Rejects as `fetch` does. At the deadline it aborts `control`, with an Error as the reason. */
+export async function exchange(
+  { body, headers, method, url }: HttpRequest,
+  control: AbortController,
+  clock: Clock,
+  silenceMsMax: number,
+): Promise<HttpResponse> {
+  const startMs = clock.monotonicMs();
+  let [movedBytes, isSending] = [0, true];
+  let cancel: Cancel = () => {};
+  const moved = (bytes: number): void => {
+    movedBytes += bytes;
+    const buffered = isSending ? Math.min(movedBytes, BUFFERED_BYTES_MAX) : 0;
+    const waitMs = Math.round(silenceMsMax * (1 + buffered / BUFFERED_BYTES_PER_TIMEOUT));
+    const endMs = startMs + TIMEOUTS_AT_ANY_RATE * silenceMsMax + movedBytes / BYTES_PER_MS_MIN;
+    if (clock.monotonicMs() > endMs) return control.abort(new Error("the response does not end"));
+    cancel();
+    cancel = clock.after(waitMs, () => control.abort(new Error(`no response in ${waitMs} ms`)));
+  };
+  try {
+    moved(0);
+    const isLarge = body !== undefined && body.length > PIECE_BYTES;
+    if (isLarge) headers.set("content-length", String(body.length)); // S3 refuses chunked encoding
+    const sent = isLarge ? observedBody(body, (bytes) => void (isSending && moved(bytes))) : body;
+    const options = { method, headers, body: sent, duplex: "half", redirect: "manual" };
+    const response = await fetch(url, { ...options, signal: control.signal } as RequestInit);
+    isSending = false;
+    moved(0);
+    const pieces: Uint8Array[] = [];
+    for await (const piece of (response.body ?? []) as AsyncIterable<Uint8Array>) {
+      pieces.push(piece);
+      moved(piece.length);
+    }
+    control.signal.throwIfAborted();
+    return { status: response.status, headers: response.headers, body: joined(pieces) };
+  } finally {
+    isSending = false;
+    cancel();
+  }
+}
+
+/** `fetch` shows an upload's progress only by asking a stream for more. */
+function observedBody(bytes: Uint8Array, onTaken: (count: number) => void): ReadableStream | Blob {
+  const stream = (): ReadableStream => {
+    let position = 0;
+    return new ReadableStream({
+      pull(controller): void {
+        const piece = bytes.subarray(position, (position += PIECE_BYTES));
+        controller.enqueue(piece);
+        if (position >= bytes.length) controller.close();
+        onTaken(piece.length);
+      },
+    });
+  };
+  // Deno drops the Content-Length of a stream. It sends that of a Blob, which it reads through `stream`.
+  if ("Deno" in globalThis) return Object.assign(new Blob([bytes as Uint8Array<ArrayBuffer>]), { stream });
+  return stream();
+}
+
+/** `Buffer.concat` may return a view of a pool, all of which would be copied to another thread. */
+function joined(pieces: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+  let position = 0;
+  for (const piece of pieces) {
+    whole.set(piece, position);
+    position += piece.length;
+  }
+  return whole;
+}

@@ -1,0 +1,3 @@
+import { S3_CLIENT, s3ClientContract } from "../../support/objects/s3_client_contract.ts";
+
+s3ClientContract([process.execPath, S3_CLIENT]);
