@@ -73,7 +73,8 @@ function named(name: string, source: CredentialSource): CredentialSource {
     } catch (error) {
       const [line = ""] = String((error as Error).message).split("\n");
       // A parser's message quotes its input.
-      throw new Error(`${name}: ${line.includes("JSON") ? "the response is not valid JSON" : line}`);
+      const why = line.includes("JSON") ? "the response is not valid JSON" : line;
+      throw new Error(`${name}: ${why}`, { cause: error });
     }
   };
 }

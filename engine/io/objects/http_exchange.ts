@@ -14,6 +14,18 @@ export interface HttpResponse {
   readonly body: Uint8Array;
 }
 
+/** Shared by the requests to one server. */
+export interface Link {
+  readonly silenceMsMax: number;
+  /** Of the last large download; 0 at first, and after a failure. */
+  bytesPerMs: number;
+}
+
+/**
+ * Watching a download's progress nearly doubles its processor time, so one that should fit so many times
+ * into the timeout is read in one call. If the link collapses meanwhile, that costs one attempt.
+ */
+const QUICK_MARGIN = 30;
 const PIECE_BYTES = 64 * 1024;
 /** Socket buffers take megabytes at once and drain unseen. Each MiB in them gets one more timeout. */
 const BUFFERED_BYTES_PER_TIMEOUT = 1024 * 1024;
@@ -27,8 +39,9 @@ export async function exchange(
   { body, headers, method, url }: HttpRequest,
   control: AbortController,
   clock: Clock,
-  silenceMsMax: number,
+  link: Link,
 ): Promise<HttpResponse> {
+  const { silenceMsMax } = link;
   const startMs = clock.monotonicMs();
   let [movedBytes, isSending] = [0, true];
   let cancel: Cancel = () => {};
@@ -50,13 +63,15 @@ export async function exchange(
     const response = await fetch(url, { ...options, signal: control.signal } as RequestInit);
     isSending = false;
     moved(0);
-    const pieces: Uint8Array[] = [];
-    for await (const piece of (response.body ?? []) as AsyncIterable<Uint8Array>) {
-      pieces.push(piece);
-      moved(piece.length);
-    }
+    const length = Number(response.headers.get("content-length") ?? Infinity);
+    const isQuick = length * QUICK_MARGIN < link.bytesPerMs * silenceMsMax;
+    const received = isQuick ? new Uint8Array(await response.arrayBuffer()) : await readBody(response, moved);
+    if (received.length > PIECE_BYTES) link.bytesPerMs = received.length / (clock.monotonicMs() - startMs);
     control.signal.throwIfAborted();
-    return { status: response.status, headers: response.headers, body: joined(pieces) };
+    return { status: response.status, headers: response.headers, body: received };
+  } catch (error) {
+    link.bytesPerMs = 0;
+    throw error;
   } finally {
     isSending = false;
     cancel();
@@ -81,8 +96,13 @@ function observedBody(bytes: Uint8Array, onTaken: (count: number) => void): Read
   return stream();
 }
 
-/** `Buffer.concat` may return a view of a pool, all of which would be copied to another thread. */
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
+async function readBody({ body }: Response, onRead: (count: number) => void): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  for await (const piece of (body ?? []) as AsyncIterable<Uint8Array>) {
+    pieces.push(piece);
+    onRead(piece.length);
+  }
+  // `Buffer.concat` may return a view of a pool, all of which would be copied to another thread.
   const whole = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
   let position = 0;
   for (const piece of pieces) {

@@ -8,7 +8,7 @@ import { ObjectStoreError } from "../object_store.ts";
 import type { Random } from "../random.ts";
 import { credentialSource } from "./credential_sources.ts";
 import { exchange } from "./http_exchange.ts";
-import type { HttpResponse } from "./http_exchange.ts";
+import type { HttpResponse, Link } from "./http_exchange.ts";
 import { RenewingCredentials } from "./renewing_credentials.ts";
 import { checked, variable } from "./s3_values.ts";
 import type { Environment } from "./s3_values.ts";
@@ -47,6 +47,7 @@ export class S3Requests {
   readonly #bucket: Bucket;
   readonly #clock: Clock;
   readonly #random: Random;
+  readonly #link: Link;
   readonly #base: string;
   readonly #region: string;
   readonly #credentials: RenewingCredentials;
@@ -60,6 +61,7 @@ export class S3Requests {
     this.#bucket = bucket;
     this.#clock = clock;
     this.#random = random;
+    this.#link = { silenceMsMax: bucket.attemptMsMax, bytesPerMs: 0 };
     const region = bucket.region ?? variable(env, "AWS_REGION") ?? variable(env, "AWS_DEFAULT_REGION");
     this.#region = checked("region", region ?? "us-east-1", /^[\w.:-]+$/);
     const url = bucket.endpoint ?? variable(env, "AWS_ENDPOINT_URL_S3") ?? variable(env, "AWS_ENDPOINT_URL");
@@ -118,7 +120,7 @@ export class S3Requests {
     this.#aborts.add(abort);
     try {
       const sent = { ...signed, body: request.body };
-      const response = await exchange(sent, control, this.#clock, this.#bucket.attemptMsMax);
+      const response = await exchange(sent, control, this.#clock, this.#link);
       const failure = failureOf(request, response);
       if (failure !== null) control.abort(); // a server may refuse a body that is still being sent
       return failure ?? response;

@@ -66,6 +66,7 @@ export class MockAws {
     }
     const object = this.#objects.get(url);
     if (object === undefined) return refuse(404, "NoSuchKey");
+    response.setHeader("content-length", object.length);
     for (let at = 0; at < object.length; at += PIECE_BYTES) {
       response.write(object.subarray(at, at + PIECE_BYTES));
       await Bun.sleep(PIECE_BYTES / this.bytesPerMs);

@@ -10,7 +10,7 @@ import { SystemRandom } from "../../../engine/io/random.ts";
 import { SimulatedBucket } from "../../../engine/io/simulated/objects_simulated.ts";
 import { newPaths } from "../../support/backup/world.ts";
 import { failureOf, objectContract } from "../../support/objects/contract.ts";
-import { etagOf } from "../../support/objects/mock_aws.ts";
+import { MockAws, etagOf } from "../../support/objects/mock_aws.ts";
 
 const path = newPaths();
 
@@ -139,6 +139,17 @@ describe("an S3 server that misbehaves", () => {
     using deaf = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
     using other = scripted([], { attemptMsMax: 20, partBytes: 1 << 20, endpoint: `http://127.0.0.1:${deaf.port}` });
     expect((await failureOf(other.store.put("k", bytesSource(new Uint8Array(1 << 20)))))!.message).toContain("no response in");
+  });
+
+  test("may turn slow after it was fast, which costs a download one attempt at most", async () => {
+    using aws = await new MockAws().start();
+    using s3 = scripted([], { name: "logs", endpoint: aws.url, attemptMsMax: 2000, partBytes: 8 << 20 });
+    const bytes = randomBytes(512 << 10);
+    await s3.store.put("k", bytesSource(bytes));
+    await s3.store.get("k");
+    aws.bytesPerMs = bytes.length / 3000;
+    expect(bytes.equals(await s3.store.get("k"))).toBe(true);
+    expect(aws.signers.length).toBeLessThanOrEqual(4);
   });
 
   test("lists in pages, of which one may be empty", async () => {
