@@ -4,6 +4,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import { harmfulConfigs, stateKeptIn } from "../../core/config/internal_topic_config.ts";
 import { topicConfigsInvalidReason } from "../../core/config/topic_config.ts";
 
 /** Of groups: a directory may hold thousands of them, whose bounds have moved. */
@@ -60,7 +61,8 @@ export class ConfigWarnings {
   }
 
   tellTopic(config: BrokerConfig, name: string, own: ReadonlyMap<string, string>): void {
-    const reason = topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition));
+    const reason = topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition)) ??
+      harmReason(config, name, own);
     if (reason === null) return;
     const wrong = { what: `a config of the topic ${name} is not applied as written`, reason };
     this.#ofTopics.set(name, wrong);
@@ -90,6 +92,14 @@ export class ConfigWarnings {
     this.#told.add(line);
     this.#logger.warn(what, { reason });
   }
+}
+
+/** Of the topic's own configs. A broker's default retention is not meant for internal topics. */
+function harmReason(config: BrokerConfig, name: string, own: ReadonlyMap<string, string>): string | null {
+  const state = stateKeptIn(name);
+  if (state === null || own.size === 0) return null;
+  const [harmful] = harmfulConfigs(name, config.logConfig(new Map([["retention.bytes", "-1"], ...own])));
+  return harmful === undefined ? null : `${harmful} would lose ${state}`;
 }
 
 function problem(what: string, reason: string): Problem {

@@ -10,6 +10,7 @@ import { changedTiering, isTiered, tieredReason } from "../metadata/tiered_topic
 import { ownTopicConfigs } from "../metadata/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import { stateKeptIn, withoutHarmfulConfigs } from "../../core/config/internal_topic_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { Partition } from "../../storage/partition/partition.ts";
@@ -229,9 +230,9 @@ export class ServedTopics {
     const known = this.#logConfigs.get(topic.id);
     if (known !== undefined) return known;
     const own = ownTopicConfigs(this.#image, topic);
-    if (own.size === 0) return this.#defaultLogConfig;
+    if (own.size === 0 && stateKeptIn(topic.name) === null) return this.#defaultLogConfig;
     this.#warnings.tellTopic(this.#config, topic.name, own);
-    const config = this.#config.logConfig(own);
+    const config = withoutHarmfulConfigs(topic.name, this.#config.logConfig(own));
     this.#logConfigs.set(topic.id, config);
     return config;
   }

@@ -41,3 +41,16 @@ test("topics of coordinators can be created with any segment size that Kafka tak
   expect(await store.createTopics([request], { validateOnly: true })).toMatchObject([{ errorCode: 0 }]);
   await store.close();
 });
+
+test.each([
+  ["__consumer_offsets", {}, "compact"],
+  ["__transaction_state", { "cleanup.policy": "compact,delete" }, "compact"],
+  ["__share_group_state", { "retention.ms": "-1" }, "delete"],
+  ["__remote_log_metadata", { "cleanup.policy": "compact" }, "delete"],
+])("%s keeps its state with %j and a broker's retention", async (name, configs, policy) => {
+  const store = await openStore({ disk: simulatedDisk(), properties: { "log.retention.bytes": "1" } });
+  await createTopics(store, topic(name, 1, configs));
+  expect(store.partitions.find(name, 0)!.log.config).toMatchObject({ cleanupPolicy: [policy], retentionMs: -1, retentionBytes: -1 });
+  expect(store.problems.list(9).count).toBe(Number("cleanup.policy" in configs));
+  await store.close();
+});
