@@ -216,7 +216,7 @@ export class TieredReplica {
           "the partition changed while a segment was copied",
         );
       },
-      confirmStore: () => this.#owner().confirm(),
+      confirmStore: () => this.#owner().confirmStore(),
       abandon: (segment) => {
         this.#abandoned.add(segment);
         // The next attempt writes the note first, so an outage leaves one failed copy in the catalog.

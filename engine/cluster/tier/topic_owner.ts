@@ -53,6 +53,11 @@ export class TopicOwner {
     await this.#check();
   }
 
+  /** After an upload, which is too costly to discard for one failed request. */
+  confirmStore(): Promise<void> {
+    return this.#ownership.confirm().catch(() => this.#ownership.confirm());
+  }
+
   takeOver(): Promise<void> {
     this.#takesOver = true;
     return this.#check();
