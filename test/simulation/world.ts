@@ -107,8 +107,9 @@ export class SimulatedNode {
     this.#logger = logger;
   }
 
-  start(): void {
-    const properties = new Map(Object.entries({ listeners: `PLAINTEXT://${this.name}:${PORT}`, ...this.#properties }));
+  /** `more`: properties of this start alone. */
+  start(more: Readonly<Record<string, string>> = {}): void {
+    const properties = new Map(Object.entries({ listeners: `PLAINTEXT://${this.name}:${PORT}`, ...this.#properties, ...more }));
     const { config, problems } = parseBrokerConfig(properties);
     if (config === null) throw new Error(problems.join("\n"));
     const clock = new SimulatedClock(this.#world.time, NOW);

@@ -2,6 +2,10 @@ import { expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../engine/core/wire/api/21_delete_records.ts";
 import { TierHarness } from "./tier_harness.ts";
+import { planCreateTopics } from "../../../engine/cluster/metadata/plan_topics.ts";
+import { StoreNotes } from "../../../engine/cluster/tier/store_notes.ts";
+import { recoveryRequest, storedTopics } from "../../../engine/cluster/tier/stored_topics.ts";
+import { DirectTransfers } from "../../../engine/cluster/tier/transfers.ts";
 
 function offloaded(seed: number, replicas = [1, 2], configs = {}, properties = {}): TierHarness {
   const harness = new TierHarness(seed, replicas, configs, properties);
@@ -162,4 +166,26 @@ test("a log that has lost its epoch file gets its past back from the catalog", (
   expect(harness.read()).toEqual(harness.written);
   expect(entries).toHaveLength(2);
   expect(harness.log.epochs.entries).toEqual(entries);
+});
+
+test("a new cluster recovers a topic from the store, and aborts the transaction whose end was not uploaded", () => {
+  const lost = new TierHarness(11, [1, 2]);
+  lost.write(20);
+  const transaction = lost.transaction("spanning");
+  transaction.write("t", "undecided");
+  lost.write(20);
+  transaction.end(true);
+  lost.untilOffloaded();
+  const harness = new TierHarness(12, [1]);
+  harness.deleteTopic("t");
+  for (const [key, bytes] of lost.bucket.objects) harness.bucket.objects.set(key, bytes);
+  const { clock } = harness.node(1).store!;
+  const [topic] = harness.world.wait(storedTopics(new StoreNotes(new DirectTransfers(harness.bucket.clientOf("tool", clock), clock), "")));
+  harness.world.wait(harness.cluster.controller.change((context) => planCreateTopics(context, [recoveryRequest(topic!, 3)])));
+  harness.written.push(...lost.written.slice(0, lost.log.copiedUpTo - 1));
+  harness.write(1, "new");
+  harness.untilIsr("t", [1, 2, 3]);
+  harness.node(harness.leader).kill();
+  harness.write(1, "new");
+  expect(harness.read(0, { committed: true })).toEqual(harness.written);
 });

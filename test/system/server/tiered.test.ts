@@ -1,11 +1,11 @@
 /** Every kind of reader on a tiered topic whose store is a folder. */
 import { afterEach, expect, test } from "bun:test";
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { openLog } from "../../../engine/embed/index.ts";
 import { command, newPaths } from "../../support/backup/world.ts";
-import { printed } from "../../support/cli/harness.ts";
+import { millrace, printed } from "../../support/cli/harness.ts";
 import { findGroup } from "../../support/group/wire_groups.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
@@ -111,8 +111,45 @@ test("a backup holds the local part, and the restored node reads the rest from t
   await broker.kill();
   await command("restore", backups, restored);
   expect(await problemsIn(restored)).toBe("");
-  const topic = new TieredTopic(await Millrace.start({ dataDir: restored, args }));
+  const topic = new TieredTopic(await Millrace.start({ dataDir: restored, args: [...args, "--take-over"] }));
   await topic.produce(linesOf(4000, 3000));
   await topic.untilLocalFrom(5000);
   expect(await topic.consume()).toEqual(linesOf(0, 7000));
+});
+
+test("backup --verify says when the store lacks a segment that the backup needs", async () => {
+  const [remote, backups] = [path(), path()];
+  const broker = await Millrace.start({ dataDir: path(), args: ["--remote", remote, ...SOON] });
+  await offloaded(broker.address);
+  await command("backup", broker.dataDir, backups);
+  expect(JSON.parse(await command("backup", "--verify", backups, "--json"))).toMatchObject({ state: "sound" });
+  rmSync(`${remote}/${readdirSync(remote, { recursive: true, encoding: "utf8" }).find((name) => /0{20}-.*log$/.test(name))}`);
+  expect(await millrace(["backup", "--verify", backups])).toMatchObject({ code: 1, out: expect.stringMatching(/backup 1 needs offsets 0 to \d+ of t-0/) });
+});
+
+test("--adopt keeps a topic tiered", async () => {
+  const [dataDir, args] = [path(), ["--remote", path(), ...SOON]];
+  const broker = await Millrace.start({ dataDir, args });
+  await offloaded(broker.address);
+  await broker.kill();
+  rmSync(`${dataDir}/__cluster_metadata-0`, { recursive: true });
+  expect(await new TieredTopic(await Millrace.start({ dataDir, args: [...args, "--adopt"] })).consume()).toEqual(LINES);
+});
+
+test("recover-topics brings a topic back on an empty node, first read-only and then as its owner", async () => {
+  const remote = ["--remote", path()];
+  const start = () => Millrace.start({ dataDir: path(), args: [...remote, ...SOON] });
+  const lost = await start();
+  await offloaded(lost.address);
+  await lost.kill();
+  const broker = await start();
+  const recover = async (...more: string[]) => JSON.parse(await printed(["recover-topics", "-b", broker.address, ...remote, "--json", ...more]));
+  expect(await recover()).toMatchObject({ topic: "t", partitions: 1, hasConfigs: true, state: "recovered read-only" });
+  const topic = new TieredTopic(broker);
+  const { length } = await topic.consume();
+  expect(length).toBeGreaterThanOrEqual(2000);
+  expect([(await recover("--take-over")).state, (await recover("--take-over")).state]).toEqual(["recovered", "exists"]);
+  await topic.produce(linesOf(length, 3000));
+  await topic.untilLocalFrom(length + 1000);
+  expect(await topic.consume()).toEqual(linesOf(0, length + 3000));
 });

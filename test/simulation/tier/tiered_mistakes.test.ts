@@ -1,0 +1,183 @@
+/** Nothing is deleted, no log start moves and no wrong record is served because something is missing. */
+import { expect, test } from "bun:test";
+import { isOfSegment } from "./settings.ts";
+import { TieredNode } from "./tiered_node.ts";
+
+const TAKE_OVER = { "rsm.config.take.over": "true" };
+const offloaded = (configs = {}) => TieredNode.withTopic(configs).write(40).offload();
+
+test.each(["t-0", "t-0 __remote_log"])("a node that has lost %s continues behind its remote segments", (lost) => {
+  const node = offloaded();
+  const { copiedUpTo } = node.partition.log;
+  node.stop();
+  for (const name of lost.split(" ")) node.removeFolders(name);
+  node.start();
+  expect(node.partition.log.logEndOffset).toBe(copiedUpTo);
+  expect(node.write(40, "new").offload().read()).toEqual(node.written);
+});
+
+test("it stays offline while the store cannot say where those end", () => {
+  const node = offloaded();
+  node.stop();
+  node.removeFolders("t-0");
+  node.start({ "rsm.config.key.prefix": "typo/" });
+  node.until(() => node.problems.includes("it is offline until its end is found"));
+  expect(node.store!.partitions.find("t", 0)).toBeUndefined();
+});
+
+test("a lost catalog is rebuilt, and no segment is copied twice", () => {
+  const node = offloaded();
+  const keys = node.segmentKeys;
+  node.stop();
+  node.removeFolders("__remote_log");
+  node.start();
+  expect(node.offload().read()).toEqual(node.written);
+  expect(node.segmentKeys).toEqual(keys);
+});
+
+test("missing objects move no log start, and are served when they are back", () => {
+  const node = offloaded();
+  const { objects } = node.world.bucket;
+  const taken = node.segmentKeys.slice(0, 3).map((key) => [key, objects.get(key)!] as const);
+  node.stop();
+  node.removeFolders("__remote_log");
+  for (const [key] of taken) objects.delete(key);
+  node.start();
+  node.until(() => node.problems.includes("the store lacks offsets 0 to 8"));
+  for (const [key, bytes] of taken) objects.set(key, bytes);
+  expect(node.read()).toEqual(node.written);
+});
+
+test("a local segment whose copy has vanished is copied again", () => {
+  const node = TieredNode.withTopic({ "local.retention.bytes": "-1" }).write(40);
+  node.until(() => node.partition.log.copiedUpTo === 36);
+  node.stop();
+  for (const key of node.segmentKeys.slice(3, 6)) node.world.bucket.objects.delete(key);
+  node.start();
+  node.configure({ "local.retention.bytes": "500" });
+  expect(node.offload().read()).toEqual(node.written);
+});
+
+test.each(["files", "snapshot"] as const)("a copy (%s) only reads, until it takes over and the original does", (kind) => {
+  const original = offloaded();
+  const [keys, copy] = [original.segmentKeys, original.copy(kind)];
+  if (kind === "snapshot") original.world.time.advance(10_000);
+  copy.start();
+  expect(copy.write(20, "new").read()).toEqual(copy.written);
+  copy.partition.deleteRecordsBefore(20 as never);
+  copy.until(() => /remote_read_only.*--take-over/.test(copy.problems));
+  expect([original.segmentKeys, original.problems]).toEqual([keys, ""]);
+  copy.stop();
+  copy.start(TAKE_OVER);
+  expect(copy.offload().read()).toEqual(copy.written.slice(20));
+  original.until(() => original.problems.includes("remote_read_only"));
+});
+
+test("an old copy that takes over never serves what the original wrote later in the same epoch", () => {
+  const original = offloaded();
+  original.stop();
+  const copy = original.copy("files");
+  original.start();
+  original.write(40).offload().stop();
+  copy.start(TAKE_OVER);
+  expect(copy.write(60, "new").offload().read()).toEqual(copy.written);
+  copy.stop();
+  copy.removeFolders("__remote_log");
+  copy.start();
+  expect(copy.read()).toEqual(copy.written);
+});
+
+test("an old copy starts where the original has deleted records since", () => {
+  const original = offloaded();
+  const [{ length }, copy] = [original.segmentKeys, original.copy("files")];
+  original.partition.deleteRecordsBefore(18 as never);
+  original.until(() => original.segmentKeys.length === length - 6);
+  copy.start();
+  copy.until(() => copy.partition.log.logStartOffset === 18);
+  expect(copy.read()).toEqual(copy.written.slice(18));
+});
+
+test.each([{}, TAKE_OVER])("a mistyped prefix gets nothing, and costs no local segment (%j)", (more) => {
+  const node = offloaded();
+  const { localStartOffset } = node.partition.log;
+  node.stop();
+  node.start({ ...more, "rsm.config.key.prefix": "typo/" });
+  node.write(40).until(() => /remote_read_only.*orrect the bucket/.test(node.problems));
+  expect(node.partition.log.localStartOffset).toBe(localStartOffset);
+  expect(node.segmentKeys.filter((key) => key.startsWith("typo"))).toEqual([]);
+  node.stop();
+  node.start();
+  expect(node.offload().read()).toEqual(node.written);
+});
+
+test.each(["put", "get", "list", "remove"])("a store that refuses %s is reported before any topic needs it", (refused) => {
+  const node = new TieredNode();
+  node.world.bucket.onStep = ({ operation }) => (operation === refused ? "fail" : 1);
+  node.start();
+  node.until(() => node.problems !== "");
+  expect(node.problems).toContain(`checking the store: ${refused}`);
+});
+
+test("metadata from before a topic existed deletes none of its objects", () => {
+  const node = offloaded();
+  const folder = "/data/__cluster_metadata-0";
+  node.stop();
+  const old = node.disk.kill();
+  node.start();
+  const configs = Object.entries({ "remote.storage.enable": "true" }).map(([name, value]) => ({ name, value }));
+  const [later] = node.world.wait(node.store!.createTopics([{ name: "later", numPartitions: 1, replicationFactor: 1, assignments: [], configs }], { validateOnly: false }));
+  const note = `millrace/topics/${later!.topicId}.json`;
+  node.until(() => node.world.bucket.objects.has(note));
+  node.stop();
+  node.disk.removeTree(folder);
+  for (const name of old.list(folder)) node.disk.install(`${folder}/${name}`, old.readAll(`${folder}/${name}`)!);
+  node.start();
+  node.until(() => /remote_data_unused.*recover-topics/.test(node.problems));
+  expect(node.world.bucket.objects.has(note)).toBe(true);
+});
+
+test("refused deletions do not hold up copying", () => {
+  const node = offloaded();
+  const { bucket } = node.world;
+  bucket.onStep = ({ key, operation }) => (operation === "remove" || (operation === "put" && isOfSegment(key)) ? "fail" : 1);
+  node.write(20).until(() => node.problems.includes("remote_copy_failed"));
+  bucket.onStep = ({ operation }) => (operation === "remove" ? "fail" : 1);
+  expect(node.offload().read()).toEqual(node.written);
+  node.until(() => node.problems.startsWith("upkeep_failed"));
+});
+
+test("retention frees the disk while the store hangs", () => {
+  const node = offloaded();
+  node.world.bucket.onStep = () => 1e9;
+  node.write(60).configure({ "retention.bytes": "1000" });
+  node.until(() => node.partition.log.sizeBytes < 2000);
+  expect(node.read()).toEqual(node.written.slice(90));
+});
+
+test("a timestamp in the future keeps no copied segment on the disk", () => {
+  const node = TieredNode.withTopic({ "local.retention.bytes": "-2", "local.retention.ms": "1000" });
+  node.write(1, "ahead", { timestamp: node.store!.clock.wallMs() + 3_000_000 }).write(40);
+  expect(node.offload().read()).toEqual(node.written);
+});
+
+test("segments that compaction has emptied are covered by the next copy", () => {
+  const node = TieredNode.withTopic({ "remote.storage.enable": "false", "cleanup.policy": "compact", "min.compaction.lag.ms": "9999999" });
+  for (let at = 0; at < 60; at++) node.write(1, "old", { key: Buffer.from(at < 5 || at > 40 ? `k${at}` : "same") });
+  node.configure({ "min.compaction.lag.ms": "0" });
+  node.until(() => node.partition.log.sizeBytes < 3000);
+  expect(node.partition.log.sealedSegments.map(({ readableBytes }) => readableBytes)).toContain(0);
+  const before = node.read();
+  node.configure({ "cleanup.policy": "delete", "remote.storage.enable": "true" });
+  expect(node.offload().read()).toEqual(before);
+  expect(node.segmentKeys.map((key) => node.world.bucket.objects.get(key)!.length)).not.toContain(0);
+});
+
+test("objects that no catalog lists go with retention", () => {
+  const original = offloaded();
+  const copy = original.copy("files");
+  original.write(60).offload().stop();
+  copy.start(TAKE_OVER);
+  copy.configure({ "retention.ms": "1" });
+  copy.until(() => copy.segmentKeys.length === 0);
+  expect<number>(copy.partition.log.logStartOffset).toBe(40);
+});
