@@ -6,6 +6,7 @@ import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
 import type { StoreNotes } from "../../cluster/tier/store_notes.ts";
 import { recoveryRequest, storedTopics } from "../../cluster/tier/stored_topics.ts";
 import type { StoredTopic } from "../../cluster/tier/stored_topics.ts";
+import { onlyKafkaErrors } from "../../cluster/tier/tier_context.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../core/wire/api/03_metadata.ts";
@@ -15,6 +16,7 @@ import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
 import { readServerConfig } from "../shell/server_properties.ts";
 import { bytesText, counted } from "../shell/units.ts";
 import { parseLocation, withStore } from "./open_store.ts";
+import { findShortPartition } from "./recovered_ends.ts";
 
 const CREATE_TOPICS = { request: createTopicsRequest, response: createTopicsResponse };
 const METADATA = { request: metadataRequest, response: metadataResponse };
@@ -50,7 +52,7 @@ Without --take-over the cluster only reads the remote segments. The command can 
       if (terminal.interactive) terminal.error(`listing ${locationText(location)} ...\n`);
       const topics = chosenTopics(await storedTopics(notes), flags, location);
       if (!flags.switch("dry-run"))
-        return withCluster(flags, (cluster) => recoverAll({ cluster, notes, flags }, topics, terminal));
+        return withCluster(flags, (cluster) => recoverAll({ cluster, notes, flags, terminal }, topics));
       for (const topic of topics) print(terminal, flags, topic, { state: "in the store" });
       return 0;
     });
@@ -61,6 +63,7 @@ interface Target {
   readonly cluster: Cluster;
   readonly notes: StoreNotes;
   readonly flags: Flags;
+  readonly terminal: Terminal;
 }
 
 interface Result {
@@ -94,20 +97,16 @@ function chosenTopics(
   return names.length === 0 ? all : all.filter((topic) => names.some((name) => isNamed(topic, name)));
 }
 
-async function recoverAll(
-  target: Target,
-  topics: readonly StoredTopic[],
-  terminal: Terminal,
-): Promise<number> {
+async function recoverAll(target: Target, topics: readonly StoredTopic[]): Promise<number> {
   const byName = Map.groupBy(topics, ({ note }) => note.name);
   let exitCode = 0;
   for (const topic of topics) {
     const result =
       byName.get(topic.note.name)!.length > 1
         ? failed("the store has several topics of this name: choose one with --topic ID")
-        : await recover(target, topic);
+        : await recover(target, topic).catch(notServed);
     if (result.state === "failed") exitCode = 1;
-    print(terminal, target.flags, topic, result);
+    print(target.terminal, target.flags, topic, result);
   }
   return exitCode;
 }
@@ -121,9 +120,17 @@ async function recover(target: Target, topic: StoredTopic): Promise<Result> {
   const existing = topics.find((each) => each.topicId === topicId);
   const error = existing === undefined ? await create(target, topic) : null;
   if (error !== null) return failed(error);
-  if (!flags.switch("take-over")) return { state: existing === undefined ? "recovered read-only" : "exists" };
   const recoveries = existing === undefined ? note.recoveries + 1 : recoveriesOf(existing.partitions);
-  if (recoveries <= note.recoveries) return { state: "exists" };
+  const isReader = recoveries > note.recoveries;
+  const short = await findShortPartition(cluster, notes, topic, target.terminal);
+  if (short !== null) {
+    const advice = isReader
+      ? "delete the topic here, which leaves its objects, and recover it again"
+      : "recover it on an empty cluster";
+    return failed(`${short}: ${advice}`);
+  }
+  if (!isReader) return { state: "exists" };
+  if (!flags.switch("take-over")) return { state: "recovered read-only" };
   await notes.topic(topicId).write({ ...note, storeId: null, heir: clusterId!, recoveries });
   return { state: "recovered" };
 }
@@ -154,12 +161,17 @@ const ADVICE: Readonly<Record<number, string>> = {
   [ErrorCode.INVALID_REPLICATION_FACTOR]: " Start all brokers, or give --replication-factor.",
 };
 
+function notServed(error: unknown): Result {
+  return failed(`${onlyKafkaErrors(error).message}. See the brokers' /health, and run this command again`);
+}
+
 function failed(error: string): Result {
   return { state: "failed", error };
 }
 
 function print(terminal: Terminal, flags: Flags, topic: StoredTopic, { error, state }: Result): void {
-  const { bytes, isGuessed, note, segments, topicId } = topic;
+  const { bytes, isGuessed, note, topicId } = topic;
+  const segments = topic.copies.length;
   const { name, partitions } = note;
   if (flags.switch("json")) {
     const row = {

@@ -57,9 +57,11 @@ export class TopicLeaders {
 
   /** Resolves when it is worth while to try again. Throws `error` when nobody else will take over. */
   async afterLoss(error: unknown): Promise<void> {
-    const isPassing = error instanceof ConnectionLost ||
-      (error instanceof KafkaError && saysLeaderMoves(error.errorCode));
-    if (!isPassing || !this.#cluster.hasSeveralBrokers || this.#looks++ >= LOOKS_MAX) throw error;
+    // A single broker, too, says so while it looks for the end of a tiered partition.
+    const isPassing = error instanceof ConnectionLost
+      ? this.#cluster.hasSeveralBrokers
+      : error instanceof KafkaError && saysLeaderMoves(error.errorCode);
+    if (!isPassing || this.#looks++ >= LOOKS_MAX) throw error;
     await pause(LOOK_AGAIN_MS);
     await this.renew();
   }

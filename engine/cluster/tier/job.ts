@@ -35,7 +35,7 @@ export class Job {
     this.#isWoken = true;
   }
 
-  tick(intervalMs: number): void {
+  tick(intervalMs: number, backoffMsMax = Infinity): void {
     const { clock, logger } = this.#context;
     const isDue = clock.monotonicMs() >= this.#dueAtMs || (this.#isWoken && this.#failure === null);
     if (this.#isRunning || !isDue) return;
@@ -45,12 +45,12 @@ export class Job {
       [this.#failure, this.#dueAtMs] = [null, clock.monotonicMs() + intervalMs];
     };
     const ended = this.#work().then(succeeded, (error: unknown) =>
-      this.#failed(onlyKafkaErrors(error).message),
+      this.#failed(onlyKafkaErrors(error).message, backoffMsMax),
     );
     void this.#context.track(ended.finally(() => (this.#isRunning = false)));
   }
 
-  #failed(reason: string): void {
+  #failed(reason: string, backoffMsMax: number): void {
     const context = this.#context;
     if (context.isStopped) return;
     const nowMs = context.clock.monotonicMs();
@@ -59,7 +59,7 @@ export class Job {
     const most = context.number("remote.log.manager.task.retry.backoff.max.ms");
     const failure = (this.#failure ??= { reason, backoffMs: 0, isLasting: false, sinceMs: nowMs });
     failure.reason = reason;
-    failure.backoffMs = Math.min(most, Math.max(least, 2 * failure.backoffMs));
+    failure.backoffMs = Math.min(most, backoffMsMax, Math.max(least, 2 * failure.backoffMs));
     this.#dueAtMs = nowMs + failure.backoffMs;
     if (failure.isLasting || nowMs - failure.sinceMs < FAILING_MS) return;
     failure.isLasting = true;

@@ -81,6 +81,14 @@ export class RemoteHistory {
     return isCurrent && survey.list === this.#catalog.listOf(this.id) ? survey : null;
   }
 
+  /** Until this log's own records have replaced them in the store. */
+  get hasLaterRecords(): boolean {
+    const { survey } = this;
+    return (
+      this.#note?.dropped.length === 0 && survey?.discarded.some(({ id }) => survey.unlisted.has(id)) === true
+    );
+  }
+
   async readCatalog(): Promise<SegmentList> {
     const list = await this.#catalog.refresh(this.id);
     this.recallEpochs(list);

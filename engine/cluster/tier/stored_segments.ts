@@ -16,6 +16,7 @@ export interface StoredCopy {
 }
 
 interface ManifestFacts {
+  readonly compression?: boolean;
   readonly chunkIndex?: { readonly originalFileSize?: number };
   readonly segmentIndexes?: { readonly transaction?: unknown };
   readonly remoteLogSegmentMetadata?: {
@@ -71,7 +72,7 @@ export async function describeCopies(
   return described.filter((segment) => segment !== null);
 }
 
-function segmentOf({ baseOffset, id }: StoredCopy, manifest: ManifestFacts): RemoteSegment | null {
+function segmentOf({ baseOffset, id, objects }: StoredCopy, manifest: ManifestFacts): RemoteSegment | null {
   const { chunkIndex, remoteLogSegmentMetadata: facts, segmentIndexes } = manifest;
   if (facts?.segmentLeaderEpochs == null) return null;
   const { brokerId, endOffset, eventTimestampMs, maxTimestampMs, segmentLeaderEpochs } = facts;
@@ -82,6 +83,7 @@ function segmentOf({ baseOffset, id }: StoredCopy, manifest: ManifestFacts): Rem
   const numbers = [brokerId, endOffset, eventTimestampMs, maxTimestampMs, sizeBytes];
   numbers.push(...epochs.flatMap(({ epoch, startOffset }) => [epoch, startOffset]));
   if (!numbers.every(Number.isSafeInteger) || endOffset < baseOffset) return null;
+  if (manifest.compression !== true && objects["log"]!.sizeBytes !== sizeBytes) return null;
   return {
     id,
     baseOffset,

@@ -3,7 +3,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { TopicRequest } from "../metadata/plan_topics.ts";
 import { recoveriesOf } from "../metadata/tiered_topics.ts";
 import { lastEpochOf } from "./remote_segment.ts";
+import type { RemoteSegment } from "./remote_segment.ts";
 import type { StoreNotes, TopicNote } from "./store_notes.ts";
+import { lastSegment } from "./stored_end.ts";
 import { describeCopies, inGroups, isComplete, listCopies } from "./stored_segments.ts";
 import type { StoredCopy } from "./stored_segments.ts";
 
@@ -13,7 +15,7 @@ export interface StoredTopic {
   readonly note: TopicNote;
   /** Kafka's plugin and earlier releases leave no note. */
   readonly isGuessed: boolean;
-  readonly segments: number;
+  readonly copies: readonly StoredCopy[];
   readonly bytes: number;
 }
 
@@ -36,9 +38,7 @@ export async function storedTopics(notes: StoreNotes): Promise<StoredTopic[]> {
       note.partitions,
     );
     const bytes = own.reduce((sum, { objects }) => sum + objects["log"]!.sizeBytes, 0);
-    return [
-      { topicId, note: { ...note, partitions }, isGuessed: found === null, segments: own.length, bytes },
-    ];
+    return [{ topicId, note: { ...note, partitions }, isGuessed: found === null, copies: own, bytes }];
   });
   return topics.flat().sort((one, other) => (one.note.name < other.note.name ? -1 : 1));
 }
@@ -71,4 +71,20 @@ export function recoveryRequest(
     recoveredId: topicId,
     recoveries: note.recoveries + 1,
   };
+}
+
+/** For each partition that has any, the segment behind which a recovery continues. */
+export async function lastSegments(
+  notes: StoreNotes,
+  { copies }: StoredTopic,
+): Promise<Map<number, RemoteSegment>> {
+  const byIndex = [...Map.groupBy(copies, ({ partition }) => partition.index)];
+  const found = await inGroups(byIndex, async ([index, own]) => {
+    const last = lastSegment(
+      await describeCopies(notes, own),
+      await notes.partition(own[0]!.partition).read(),
+    );
+    return last === undefined ? [] : [[index, last] as const];
+  });
+  return new Map(found.flat());
 }

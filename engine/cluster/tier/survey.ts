@@ -34,6 +34,10 @@ export interface SurveyedReplica {
   recallEpochs(list: SegmentList): void;
 }
 
+export const LATER_RECORDS =
+  "the store has later records than this log: to keep them, " +
+  "use `millrace recover-topics` on an empty cluster";
+
 const ADDED_AT_ONCE = 200;
 
 /** Writes only to the catalog, so a node that only reads does this too. Rejects with KafkaError. */
@@ -78,10 +82,7 @@ export async function surveyPartition(
   );
   if (discarded.some((each) => !dropped.has(each.id))) {
     const fields = { topic: id.topic, partition: id.index, segments: discarded.length };
-    logger.warn(
-      "the store has later records than this log: `millrace recover-topics` can serve them elsewhere",
-      fields,
-    );
+    logger.warn(LATER_RECORDS, fields);
   }
   return { list, note, absent, unlisted, discarded };
 }

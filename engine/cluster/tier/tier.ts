@@ -24,6 +24,7 @@ import { Ownership } from "./ownership.ts";
 import { probeStore } from "./probe.ts";
 import { RemoteReader } from "./remote_reader.ts";
 import { inGroups, listCopies } from "./stored_segments.ts";
+import { LATER_RECORDS } from "./survey.ts";
 import { TierContext } from "./tier_context.ts";
 import type { TierCounts, TierHost } from "./tier_context.ts";
 import { TieredReplica } from "./tiered_replica.ts";
@@ -228,7 +229,7 @@ export class Tier {
     const { clock, host, intervalMs, settings } = this.#context;
     const [nowMs, { isCopy, isOwner }] = [clock.monotonicMs(), this.#ownership];
     const isInUse = this.#topics().length > 0 || host.image.topic(REMOTE_METADATA_TOPIC) !== undefined;
-    if (isInUse) this.#jobs.own.tick(Math.min(OWNER_POLL_MS_MAX, intervalMs));
+    if (isInUse) this.#jobs.own.tick(Math.min(OWNER_POLL_MS_MAX, intervalMs), OWNER_POLL_MS_MAX);
     if (isInUse ? isOwner : !isCopy) this.#jobs.probe.tick(Infinity);
     if (isOwner && settings.takesOver) this.#jobs.takeOver.tick(Infinity);
     if (isOwner) this.#jobs.sweep.tick(intervalMs);
@@ -277,6 +278,8 @@ function* problemsOf(
       ...where,
     };
   }
+  if (isOwner && history.hasLaterRecords)
+    yield { kind: "remote_data_unused", reason: LATER_RECORDS, ...where };
   const stuck = copy.failure ?? (isOwner && nowMs - caughtUpAtMs >= BEHIND_MS ? obstacle : null);
   const leftOver = retain.failure ?? (isOwner ? clean.failure : null);
   if (stuck !== null)

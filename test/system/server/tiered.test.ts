@@ -1,6 +1,6 @@
 /** Every kind of reader on a tiered topic whose store is a folder. */
 import { afterEach, expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { openLog } from "../../../engine/embed/index.ts";
@@ -123,7 +123,7 @@ test("backup --verify says when the store lacks a segment that the backup needs"
   await offloaded(broker.address);
   await command("backup", broker.dataDir, backups);
   expect(JSON.parse(await command("backup", "--verify", backups, "--json"))).toMatchObject({ state: "sound" });
-  rmSync(`${remote}/${readdirSync(remote, { recursive: true, encoding: "utf8" }).find((name) => /0{20}-.*log$/.test(name))}`);
+  truncateSync(`${remote}/${readdirSync(remote, { recursive: true, encoding: "utf8" }).find((name) => /0{20}-.*log$/.test(name))}`, 100);
   expect(await millrace(["backup", "--verify", backups])).toMatchObject({ code: 1, out: expect.stringMatching(/backup 1 needs offsets 0 to \d+ of t-0/) });
 });
 
@@ -140,14 +140,19 @@ test("recover-topics brings a topic back on an empty node, first read-only and t
   const remote = ["--remote", path()];
   const start = () => Millrace.start({ dataDir: path(), args: [...remote, ...SOON] });
   const lost = await start();
-  await offloaded(lost.address);
-  await lost.kill();
+  const original = await offloaded(lost.address);
   const broker = await start();
   const recover = async (...more: string[]) => JSON.parse(await printed(["recover-topics", "-b", broker.address, ...remote, "--json", ...more]));
   expect(await recover()).toMatchObject({ topic: "t", partitions: 1, hasConfigs: true, state: "recovered read-only" });
   const topic = new TieredTopic(broker);
+  await original.produce(linesOf(4000, 3000));
+  await original.untilLocalFrom(5000);
+  await lost.kill();
+  await expect(recover("--take-over")).rejects.toThrow("exit 1");
+  await topic.delete();
+  await recover();
   const { length } = await topic.consume();
-  expect(length).toBeGreaterThanOrEqual(2000);
+  expect(length).toBeGreaterThanOrEqual(5000);
   expect([(await recover("--take-over")).state, (await recover("--take-over")).state]).toEqual(["recovered", "exists"]);
   await topic.produce(linesOf(length, 3000));
   await topic.untilLocalFrom(length + 1000);

@@ -1,0 +1,53 @@
+/** Whether a cluster serves a recovered topic up to the end of what the store has. */
+import type { Cluster } from "../../cluster/client/cluster.ts";
+import { LATEST, listOffset } from "../../cluster/client/offsets.ts";
+import { topicToCome } from "../../cluster/client/topic_wait.ts";
+import { lastEpochOf } from "../../cluster/tier/remote_segment.ts";
+import type { StoreNotes } from "../../cluster/tier/store_notes.ts";
+import { lastSegments } from "../../cluster/tier/stored_topics.ts";
+import type { StoredTopic } from "../../cluster/tier/stored_topics.ts";
+import {
+  offsetForLeaderEpochRequest,
+  offsetForLeaderEpochResponse,
+} from "../../core/wire/api/23_offset_for_leader_epoch.ts";
+import { SystemClock } from "../../io/clock.ts";
+import type { Terminal } from "../shell/command.ts";
+import { Progress } from "../shell/progress.ts";
+
+const END_OF_EPOCH = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
+const CREATION_MS_MAX = 30_000;
+
+/** Waits for each partition's leader. Resolves to the first that ends too early. Rejects with KafkaError. */
+export async function findShortPartition(
+  cluster: Cluster,
+  notes: StoreNotes,
+  topic: StoredTopic,
+  terminal: Terminal,
+): Promise<string | null> {
+  const [{ name }, clock] = [topic.note, new SystemClock()];
+  const place = await topicToCome(cluster, name, clock, CREATION_MS_MAX);
+  const last = await lastSegments(notes, topic);
+  const progress = new Progress(name, terminal, clock);
+  try {
+    for (let partition = 0; partition < topic.note.partitions; partition++) {
+      if (partition >= place.leaders.length) return `it lacks partition ${partition}`;
+      progress.update(partition, topic.note.partitions, "partitions");
+      const [latest, segment] = [await listOffset(cluster, place, partition, LATEST), last.get(partition)];
+      if (segment === undefined) continue;
+      // Clients may have written since, in a later epoch.
+      const partitions = [{ partition, leaderEpoch: lastEpochOf(segment) }];
+      const leader = await cluster.broker(place.leaders[partition]!);
+      const { endOffset } = (await leader.call(END_OF_EPOCH, { topics: [{ topic: name, partitions }] }))
+        .topics[0]!.partitions[0]!;
+      const end = endOffset < 0 ? latest : endOffset;
+      if (end < segment.nextOffset)
+        return (
+          `partition ${partition} was recovered up to offset ${end}, and the store now reaches ` +
+          `${segment.nextOffset}`
+        );
+    }
+    return null;
+  } finally {
+    progress.end();
+  }
+}
