@@ -19,8 +19,8 @@ export interface FoundFolder {
   readonly leaderEpoch: LeaderEpoch;
   /** Its log was compacted. */
   readonly isCompacted: boolean;
-  /** Its first records are in remote storage. */
-  readonly isTiered?: boolean;
+  /** Its topic has remote segments, and at least so many partitions. Absent, 0: it has none. */
+  readonly tieredPartitions?: number;
 }
 
 /** What is known of some topics beyond their folders. */
@@ -125,9 +125,10 @@ function planTopic(
   const before = image.topic(name);
   const known = context.known(name, folders);
   const isCompacted = folders.some((folder) => folder.isCompacted);
-  const isTiered = folders.some((folder) => folder.isTiered);
+  const tieredCount = folders.reduce((most, { tieredPartitions = 0 }) => Math.max(most, tieredPartitions), 0);
+  const isTiered = tieredCount > 0;
   const guessed = isTiered ? TIERED : isCompacted ? COMPACTED : KEPT;
-  const partitionCount = Math.max(highest(folders) + 1, known?.partitionCount ?? 0);
+  const partitionCount = Math.max(highest(folders) + 1, known?.partitionCount ?? 0, tieredCount);
   const epochs = new Map(folders.map(({ leaderEpoch, partition }) => [partition, leaderEpoch]));
   const records: MetadataRecord[] = [];
   if (before === undefined) {

@@ -1,4 +1,7 @@
 /** For --adopt: which partition directories have their first records in remote storage. */
+import { readInt32 } from "../../core/base/int64.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
+import { PARTITIONS_PER_REQUEST_MAX } from "../../core/model/limits.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { LogDirectory } from "../../storage/directory/log_directory.ts";
@@ -24,20 +27,31 @@ export function markTiered(
   const catalog = [...directory.partitions()]
     .filter(({ topic }) => topic === REMOTE_METADATA_TOPIC)
     .map(pathOf);
-  const unlisted = new Set(folders.flatMap(({ topicId }) => topicId ?? []));
+  const counts = new Map(folders.flatMap(({ topicId }) => (topicId === null ? [] : [[topicId, 0]])));
   for (const file of catalog.flatMap((path) => segmentsOf(path).map((name) => `${path}/${name}`))) {
     const bytes = Buffer.from(disk.readAll(file)!);
-    for (const id of unlisted) if (bytes.includes(Buffer.from(id, "base64url"))) unlisted.delete(id);
+    for (const [id, count] of counts) counts.set(id, Math.max(count, listedPartitions(bytes, id)));
   }
   return folders.map((folder) => {
-    const { topic, topicId } = folder;
-    const localStart = Number.parseInt(segmentsOf(pathOf(folder))[0] ?? "0", 10);
-    if (localStart === 0 || topicId === null || isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC)
-      return folder;
-    if (catalog.length > 0) return { ...folder, isTiered: !unlisted.has(topicId) };
+    const { partition, topic, topicId } = folder;
+    if (topicId === null || isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC) return folder;
+    if (catalog.length > 0) return { ...folder, tieredPartitions: counts.get(topicId)! };
     // Only a tiered log keeps the leader epochs of records that have left the disk.
-    return { ...folder, isTiered: isTiering && firstEpochStart(disk, pathOf(folder)) < localStart };
+    const localStart = Number.parseInt(segmentsOf(pathOf(folder))[0] ?? "0", 10);
+    const isTiered = isTiering && firstEpochStart(disk, pathOf(folder)) < localStart;
+    return isTiered ? { ...folder, tieredPartitions: partition + 1 } : folder;
   });
+}
+
+/** Every record of the catalog has a topic ID followed by a partition number. Its segments may be damaged. */
+function listedPartitions(bytes: Buffer, topicId: Uuid): number {
+  const id = Buffer.from(topicId, "base64url");
+  let count = 0;
+  for (let at = bytes.indexOf(id); at >= 0; at = bytes.indexOf(id, at + 1)) {
+    const index = readInt32(bytes, at + id.length);
+    if (index < PARTITIONS_PER_REQUEST_MAX) count = Math.max(count, index + 1);
+  }
+  return count;
 }
 
 function firstEpochStart(disk: Disk, path: string): number {

@@ -110,6 +110,16 @@ export class Ownership {
         `separate copy. If that cluster is gone for good, ${TAKE_OVER_ADVICE}`
       );
     }
+    // Running owners overwrite each other's markers, so theirs may go back for a moment.
+    const isOlder =
+      ids.includes(marker.claim) &&
+      ids.indexOf(marker.claim) < ids.findIndex((id) => id === this.#file?.claims[0]);
+    if (isOlder && !this.#isOwner && !this.#takesOver) {
+      return (
+        `${locationText(settings)} is an old copy of this cluster's store, from ${marker.time}: use ` +
+        `the current one. If that is lost, ${TAKE_OVER_ADVICE}`
+      );
+    }
     const ownAt = this.#ownClaim === null ? -1 : ids.indexOf(this.#ownClaim);
     const isConfirmed = ownAt >= 0 && ids.indexOf(marker.claim) >= ownAt;
     const isTrusted = this.#takesOver || isConfirmed || (!this.isCopy && this.storeId === storeId);

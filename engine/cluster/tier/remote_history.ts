@@ -49,6 +49,7 @@ export class RemoteHistory {
   #survey: OwnSurvey | null = null;
   /** What the store has, as far as this leader knows. */
   #note: PartitionNote | null = null;
+  #firstOffset: Offset | undefined;
   /** Saves the note unless the store has it. A leader does so before it uploads or deletes. */
   readonly saveNote = sharedRun(() => this.#saveNote());
 
@@ -81,12 +82,19 @@ export class RemoteHistory {
     return isCurrent && survey.list === this.#catalog.listOf(this.id) ? survey : null;
   }
 
-  /** Until this log's own records have replaced them in the store. */
+  /** Until this log has records of its own at their offsets. */
   get hasLaterRecords(): boolean {
-    const { survey } = this;
-    return (
-      this.#note?.dropped.length === 0 && survey?.discarded.some(({ id }) => survey.unlisted.has(id)) === true
+    const { log, survey } = this;
+    if (survey === null || log.config.uncleanLeaderElectionEnable) return false;
+    const unlisted = survey.later.filter(({ id }) => survey.unlisted.has(id));
+    return [...unlisted, ...survey.list.finished.slice(-1)].some(
+      ({ nextOffset }) => nextOffset > log.logEndOffset,
     );
+  }
+
+  /** See PartitionNote. */
+  get firstOffset(): Offset {
+    return this.#firstOffset ?? this.log.logStartOffset;
   }
 
   async readCatalog(): Promise<SegmentList> {
@@ -133,6 +141,7 @@ export class RemoteHistory {
     if (isOfOwner && (survey.note === null || survey.absent.size > 0)) await this.#owner().confirm();
     this.#survey = { ...survey, leaderEpoch, isOfOwner, atMs: clock.monotonicMs() };
     this.#note = survey.note;
+    this.#firstOffset = survey.note?.firstOffset;
     for (const segment of survey.list.finished)
       if (survey.absent.has(segment.id)) this.#verdicts.delete(segment);
   }
@@ -168,15 +177,14 @@ export class RemoteHistory {
   async #saveNote(): Promise<void> {
     const { log, survey } = this;
     if (survey === null) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition has changed");
-    const discarded = survey.discarded.filter(({ id }) => survey.unlisted.has(id));
-    // Until the store has other records at their offsets, a recovery should still find them.
-    const isReplaced =
-      (survey.note?.dropped.length ?? 0) > 0 ||
-      discarded.some(({ baseOffset }) => baseOffset < log.copiedUpTo);
-    const note = {
-      logStartOffset: log.logStartOffset,
-      dropped: isReplaced ? discarded.map(({ id }) => id) : [],
-    };
+    const { later, replaced, unlisted } = survey;
+    // Until the store has other records at their offsets, a recovery should still find the later ones.
+    const isOvertaken = later.some(({ baseOffset }) => baseOffset < log.copiedUpTo);
+    const dropped = [...replaced, ...(isOvertaken ? later : [])]
+      .map(({ id }) => id)
+      .filter((id) => unlisted.has(id));
+    const firstOffset = (this.#firstOffset ??= log.logStartOffset);
+    const note = { firstOffset, logStartOffset: log.logStartOffset, dropped };
     if (isSameData(note, this.#note)) return;
     await this.#context.notes.partition(this.id).write(note);
     this.#note = note;

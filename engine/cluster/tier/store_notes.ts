@@ -33,6 +33,8 @@ export interface TopicNote {
 }
 
 export interface PartitionNote {
+  /** The log start in the first note. That is no proof that anybody has deleted earlier records. */
+  readonly firstOffset: Offset;
   /** Written before any object below it is deleted. */
   readonly logStartOffset: Offset;
   /** Segments with records that a restore has discarded. */

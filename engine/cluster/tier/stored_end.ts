@@ -33,10 +33,11 @@ export async function findStoredEnd(
   leaderEpoch: number,
 ): Promise<RemoteStart | null> {
   const { notes } = context;
-  const segments = await describeCopies(notes, await listCopies(notes, id));
+  const copies = await listCopies(notes, id);
+  const segments = await describeCopies(notes, copies);
   const note = await notes.partition(id).read();
   const last = lastSegment(segments, note);
-  const logStartOffset = note?.logStartOffset ?? segments[0]?.baseOffset ?? (0 as Offset);
+  const logStartOffset = note?.logStartOffset ?? copies[0]?.baseOffset ?? (0 as Offset);
   if (last === undefined || last.nextOffset <= logStartOffset) {
     return logStartOffset === 0
       ? null

@@ -23,8 +23,10 @@ export interface Survey {
   readonly absent: ReadonlySet<Uuid>;
   /** In the store, but not in the catalog. `segment` is undefined where the manifest is missing. */
   readonly unlisted: Map<Uuid, { readonly copy: StoredCopy; readonly segment: RemoteSegment | undefined }>;
-  /** Those of them with records that the log does not have, as after the restore of an earlier backup. */
-  readonly discarded: readonly RemoteSegment[];
+  /** Those of them whose offsets the log has from other segments. */
+  readonly replaced: readonly RemoteSegment[];
+  /** Those with records beyond the log's copies, as after the restore of an earlier backup. */
+  readonly later: readonly RemoteSegment[];
 }
 
 export interface SurveyedReplica {
@@ -76,15 +78,20 @@ export async function surveyPartition(
   const segments = new Map(described.map((segment) => [segment.id, segment]));
   const rest = others.filter((copy) => !copying.has(copy.id) && !needed.has(segments.get(copy.id)!));
   const unlisted = new Map(rest.map((copy) => [copy.id, { copy, segment: segments.get(copy.id) }]));
-  const discarded = described.filter(
-    (each) =>
-      unlisted.has(each.id) && (dropped.has(each.id) || each.nextOffset > replica.log.localStartOffset),
+  const { view } = replica;
+  const isWhole = gapsIn(list.finished, view, absent).length === 0;
+  const { later = [], replaced = [] } = Object.groupBy(
+    described.filter((each) => unlisted.has(each.id)),
+    (each) => {
+      if (dropped.has(each.id)) return "replaced";
+      if (each.nextOffset > view.localStartOffset) return "later";
+      return isWhole && each.baseOffset >= view.logStartOffset ? "replaced" : "undecided";
+    },
   );
-  if (discarded.some((each) => !dropped.has(each.id))) {
-    const fields = { topic: id.topic, partition: id.index, segments: discarded.length };
-    logger.warn(LATER_RECORDS, fields);
+  if (later.length > 0 || list.finished.some(({ nextOffset }) => nextOffset > view.logEndOffset)) {
+    logger.warn(LATER_RECORDS, { topic: id.topic, partition: id.index, logEndOffset: view.logEndOffset });
   }
-  return { list, note, absent, unlisted, discarded };
+  return { list, note, absent, unlisted, replaced, later };
 }
 
 /** The candidates with records below the local start that no listed segment has. */

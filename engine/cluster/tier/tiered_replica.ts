@@ -123,6 +123,9 @@ export class TieredReplica {
     const isOwner = await this.#owner()
       .poll()
       .finally(() => history.reconcile());
+    if (isOwner && history.survey !== null && history.gaps.at(-1)?.upTo === this.log.localStartOffset) {
+      throw new ObjectStoreError("the store lacks the latest remote segments, so it may be an old copy");
+    }
     const { leaderEpoch } = this.partition;
     const leads = (): boolean => history.survey?.leaderEpoch === leaderEpoch;
     const untilMs = clock.monotonicMs() + intervalMs;
@@ -176,9 +179,10 @@ export class TieredReplica {
       !isComplete(copy) &&
       copy.baseOffset < copiedUpTo &&
       this.#context.isStale(survey.atMs);
-    const unlisted = [...survey.unlisted.values()].filter(({ copy, segment }) =>
-      segment === undefined ? isLeftOver(copy) : isPassed(segment, leader),
-    );
+    const { firstOffset } = this.history;
+    const unlisted = [...survey.unlisted.values()]
+      .filter(({ copy }) => copy.baseOffset >= firstOffset || view.logStartOffset > firstOffset)
+      .filter(({ copy, segment }) => (segment === undefined ? isLeftOver(copy) : isPassed(segment, leader)));
     const known = new Set(unlisted.length === 0 ? [] : survey.list.all.map(({ id }) => id));
     return {
       listed: obsoleteSegments(survey.list, leader),

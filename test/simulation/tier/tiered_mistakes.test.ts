@@ -181,3 +181,56 @@ test("objects that no catalog lists go with retention", () => {
   copy.until(() => copy.segmentKeys.length === 0);
   expect<number>(copy.partition.log.logStartOffset).toBe(40);
 });
+
+test("after the original has taken the store back, a lost log continues its history and not the copy's", () => {
+  const original = offloaded();
+  const copy = original.copy("files");
+  original.write(60).offload().stop();
+  for (let starts = 0; starts < 3; starts++) {
+    copy.start(TAKE_OVER);
+    copy.write(10, "test").offload().stop();
+  }
+  original.start(TAKE_OVER);
+  const { copiedUpTo } = original.write(20).offload().partition.log;
+  original.stop();
+  original.removeFolders("t-0");
+  original.start();
+  expect(original.read()).toEqual(original.written.slice(0, copiedUpTo));
+});
+
+test.each([[0, "lacks the latest remote segments"], [20_000, "is an old copy"]])("an old copy of the store gets no upload (%i ms old)", (ms, reason) => {
+  const node = offloaded();
+  const { objects } = node.world.bucket;
+  for (const [key, bytes] of [...objects]) objects.set(`old/${key}`, bytes);
+  node.write(30).offload().world.time.advance(ms);
+  node.stop();
+  const keys = node.segmentKeys;
+  node.start({ "rsm.config.key.prefix": "old/" });
+  node.write(30).until(() => node.problems.includes(reason));
+  expect(node.segmentKeys).toEqual(keys);
+});
+
+test("segments that reach a half-copied store after a recovery are not taken for deleted ones", () => {
+  const node = offloaded();
+  const [keys, { objects }] = [node.segmentKeys, node.world.bucket];
+  const late = keys.slice(0, 6).map((key) => [key, objects.get(key)!] as const);
+  node.stop();
+  for (const key of [...objects.keys()]) if (key.includes("partitions/") || keys.slice(0, 6).includes(key)) objects.delete(key);
+  for (const name of ["t-0", "__remote_log"]) node.removeFolders(name);
+  node.start();
+  expect(node.read()).toEqual(node.written.slice(18, 36));
+  for (const [key, bytes] of late.slice(1)) objects.set(key, bytes);
+  node.world.time.advance(60_000);
+  expect(node.segmentKeys).toEqual(keys.slice(1));
+});
+
+test("an old copy of one partition's directory is reported", () => {
+  const node = offloaded();
+  const old = node.disk.kill();
+  node.write(40).offload().kill();
+  node.removeFolders("t-0");
+  for (const name of old.list("/data/t-0")) node.disk.install(`/data/t-0/${name}`, old.readAll(`/data/t-0/${name}`)!);
+  node.start();
+  node.until(() => node.problems !== "");
+  expect(node.problems).toContain("the store has later records than this log");
+});

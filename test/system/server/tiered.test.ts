@@ -127,13 +127,17 @@ test("backup --verify says when the store lacks a segment that the backup needs"
   expect(await millrace(["backup", "--verify", backups])).toMatchObject({ code: 1, out: expect.stringMatching(/backup 1 needs offsets 0 to \d+ of t-0/) });
 });
 
-test("--adopt keeps a topic tiered", async () => {
+test("--adopt keeps a topic tiered, with a last partition that only the store has", async () => {
   const [dataDir, args] = [path(), ["--remote", path(), ...SOON]];
   const broker = await Millrace.start({ dataDir, args });
   await offloaded(broker.address);
+  await printed(["topics", "-b", broker.address, "--topic", "t", "--alter", "--partitions", "2"]);
+  await millrace(["produce", "-b", broker.address, "--topic", "t", "--partition", "1"], linesOf(4000, 2000).join("\n"));
+  await eventually(async () => existsSync(`${dataDir}/t-1/${"0".repeat(20)}.log`), (isLocal) => !isLocal);
   await broker.kill();
-  rmSync(`${dataDir}/__cluster_metadata-0`, { recursive: true });
-  expect(await new TieredTopic(await Millrace.start({ dataDir, args: [...args, "--adopt"] })).consume()).toEqual(LINES);
+  for (const lost of ["__cluster_metadata-0", "t-1"]) rmSync(`${dataDir}/${lost}`, { recursive: true });
+  const found = await new TieredTopic(await Millrace.start({ dataDir, args: [...args, "--adopt"] })).consume();
+  expect(new Set(linesOf(0, 4001)).difference(new Set(found)).size).toBe(0);
 });
 
 test("recover-topics brings a topic back on an empty node, first read-only and then as its owner", async () => {
