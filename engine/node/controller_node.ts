@@ -34,6 +34,7 @@ import { SelfRegistration } from "../cluster/member/self_registration.ts";
 import { VoteGiver, metadataVoting } from "../cluster/member/vote_giver.ts";
 import type { DirectoryPlace } from "../cluster/store/several_directories.ts";
 import type { Dialer } from "../io/tcp_stream.ts";
+import { RewoundMark } from "../cluster/metadata/rewound.ts";
 
 const IDLE_INTERVAL = "metadata.max.idle.interval.ms";
 
@@ -88,9 +89,11 @@ export class ControllerNode {
     const quorum = this.quorum = openQuorum(options, connect);
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
+    const rewound = new RewoundMark(environment.disk, dir);
     const role: ControllerRole = this.role = new ControllerRole({
       ...options,
       ownBrokerId,
+      rewound,
       begun: () => watch.lookAtAll(),
       settings: {
         sessionMs: memberNumber(config, "broker.session.timeout.ms"),
@@ -127,6 +130,7 @@ export class ControllerNode {
         endpoints: controllerEndpoints(config, options.hostName),
         features: KNOWN_FEATURES,
       },
+      registered: () => rewound.clear(),
       connectLeader: async () => {
         const address = quorum.leaderAddress;
         if (address === null) throw new ConnectionLost("there is no active controller");

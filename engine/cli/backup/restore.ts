@@ -33,6 +33,7 @@ import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/owner_file.ts";
 import { topicsWithCopies } from "../../cluster/metadata/tiered_topics.ts";
+import { RewoundMark } from "../../cluster/metadata/rewound.ts";
 
 /** Throws UsageError unless the plan can be carried out in these directories. */
 export function requirePlaces(plan: RestorePlan, places: readonly DirectoryPlace[]): void {
@@ -213,6 +214,7 @@ class Restore {
     const [destination, folder] = [this.#destinations[0]!, await this.#writeRaftLog(partition, segments)];
     await this.#writeFiles(destination, folder, files);
     destination.disk.replaceFile(historyPath(folder), formatHistoryFile(NEW_REPLICA));
+    if (partition === 0) new RewoundMark(destination.disk, destination.dir).set();
   }
 
   /** As a new replica: the old one may have voted, and acknowledged writes, after the backup. */

@@ -4,14 +4,7 @@ import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { nameOf } from "./manifest.ts";
 import type { RestorePlan } from "./restore_plan.ts";
-
-/**
- * The node gave out producer ids and leader epochs after the backup, and clients may still have them. A new
- * producer with such an id would see its records dropped as duplicates. A client ignores a leader whose epoch
- * is below the one that it knows.
- */
-const PRODUCER_IDS_SKIPPED = 1_000_000_000;
-const EPOCHS_SKIPPED = 1000;
+import { EPOCHS_SKIPPED, PRODUCER_IDS_SKIPPED } from "../../cluster/metadata/rewound.ts";
 
 export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, partition: number): LeaderEpoch {
   const topic = newest.topicById(topicId) ?? image.topicById(topicId)!;

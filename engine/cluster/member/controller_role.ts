@@ -15,6 +15,8 @@ import type { LeadershipListener, LedLog } from "../quorum/metadata_quorum.ts";
 import type { Predecessor } from "../raft/raft_voter.ts";
 import { withDynamicConfigs } from "../store/served_topics.ts";
 import { afterwards } from "../store/store_start.ts";
+import type { RewoundMark } from "../metadata/rewound.ts";
+import { skipAhead } from "../metadata/rewound.ts";
 
 export interface ControllerRoleOptions {
   readonly clusterId: string;
@@ -27,6 +29,7 @@ export interface ControllerRoleOptions {
   readonly ownBrokerId: number | null;
   /** What a new cluster begins with. */
   readonly firstRecords: () => readonly MetadataRecord[];
+  readonly rewound: RewoundMark;
   /** This node has become the active controller. */
   readonly begun: () => void;
 }
@@ -62,6 +65,7 @@ export class ControllerRole implements LeadershipListener {
     const { config, logger } = this.#options;
     logger.info("this node is the active controller", { epoch });
     if (log.latest.metadataVersion === 0) this.#found(log);
+    else if (this.#options.rewound.isSet) this.#skipAhead(log);
     const configOf = (image: MetadataImage) => this.configOf(image);
     this.#active = new Controller({ ...this.#options, metadata: log, configOf });
     this.#active.start();
@@ -80,13 +84,22 @@ export class ControllerRole implements LeadershipListener {
 
   /** A cluster that has no metadata yet. */
   #found(log: LedLog): void {
-    const { config, firstRecords, logger } = this.#options;
+    const { config, firstRecords } = this.#options;
     const records = [...firstRecords()];
     const image = afterwards(log.latest, records);
     if (hasElr(image)) records.push(...minIsrRecords(image, config));
-    log.append(records).catch((error: unknown) => {
+    this.#tellFailure(log.append(records));
+  }
+
+  #skipAhead(log: LedLog): void {
+    const appended = Promise.all(skipAhead(log.latest).map((records) => log.append(records)));
+    this.#tellFailure(appended.then(() => this.#options.rewound.clear()));
+  }
+
+  #tellFailure(appended: Promise<unknown>): void {
+    appended.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
-      logger.warn("the first metadata was not written", { reason: error.message });
+      this.#options.logger.warn("the first metadata was not written", { reason: error.message });
     });
   }
 }

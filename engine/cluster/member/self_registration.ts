@@ -17,6 +17,8 @@ export interface SelfRegistrationOptions {
   readonly role: ControllerRole;
   /** This controller, as the others are to know it. */
   readonly self: ControllerImage;
+  /** An active controller has committed the registration. */
+  readonly registered: () => void;
   /** Rejects with ConnectionLost; also while nobody is known to lead. */
   readonly connectLeader: () => Promise<Client>;
 }
@@ -44,8 +46,10 @@ export class SelfRegistration {
 
   start(): void {
     this.#cancel = this.#options.clock.every(TRY_AGAIN_MS, () => {
-      if (this.#isKnown(this.#options.quorum.image)) this.stop();
-      else if (!this.#isAsking) void this.#register();
+      if (this.#isKnown(this.#options.quorum.image)) {
+        this.stop();
+        this.#options.registered();
+      } else if (!this.#isAsking) void this.#register();
     });
   }
 

@@ -14,6 +14,7 @@ import type { StoreOptions } from "../store/store_parts.ts";
 import { clusterIdOf } from "./join_cluster.ts";
 import { openIdentity } from "../store/store_start.ts";
 import { metadataLogSettings } from "../store/store_settings.ts";
+import { RewoundMark } from "../metadata/rewound.ts";
 
 export interface SoleVoter {
   readonly nodeId: number;
@@ -50,6 +51,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
       throw new UsageError(`node ${nodeId} is not a voter: do this on one of ${idsIn(before).join(", ")}`);
     }
     if (log.endOffset === 0) throw new UsageError(`${dir} has no metadata: do this on a controller that has`);
+    new RewoundMark(disk, first.dir).set();
     const ballots = new BallotBox(disk, `${first.dir}/${METADATA_LOG_DIRECTORY}`);
     // Above all that the others may have begun and told nobody here of.
     const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;

@@ -13,7 +13,8 @@ export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDire
     partitions.forEach(({ leader, leaderEpoch, replicas }, partitionIndex) => {
       if (leader >= 0 || replicas.length < 2 || !replicas.includes(nodeId)) return;
       const log = directory.findLog(name, partitionIndex);
-      const isLost = directory.isLost(name, partitionIndex);
+      // After a crash, the checkpoints may still be those of a deleted topic of this name.
+      const isLost = directory.wasCleanlyClosed && directory.isLost(name, partitionIndex);
       const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
       const end = isUsable ? endOf(log) : { endOffset: isLost ? 0 : -1, epochs: [] };
       reports.push({ topicId, partitionIndex, leaderEpoch, isLost, ...end });

@@ -26,6 +26,8 @@ interface OwnSurvey extends Survey {
 
 /** A leader lists its partition in the store once in so many task intervals. */
 const SURVEY_INTERVALS = 120;
+/** One that only reads learns of the owner's deletions in no other way. */
+const READER_SURVEY_INTERVALS = 4;
 
 /**
  * RemoteHistory: what one replica knows about its remote part, from the catalog and from the store itself.
@@ -135,7 +137,11 @@ export class RemoteHistory {
     const isOfOwner = this.#owner().isOwner;
     if (last?.isOfOwner === isOfOwner) {
       const hasGap = gapsIn(last.list.finished, this.view, last.absent).length > 0;
-      if (clock.monotonicMs() - last.atMs < intervalMs * (hasGap ? 1 : SURVEY_INTERVALS)) return;
+      if (
+        clock.monotonicMs() - last.atMs <
+        intervalMs * (hasGap ? 1 : isOfOwner ? SURVEY_INTERVALS : READER_SURVEY_INTERVALS)
+      )
+        return;
     }
     const survey = await surveyPartition(this.#context, this.#catalog, this);
     if (isOfOwner && (survey.note === null || survey.absent.size > 0)) await this.#owner().confirm();

@@ -11,6 +11,7 @@ import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../log/epoch_checkp
 import {
   COMMIT_MARK_FILE,
   RAFT_HISTORY_FILE,
+  REWOUND_FILE,
   SET_ASIDE_FOLDER,
   ZNODE_REPLICA_FILE,
 } from "../log/directory_names.ts";
@@ -31,7 +32,7 @@ export interface SnapshotCheck {
 }
 
 export function isMetadataFile(name: string): boolean {
-  const own = [ZNODE_REPLICA_FILE, RAFT_HISTORY_FILE, COMMIT_MARK_FILE, SET_ASIDE_FOLDER];
+  const own = [ZNODE_REPLICA_FILE, RAFT_HISTORY_FILE, COMMIT_MARK_FILE, REWOUND_FILE, SET_ASIDE_FOLDER];
   return name === QUORUM_STATE_FILE || own.includes(name.replace(/\.tmp$/, "")) || SNAPSHOT_NAME.test(name);
 }
 

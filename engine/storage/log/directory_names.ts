@@ -31,6 +31,7 @@ export const ZNODE_REPLICA_FILE = "replica.properties";
 /** In the folder of each Raft log. Apache Kafka ignores them. */
 export const RAFT_HISTORY_FILE = "quorum-history";
 export const COMMIT_MARK_FILE = "committed-offset";
+export const REWOUND_FILE = "rewound";
 export const SET_ASIDE_FOLDER = "set-aside";
 /** Tiered storage's cache, ignored. */
 export const REMOTE_INDEX_DIRECTORY = "remote-log-index-cache";

@@ -142,3 +142,36 @@ test.skipIf(NO_DEVICES !== null)("a file system that is too small for either com
     device.remove();
   }
 });
+
+test("a cluster that is restored with older metadata than logs reuses no producer ID and no leader epoch", async () => {
+  const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], { "broker.session.timeout.ms": "6000" });
+  const [brokers, backups] = [nodes.all.map(({ port }) => `127.0.0.1:${port}`), nodes.all.map(path)];
+  const topic = ["--bootstrap-server", brokers[0]!, "--topic", "t"];
+  const inSync = () => eventually(() => printed(["topics", ...topic, "--describe"]), (text) => /Isr: \d,\d,\d/.test(text));
+  const backUp = (id: number) => printed(["backup", "--config", nodes.node(id).config, backups[id - 1]!]);
+  const write = async (value: string) => {
+    await using producer = await producerAt(brokers, { idempotent: true });
+    await producer.send({ topic: "t", messages: [{ value }] });
+  };
+  try {
+    await nodes.startAll();
+    await eventually(() => printed(["topics", ...topic, "--create", "--if-not-exists", "--replication-factor", "3"]));
+    await inSync();
+    await Promise.all([1, 2].map(backUp));
+    await write("saved");
+    await backUp(3);
+    await Promise.all(nodes.all.map((node) => node.kill()));
+    for (const { config, dir, id } of nodes.all) {
+      rmSync(dir, { recursive: true });
+      await command("restore", backups[id - 1]!, "--config", config);
+    }
+    await Promise.all([1, 2].map((id) => nodes.node(id).start()));
+    await nodes.node(3).start();
+    await inSync();
+    await write("anew");
+    expect(await printed(["consume", ...topic, "--from-beginning", "--exit-at-end"])).toBe("saved\nanew\n");
+    expect(await printed(["dump", `${nodes.node(3).dir}/t-0/${"0".repeat(20)}.log`])).toMatch(/partitionLeaderEpoch: \d{4} /);
+  } finally {
+    await nodes.remove();
+  }
+});
