@@ -46,7 +46,7 @@ async function prepare(s3: Seaweed, dir: string, count: number): Promise<void> {
     await Promise.all(Array.from({ length: AT_ONCE }, (_, more) => from + more).flatMap((baseOffset) => {
       const segment = {
         id: random.uuid(), baseOffset, nextOffset: baseOffset + 1, maxTimestamp: Date.now(), sizeBytes: 128 * MIB,
-        brokerId: 1, hasAborted: false, epochs: [{ epoch: 0, startOffset: baseOffset }],
+        brokerId: 1, copiedAtMs: Date.now(), hasAborted: false, epochs: [{ epoch: 0, startOffset: baseOffset }],
       } as unknown as RemoteSegment;
       const finished = { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED } as const;
       return [publish({ kind: "added", segment }), publish(finished)];

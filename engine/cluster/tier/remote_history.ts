@@ -137,11 +137,8 @@ export class RemoteHistory {
     const isOfOwner = this.#owner().isOwner;
     if (last?.isOfOwner === isOfOwner) {
       const hasGap = gapsIn(last.list.finished, this.view, last.absent).length > 0;
-      if (
-        clock.monotonicMs() - last.atMs <
-        intervalMs * (hasGap ? 1 : isOfOwner ? SURVEY_INTERVALS : READER_SURVEY_INTERVALS)
-      )
-        return;
+      const usual = isOfOwner ? SURVEY_INTERVALS : READER_SURVEY_INTERVALS;
+      if (clock.monotonicMs() - last.atMs < intervalMs * (hasGap ? 1 : usual)) return;
     }
     const survey = await surveyPartition(this.#context, this.#catalog, this);
     if (isOfOwner && (survey.note === null || survey.absent.size > 0)) await this.#owner().confirm();

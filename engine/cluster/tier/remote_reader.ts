@@ -79,7 +79,9 @@ export class RemoteReader implements RemotePart {
 
   async copiedUpTo(): Promise<Offset> {
     await this.#replica.refresh();
-    return this.#replica.log.copiedUpTo;
+    // The log counts only the copies that this process has verified.
+    const { copiedUpTo, localStartOffset } = this.#replica.log;
+    return Math.max(copiedUpTo, localStartOffset) as Offset;
   }
 
   async startBehind(leader: TieredLeader): Promise<RemoteStart> {

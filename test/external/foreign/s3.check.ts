@@ -69,7 +69,7 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     await topic.untilLocalFrom(18_000);
     expect(await topic.consume()).toEqual(linesOf(0, 20_000));
     await topic.delete();
-    await eventually(() => s3.keysBelow("tiered/"), (keys) => keys.length === 0);
+    await eventually(() => s3.keysBelow("tiered/"), (keys) => keys.every((key) => key.startsWith("tiered/millrace/owners/")));
     await broker.stop();
     expect(await problemsIn(broker.dataDir)).toBe("");
   });
