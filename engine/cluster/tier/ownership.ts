@@ -10,6 +10,7 @@ import type { OwnerFile } from "./owner_file.ts";
 import { SegmentState } from "./remote_segment.ts";
 import { sharedRun } from "./shared_run.ts";
 import type { TierContext } from "./tier_context.ts";
+import { recoveriesOf } from "../metadata/tiered_topics.ts";
 
 /** Names a partition whose remote records the store lacks. `isStrict`: also if the catalog lacks them. */
 export type FindLacking = (isStrict: boolean) => Promise<string | null>;
@@ -97,7 +98,7 @@ export class Ownership {
 
   async #findRefusal(): Promise<string | null> {
     const { notes, settings } = this.#context;
-    const storeId = (await this.#catalog.claims()).storeId ?? this.storeId;
+    const storeId = (await this.#catalog.claims()).storeId ?? this.storeId ?? (await this.#storeIdOfTopics());
     const marker = storeId && (await notes.owner(storeId).read());
     if (storeId === null || marker === null) return this.#createMarker(storeId);
     // After the marker: its writer has appended the claim before.
@@ -132,6 +133,17 @@ export class Ownership {
     if (latest !== marker.claim) await this.#writeMarker(storeId, latest);
     if (latest !== this.#marked?.claim)
       this.#marked = { claim: latest, sinceMs: this.#context.clock.monotonicMs() };
+    return null;
+  }
+
+  /** A new node must not begin a second ownership while the others repair a lost catalog. */
+  async #storeIdOfTopics(): Promise<Uuid | null> {
+    const { host, notes } = this.#context;
+    for (const id of await notes.topicIds()) {
+      const topic = host.image.topicById(id);
+      const note = topic && (await notes.topic(id).read());
+      if (note?.storeId != null && note.recoveries === recoveriesOf(topic!.partitions)) return note.storeId;
+    }
     return null;
   }
 

@@ -16,6 +16,7 @@ import type { Survey } from "./survey.ts";
 import type { TierContext } from "./tier_context.ts";
 import type { TopicOwner } from "./topic_owner.ts";
 import { isCopyOf, isStored } from "./verify_copy.ts";
+import type { StoredCopy } from "./stored_segments.ts";
 
 interface OwnSurvey extends Survey {
   readonly leaderEpoch: number;
@@ -94,9 +95,10 @@ export class RemoteHistory {
     );
   }
 
-  /** See PartitionNote. */
-  get firstOffset(): Offset {
-    return this.#firstOffset ?? this.log.logStartOffset;
+  /** Below the log start, although nobody has deleted records since the first note. */
+  isBeforeFirstNote({ baseOffset }: StoredCopy): boolean {
+    const { logStartOffset } = this.log;
+    return baseOffset < logStartOffset && logStartOffset <= (this.#firstOffset ?? logStartOffset);
   }
 
   async readCatalog(): Promise<SegmentList> {

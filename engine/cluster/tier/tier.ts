@@ -280,6 +280,13 @@ function* problemsOf(
   }
   if (isOwner && history.hasLaterRecords)
     yield { kind: "remote_data_unused", reason: LATER_RECORDS, ...where };
+  if (
+    isOwner &&
+    history.survey?.unlisted.values().some(({ copy }) => history.isBeforeFirstNote(copy)) === true
+  ) {
+    const reason = "the store has records before this log's start, which stay until that start moves";
+    yield { kind: "remote_data_unused", reason, ...where };
+  }
   const stuck = copy.failure ?? (isOwner && nowMs - caughtUpAtMs >= BEHIND_MS ? obstacle : null);
   const leftOver = retain.failure ?? (isOwner ? clean.failure : null);
   if (stuck !== null)

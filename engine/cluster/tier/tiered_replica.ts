@@ -179,9 +179,8 @@ export class TieredReplica {
       !isComplete(copy) &&
       copy.baseOffset < copiedUpTo &&
       this.#context.isStale(survey.atMs);
-    const { firstOffset } = this.history;
     const unlisted = [...survey.unlisted.values()]
-      .filter(({ copy }) => copy.baseOffset >= firstOffset || view.logStartOffset > firstOffset)
+      .filter(({ copy }) => !this.history.isBeforeFirstNote(copy))
       .filter(({ copy, segment }) => (segment === undefined ? isLeftOver(copy) : isPassed(segment, leader)));
     const known = new Set(unlisted.length === 0 ? [] : survey.list.all.map(({ id }) => id));
     return {

@@ -222,6 +222,7 @@ test("segments that reach a half-copied store after a recovery are not taken for
   for (const [key, bytes] of late.slice(1)) objects.set(key, bytes);
   node.world.time.advance(60_000);
   expect(node.segmentKeys).toEqual(keys.slice(1));
+  expect(node.problems).toContain("records before this log's start");
 });
 
 test("an old copy of one partition's directory is reported", () => {
@@ -233,4 +234,14 @@ test("an old copy of one partition's directory is reported", () => {
   node.start();
   node.until(() => node.problems !== "");
   expect(node.problems).toContain("the store has later records than this log");
+});
+
+test("a node that knows of no store begins no second ownership of its topics", () => {
+  const node = offloaded();
+  node.stop();
+  for (const name of ["__remote_log", "millrace.remote"]) node.removeFolders(name);
+  node.start();
+  node.until(() => node.problems !== "");
+  expect([...node.world.bucket.objects.keys()].filter((key) => key.includes("owners/"))).toHaveLength(1);
+  expect(node.read()).toEqual(node.written);
 });
