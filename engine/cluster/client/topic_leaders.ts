@@ -57,10 +57,11 @@ export class TopicLeaders {
 
   /** Resolves when it is worth while to try again. Throws `error` when nobody else will take over. */
   async afterLoss(error: unknown): Promise<void> {
-    // A single broker, too, says so while it looks for the end of a tiered partition.
-    const isPassing = error instanceof ConnectionLost
-      ? this.#cluster.hasSeveralBrokers
-      : error instanceof KafkaError && saysLeaderMoves(error.errorCode);
+    const code = error instanceof KafkaError ? error.errorCode : ErrorCode.NONE;
+    // A single broker does not lead a tiered partition while it looks for its end in the store.
+    const isPassing = this.#cluster.hasSeveralBrokers
+      ? error instanceof ConnectionLost || saysLeaderMoves(code)
+      : code === ErrorCode.NOT_LEADER_OR_FOLLOWER;
     if (!isPassing || this.#looks++ >= LOOKS_MAX) throw error;
     await pause(LOOK_AGAIN_MS);
     await this.renew();
