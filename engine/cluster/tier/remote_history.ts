@@ -155,6 +155,11 @@ export class RemoteHistory {
     this.#survey = this.#note = null;
   }
 
+  /** The store has confirmed its size and checksum to this process. */
+  noteUploaded(segment: RemoteSegment): void {
+    this.#verdicts.set(segment, true);
+  }
+
   /** Raises `log.copiedUpTo` as far as the store really has the catalog's copies. */
   async verifyCopies(list: SegmentList): Promise<void> {
     const [context, verdicts, { id, log }] = [this.#context, this.#verdicts, this];

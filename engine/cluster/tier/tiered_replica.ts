@@ -137,8 +137,8 @@ export class TieredReplica {
       const next = leads() ? this.#nextToCopy() : null;
       if (next === null || (copied > 0 && clock.monotonicMs() > untilMs)) break;
       if (next.nextOffset <= copied)
-        throw new ObjectStoreError(`the copy of offset ${next.baseOffset} does not read back`);
-      await this.#upload(next, leads);
+        throw new ObjectStoreError(`the copy of offset ${next.baseOffset} does not match the log's epochs`);
+      history.noteUploaded(await this.#upload(next, leads));
       copied = next.nextOffset;
     }
     if (leads()) this.remoteBytes = remoteBytes(history.survey!.list, this.view);
@@ -205,7 +205,7 @@ export class TieredReplica {
     return next !== null && next.nextOffset <= this.partition.lastStableOffset ? next : null;
   }
 
-  #upload(uncopied: Uncopied, leads: () => boolean): Promise<void> {
+  #upload(uncopied: Uncopied, leads: () => boolean): Promise<RemoteSegment> {
     const { log } = this;
     return uploadSegment(this.#context, this.#catalog, {
       ...uncopied,

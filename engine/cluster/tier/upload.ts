@@ -40,7 +40,11 @@ export interface Upload {
 }
 
 /** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
-export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<void> {
+export async function uploadSegment(
+  context: TierContext,
+  catalog: Catalog,
+  upload: Upload,
+): Promise<RemoteSegment> {
   const { counts, settings, transfers } = context;
   const { log, partition, requireLeading } = upload;
   const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
@@ -64,7 +68,11 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
   const list = await catalog.publish(partition, [
     { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED },
   ]);
-  if (list.isFinished(segment)) return void (counts.copiedBytes += segment.sizeBytes);
+  const listed = list.covering(segment.baseOffset).find(({ id }) => id === segment.id);
+  if (listed !== undefined) {
+    counts.copiedBytes += segment.sizeBytes;
+    return listed;
+  }
   upload.abandon(segment);
   throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another leader has deleted the copy meanwhile");
 }
