@@ -123,8 +123,8 @@ export class RemoteHistory {
       startBehindGap(view, gapsIn(list.finished, view, absent), deletedUpTo),
       "an earlier leader has deleted the records",
     );
-    // A log without a checkpoint assumes 0, although retention may have run before the topic was tiered.
-    const isAssumed = view.logStartOffset === 0 && note === null && survey.unlisted.size === 0;
+    // Retention before the topic was tiered has moved the log start without a checkpoint.
+    const isAssumed = note === null && survey.unlisted.size === 0;
     if (isAssumed && survey.isOfOwner) {
       const first = Math.min(list.finished[0]?.baseOffset ?? Infinity, view.localStartOffset) as Offset;
       this.moveStart(first, "no earlier segment was ever copied");

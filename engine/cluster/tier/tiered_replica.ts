@@ -20,6 +20,7 @@ import type { StoredCopy } from "./stored_segments.ts";
 import type { TierContext } from "./tier_context.ts";
 import type { TopicOwner } from "./topic_owner.ts";
 import { uploadSegment } from "./upload.ts";
+import { onlyKafkaErrors } from "./tier_context.ts";
 
 /**
  * TieredReplica: keeps one replica in step with remote storage, in three independent jobs.
@@ -231,10 +232,20 @@ export class TieredReplica {
   async #deleteLocal(): Promise<void> {
     const { clock, logger } = this.#context;
     for (let isMoreDue = true; isMoreDue && this.log.isOpen && !this.#context.isStopped;) {
+      await this.#persistStart();
       await this.log.deletionSync;
       if (!this.#owner().isOwner) this.log.copiedUpTo = 0 as Offset;
       isMoreDue = await enforceAndTell(this.log, logger, clock.wallMs(), this.partition.highWatermark, 1);
     }
+  }
+
+  /** Otherwise a restart would look for these records in the store. A full disk is freed all the same. */
+  async #persistStart(): Promise<void> {
+    const { log } = this;
+    const { logStartOffset, persistedStart, sealedSegments } = log;
+    if (logStartOffset <= Math.max(persistedStart, sealedSegments[0]?.baseOffset ?? Infinity)) return;
+    await this.#context.host.persistLogStarts().catch(onlyKafkaErrors);
+    log.persistedStart = logStartOffset;
   }
 
   /** remote.log.delete.on.disable */

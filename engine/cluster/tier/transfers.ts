@@ -52,6 +52,7 @@ export interface SegmentFile {
   /** All its offsets lie in [from, upTo). */
   readonly from: number;
   readonly upTo: number;
+  readonly epochs: RemoteSegment["epochs"];
 }
 
 export interface ChunkOrder {
@@ -103,7 +104,11 @@ export class DirectTransfers implements Transfers {
   }
 
   verifySegment(segment: SegmentFile, { disk }: Local): Promise<void> {
-    const expected = { ...segment, name: segment.path, accept: () => true };
+    const expected = {
+      ...segment,
+      name: segment.path,
+      accept: (batch: VerifiedBatch) => hasEpochOf(segment.epochs, batch),
+    };
     const permit = (): Promise<void> =>
       this.#isClosed ? Promise.reject(new ObjectStoreError("the store is closed")) : Promise.resolve();
     return this.#read(segment, { disk, permit }, (source) => verifyBatches(source, expected, this.#clock));
@@ -153,9 +158,7 @@ export class DirectTransfers implements Transfers {
     const index = newChunkIndex();
     const accept = (batch: VerifiedBatch): boolean => {
       noteBatch(index, batch);
-      // No checksum covers a batch's leader epoch.
-      const epoch = epochAt(epochs, batch.baseOffset);
-      return epoch < 0 || batch.leaderEpoch < 0 || batch.leaderEpoch === epoch;
+      return hasEpochOf(epochs, batch);
     };
     const name = `${key}, from byte ${place.position} on,`;
     await verifyBatches(bytesSource(bytes), { ...place, name, accept }, this.#clock);
@@ -186,4 +189,10 @@ export class DirectTransfers implements Transfers {
 
 function withFile(file: DiskFile, use: (file: DiskFile) => Promise<void>): Promise<void> {
   return use(file).finally(() => file.close());
+}
+
+/** No checksum covers a batch's leader epoch. */
+function hasEpochOf(epochs: RemoteSegment["epochs"], { baseOffset, leaderEpoch }: VerifiedBatch): boolean {
+  const epoch = epochAt(epochs, baseOffset);
+  return epoch < 0 || leaderEpoch < 0 || leaderEpoch === epoch;
 }

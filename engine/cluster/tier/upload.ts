@@ -56,7 +56,8 @@ export async function uploadSegment(
     const permit = (bytes: number): Promise<void> => context.pace("upload", bytes).then(requireLeading);
     await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
     await transfers.put(keys.indexes, joinIndexes(indexes));
-    // A rebuilt catalog takes every copy with a manifest for a valid one.
+    // A rebuilt catalog takes every copy with a manifest for a valid one, and the upload was a second read.
+    await verifiedFile(context, upload);
     requireLeading();
     await transfers.put(keys.manifest, manifest);
     await upload.confirmStore();
@@ -80,7 +81,14 @@ export async function uploadSegment(
 /** A damaged segment is not copied: its other replicas can still repair it. */
 async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise<SegmentFile> {
   const { local, log, nextOffset: upTo, requireLeading } = upload;
-  const file = { path: local.file.path, sizeBytes: local.readableBytes, from: local.baseOffset, upTo };
+  const epochs = epochsWithin(log.epochs.entries, local.baseOffset, upTo);
+  const file = {
+    epochs,
+    path: local.file.path,
+    sizeBytes: local.readableBytes,
+    from: local.baseOffset,
+    upTo,
+  };
   try {
     await transfers.verifySegment(file, { disk: log.disk });
   } catch (error) {

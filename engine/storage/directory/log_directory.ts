@@ -379,6 +379,7 @@ export class LogDirectory {
     assert(offset >= log.logStartOffset, "cut off more than there is", offset, log.logStartOffset);
     return this.#replaceLog(log, log.logStartOffset, offset, async (dir) => {
       if (log.isOnDisk && losesCommitted) await this.#keepCommitted(log, offset);
+      if (log.config.remoteStorageEnable) await this.#persistStart(log, log.logStartOffset);
       if (log.isOnDisk) await truncateFiles(this.#disk, this.#environment.scanner, dir, offset);
     });
   }
@@ -399,7 +400,14 @@ export class LogDirectory {
     return this.#replaceLog(log, remote?.logStartOffset ?? offset, offset, async (dir) => {
       if (log.isOnDisk) await removeSegments(this.#disk, dir);
       if (remote !== undefined) await writeRemoteStart(this.#disk, dir, log.topicId, remote);
+      else if (log.config.remoteStorageEnable) await this.#persistStart(log, offset);
     });
+  }
+
+  /** A tiered log cannot tell its start from its first segment. */
+  async #persistStart({ partition, topic }: Log, offset: Offset): Promise<void> {
+    this.#checkpoints.setLogStart(topic, partition, offset);
+    await this.#checkpoints.persistLogStarts();
   }
 
   /**

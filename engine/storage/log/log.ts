@@ -126,6 +126,8 @@ export class Log {
   damage: readonly SegmentDamage[] = [];
   /** Remote storage has all records from the local start up to here. Tiered storage sets it. */
   copiedUpTo = 0 as Offset;
+  /** Set by tiered storage: a log start that the checkpoint has. A tiered log finds its start only there. */
+  persistedStart = 0 as Offset;
 
   readonly #environment: LogEnvironment;
   #config: LogConfig;
@@ -814,7 +816,8 @@ export class Log {
   /** L7: how many of the expired segments may go. An expired active one is rolled, so that it gets copied. */
   *#countCopied(expired: number): Steps<number> {
     const { all, sealed } = this.#segments;
-    const safeUpTo = Math.max(this.copiedUpTo, this.#logStartOffset);
+    const isStartSafe = this.#logStartOffset <= Math.max(this.persistedStart, all[0]!.baseOffset);
+    const safeUpTo = isStartSafe ? Math.max(this.copiedUpTo, this.#logStartOffset) : this.persistedStart;
     const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
     const isAllCopied = sealed.slice(copied).every(({ readableBytes }) => readableBytes === 0);
     if (expired === all.length && isAllCopied) yield* waitFor(this.#rollTo(this.logEndOffset));

@@ -245,3 +245,28 @@ test("a node that knows of no store begins no second ownership of its topics", (
   expect([...node.world.bucket.objects.keys()].filter((key) => key.includes("owners/"))).toHaveLength(1);
   expect(node.read()).toEqual(node.written);
 });
+
+test("a crash after retention has deleted uncopied segments leaves no gap", () => {
+  const node = offloaded();
+  node.world.bucket.onStep = () => "fail";
+  node.write(60).configure({ "retention.bytes": "1000" });
+  node.until(() => node.partition.log.sizeBytes < 2000);
+  node.configure({ "retention.bytes": "-1" });
+  node.kill();
+  node.start();
+  expect(node.read()).toEqual(node.written.slice(90));
+});
+
+test.each(["before", "during"])("a leader epoch that is damaged %s an upload does not reach the store", (when) => {
+  const node = TieredNode.withTopic().write(12);
+  let isFlipped = false;
+  node.world.bucket.onStep = ({ key }) => {
+    if (isFlipped || (when === "during" && !key.endsWith(".log"))) return 1;
+    node.disk.flip(`/data/t-0/${"0".repeat(20)}.log`, 14, 1);
+    isFlipped = true;
+    return 1;
+  };
+  node.until(() => node.problems !== "" || node.partition.log.localStartOffset > 0);
+  const stored = node.segmentKeys.filter((key) => key.endsWith("manifest")).map((key) => node.world.bucket.objects.get(key.replace("rsm-manifest", "log"))![14]);
+  expect(stored).not.toContain(1);
+});

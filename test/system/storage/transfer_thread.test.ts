@@ -41,7 +41,7 @@ function world(address?: StoreAddress) {
   cleanups.push(() => transfers.close().then(() => rmSync(dir, { recursive: true })));
   const bytes = Buffer.concat(Array.from({ length: BATCHES }, () => BATCH));
   for (let at = 0; at < BATCHES; at++) bytes.writeBigInt64BE(BigInt(at), at * BATCH_BYTES);
-  const segment = { path: join(dir, "0.log"), sizeBytes: bytes.length, from: 0, upTo: BATCHES };
+  const segment = { path: join(dir, "0.log"), sizeBytes: bytes.length, epochs: [], from: 0, upTo: BATCHES };
   writeFileSync(segment.path, bytes);
   const [from, upTo] = [2 as Offset, 4 as Offset];
   const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo };
