@@ -190,6 +190,7 @@ class Story {
       tell: (line) => this.#tell(line),
       failed: (error) => this.#fail(error),
       step: () => this.#step(),
+      endsInDamage: this.#endsInDamage,
       isAtRest: () => this.#cluster.whatIsMissing() === "" && this.#whatIsMissing() === "",
     });
   }

@@ -98,6 +98,11 @@ export class WholeCluster {
     this.world.wait(Promise.all(this.#all.map((node) => node.start())), 60_000);
   }
 
+  /** The node's next start has these properties too. */
+  reconfigure(node: WholeNode, more: Readonly<Record<string, string>>): void {
+    node.config = configFrom({ ...propertiesOf(node.seat, this.controllers.map(({ seat }) => seat), this.#options), ...more });
+  }
+
   /** Copies of all disks as they are now, on another network and with the same bucket. A snapshot keeps the inodes. */
   clone(kind: "files" | "snapshot"): WholeCluster {
     const clone = new WholeCluster(new World(this.world.seed + CLONE_SEEDS, this.world.bucket), { ...this.#options, logger: () => SILENT_LOGGER });

@@ -43,6 +43,8 @@ export class WholeNode extends Machine {
   directoryId!: Uuid;
   /** The store of its next start. */
   bucket = this.world.bucket;
+  /** Replaces the first one from the next start on. */
+  config: BrokerConfig | null = null;
   /** While a controller runs here. */
   controller: ControllerNode | null = null;
   readonly #options: WholeNodeOptions;
@@ -134,7 +136,7 @@ export class WholeNode extends Machine {
     const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);
     const objects = this.bucket.clientOf(this.name, parts.clock);
     const node = await startNode({ ...parts, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects }, {
-      config: this.#options.config,
+      config: this.config ?? this.#options.config,
       dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
       logger: parts.logger,
       events: {

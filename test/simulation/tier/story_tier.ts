@@ -36,6 +36,7 @@ export interface StoryTierOptions extends Omit<HousekeeperOptions, "isTiered" | 
   readonly step: () => void;
   /** Every node runs, and every replica is in sync. */
   readonly isAtRest: () => boolean;
+  readonly endsInDamage: boolean;
 }
 
 const WAIT_MS_MAX = 90_000;
@@ -68,6 +69,7 @@ export class StoryTier {
   end(): void {
     this.#isCalm = true;
     if (this.#cluster.image.topic(TIERED_TOPIC) === undefined) this.#wait("a tiered topic", this.#keeper.act(this.#chance));
+    if (this.#options.endsInDamage) this.#takeOverIfOwnerIsLost();
     this.#offload();
     const [name, make] = this.#chance.one(Object.entries({
       "a partition's directory is lost": () => this.#loseDirectory(),
@@ -106,6 +108,18 @@ export class StoryTier {
       if (others.some((other) => other.startOffset <= offset && offset <= other.endOffset)) continue;
       return this.#options.failed(new Violation(`${key} is deleted with the only copy of offset ${offset}`));
     }
+  }
+
+  /** A story may replace the first owner's disk before that has confirmed any other node. The others then ask for --take-over. */
+  #takeOverIfOwnerIsLost(): void {
+    const { nodes } = this.#cluster;
+    const allAsk = () => nodes.every(({ store }) => store?.problems.list(10).problems.some(({ reason }) => reason.startsWith("this data directory is new")));
+    this.#produce();
+    this.#until("an owner", () => this.#log?.sealedSegments.length === 0 || allAsk());
+    if (!allAsk()) return;
+    this.#options.tell("a node is told to take over");
+    this.#restart([nodes[0]!], (node) => this.#cluster.reconfigure(node, { "rsm.config.take.over": "true" }));
+    this.#cluster.reconfigure(nodes[0]!, {});
   }
 
   #offload(): void {
