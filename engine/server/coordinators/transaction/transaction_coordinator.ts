@@ -323,7 +323,11 @@ export class TransactionCoordinator {
           await state.store(plan.next, plan.lastEpoch);
           return { errorCode: ErrorCode.NONE, transaction: plan.next };
         }
-        await state.settled();
+        // This error ends a producer. A deposed coordinator may lack its ID, but can commit no tombstone.
+        const isUnknown = entry === undefined && plan.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING;
+        await (isUnknown && this.#options.store.peers !== null
+          ? state.forget([transactionalId])
+          : state.settled());
         return { errorCode: plan.errorCode, transaction: entry?.transaction ?? null };
       }
     } catch (error) {
