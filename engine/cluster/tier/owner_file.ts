@@ -5,6 +5,7 @@ import type { Disk } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { REMOTE_OWNER_FILE } from "../../storage/log/directory_names.ts";
 import { parseJsonObject } from "./store_notes.ts";
+import type { OwnerMarker } from "./store_notes.ts";
 
 export interface StoreLocation {
   /** Without credentials. */
@@ -16,8 +17,10 @@ export interface OwnerFile {
   /** `directoryIdentity` when the file was written. It differs in a copy. */
   readonly directory: string;
   readonly storeId: Uuid | null;
-  /** The marker's last claim, and the next one. They prove ownership after the catalog was lost. */
+  /** The latest claims of this cluster. They prove ownership after the catalog was lost. */
   readonly claims: readonly Uuid[];
+  /** As the store had it then. */
+  readonly marker?: OwnerMarker | undefined;
   readonly location: StoreLocation | null;
 }
 

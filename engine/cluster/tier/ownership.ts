@@ -11,11 +11,15 @@ import { SegmentState } from "./remote_segment.ts";
 import { sharedRun } from "./shared_run.ts";
 import type { TierContext } from "./tier_context.ts";
 import { recoveriesOf } from "../metadata/tiered_topics.ts";
+import type { OwnerMarker } from "./store_notes.ts";
 
 /** Names a partition whose remote records the store lacks. `isStrict`: also if the catalog lacks them. */
 export type FindLacking = (isStrict: boolean) => Promise<string | null>;
 
 export const TAKE_OVER_ADVICE = `start one node once with --take-over (${TAKE_OVER}=true)`;
+
+const LATE_WRITE_INTERVALS = 10;
+const REMEMBERED_CLAIMS = 16;
 
 /**
  * Ownership: whether this node may write to the store, delete there, and rely on it to delete local segments.
@@ -111,11 +115,7 @@ export class Ownership {
         `separate copy. If that cluster is gone for good, ${TAKE_OVER_ADVICE}`
       );
     }
-    // Running owners overwrite each other's markers, so theirs may go back for a moment.
-    const isOlder =
-      ids.includes(marker.claim) &&
-      ids.indexOf(marker.claim) < ids.findIndex((id) => id === this.#file?.claims[0]);
-    if (isOlder && !this.#isOwner && !this.#takesOver) {
+    if (!this.#isOwner && !this.#takesOver && this.#isOutdated(marker, ids)) {
       return (
         `${locationText(settings)} is an old copy of this cluster's store, from ${marker.time}: use ` +
         `the current one. If that is lost, ${TAKE_OVER_ADVICE}`
@@ -128,12 +128,24 @@ export class Ownership {
       isTrusted && this.#marked?.claim === marker.claim && this.#context.isStale(this.#marked.sinceMs);
     const latest = ownAt < 0 || isDue ? await this.#appendClaim() : ids.at(-1)!;
     if (!isTrusted) return this.#notConfirmed();
-    await this.#remember(storeId, [marker.claim, latest]);
+    await this.#remember(
+      storeId,
+      [...new Set([marker.claim, ...ids.slice(-REMEMBERED_CLAIMS), latest])],
+      marker,
+    );
     if (recorded === null) await this.#recordStore(storeId);
     if (latest !== marker.claim) await this.#writeMarker(storeId, latest);
     if (latest !== this.#marked?.claim)
       this.#marked = { claim: latest, sinceMs: this.#context.clock.monotonicMs() };
     return null;
+  }
+
+  /** Owners overwrite each other's markers, so a late write may set it back a little. */
+  #isOutdated({ claim, time }: OwnerMarker, ids: readonly Uuid[]): boolean {
+    const seen = this.#file?.marker;
+    if (seen === undefined || !ids.includes(claim) || ids.indexOf(claim) >= ids.indexOf(seen.claim))
+      return false;
+    return Date.parse(seen.time) - Date.parse(time) > LATE_WRITE_INTERVALS * this.#context.intervalMs;
   }
 
   /** A new node must not begin a second ownership while the others repair a lost catalog. */
@@ -202,11 +214,11 @@ export class Ownership {
   }
 
   /** A full disk must not stop the copying that frees it, so the next check writes the file again. */
-  async #remember(storeId: Uuid, claims: readonly Uuid[]): Promise<void> {
+  async #remember(storeId: Uuid, claims: readonly Uuid[], marker?: OwnerMarker): Promise<void> {
     const { host, settings } = this.#context;
     const isKnown = claims.every((claim) => this.#file?.claims.includes(claim));
     if (isKnown && !this.#isFileStale && !this.isCopy && this.storeId === storeId) return;
-    this.#file = { directory: this.#directory, storeId, claims, location: locationOf(settings) };
+    this.#file = { directory: this.#directory, storeId, claims, marker, location: locationOf(settings) };
     this.#isFileStale = true;
     try {
       await writeOwnerFile(host.environment.disk, host.dir, this.#file);
