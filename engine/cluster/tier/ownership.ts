@@ -161,7 +161,7 @@ export class Ownership {
 
   /** Of nodes that do this at once, perhaps in different stores, the first to reach the catalog wins. */
   async #createMarker(known: Uuid | null): Promise<string | null> {
-    const { notes, settings } = this.#context;
+    const { host, notes, settings } = this.#context;
     if (known !== null && !this.#takesOver) {
       const before =
         this.#file?.location == null ? "" : ` It last used ${locationText(this.#file.location)}.`;
@@ -182,7 +182,10 @@ export class Ownership {
     const claim = this.#ownClaim ?? (await this.#appendClaim());
     const storeId = known ?? claim;
     await this.#writeMarker(storeId, claim);
-    await this.#remember(storeId, [claim]);
+    // No other node could confirm this one after a restart, so the file has to be durable.
+    const file = { directory: this.#directory, storeId, claims: [claim], location: locationOf(settings) };
+    await writeOwnerFile(host.environment.disk, host.dir, file);
+    this.#file = file;
     if ((await this.#recordStore(storeId)).storeId === storeId) return null;
     await notes.owner(storeId).remove();
     return this.#notConfirmed();
@@ -214,7 +217,7 @@ export class Ownership {
   }
 
   /** A full disk must not stop the copying that frees it, so the next check writes the file again. */
-  async #remember(storeId: Uuid, claims: readonly Uuid[], marker?: OwnerMarker): Promise<void> {
+  async #remember(storeId: Uuid, claims: readonly Uuid[], marker: OwnerMarker): Promise<void> {
     const { host, settings } = this.#context;
     const isKnown = claims.every((claim) => this.#file?.claims.includes(claim));
     if (isKnown && !this.#isFileStale && !this.isCopy && this.storeId === storeId) return;

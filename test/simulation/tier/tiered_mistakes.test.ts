@@ -1,5 +1,6 @@
 /** Nothing is deleted, no log start moves and no wrong record is served because something is missing. */
 import { expect, test } from "bun:test";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { isOfSegment } from "./settings.ts";
 import { TieredNode } from "./tiered_node.ts";
 
@@ -269,4 +270,14 @@ test.each(["before", "during"])("a leader epoch that is damaged %s an upload doe
   node.until(() => node.problems !== "" || node.partition.log.localStartOffset > 0);
   const stored = node.segmentKeys.filter((key) => key.endsWith("manifest")).map((key) => node.world.bucket.objects.get(key.replace("rsm-manifest", "log"))![14]);
   expect(stored).not.toContain(1);
+});
+
+test("a node becomes the first owner only once it can remember that", () => {
+  const node = TieredNode.withTopic().write(40);
+  const replace = node.disk.replaceFileLater.bind(node.disk);
+  node.disk.replaceFileLater = (path, bytes) => (path.endsWith("millrace.remote") ? Promise.reject(new DiskFault("write", path, "ENOSPC")) : replace(path, bytes));
+  node.until(() => node.problems !== "" || node.segmentKeys.length > 0);
+  node.kill();
+  node.start();
+  expect(node.offload().read()).toEqual(node.written);
 });
