@@ -133,7 +133,7 @@ export class Ownership {
       [...new Set([marker.claim, ...ids.slice(-REMEMBERED_CLAIMS), latest])],
       marker,
     );
-    if (recorded === null) await this.#recordStore(storeId);
+    if ((recorded ?? (await this.#recordStore(storeId)).storeId) !== storeId) return this.#notConfirmed();
     if (latest !== marker.claim) await this.#writeMarker(storeId, latest);
     if (latest !== this.#marked?.claim)
       this.#marked = { claim: latest, sinceMs: this.#context.clock.monotonicMs() };
