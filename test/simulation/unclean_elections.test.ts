@@ -134,3 +134,19 @@ test("a directory that was set aside under other metadata is taken back", () => 
   expect(harness.valuesAt(1, "t")).toEqual(["a", "b", "c"]);
   expect(harness.foldersAt(1, "t")).toEqual(["t-0"]);
 });
+
+test("the last eligible replica is compared with the last leader when it returns unclean", () => {
+  const harness = new ClusterHarness(38, 2);
+  harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
+  harness.produce("t", "kept");
+  for (const id of [2, 1]) {
+    harness.world.wait(harness.node(id).stop());
+    harness.node(id).disk.remove("/data/.kafka_cleanshutdown");
+  }
+  harness.node(1).disk.replaceFile(`/data/t-0/${"0".repeat(20)}.log`, new Uint8Array(0));
+  harness.world.wait(harness.node(1).start());
+  harness.world.time.advance(10_000);
+  harness.world.wait(harness.node(2).start());
+  harness.untilIsr("t", [1, 2]);
+  expect(harness.valuesAt(1, "t")).toEqual(["kept"]);
+});

@@ -193,13 +193,13 @@ export class Controller {
     const { nextOffset } = metadata;
     const hasReported = (id: number): boolean => this.#sessions.hasReported(id);
     const context = { clusterId, isAlive, nextOffset, hasReported };
-    const attempted = attempt(() => registerBroker(this.#view(), registration, context));
+    const attempted = attempt(() => registerBroker(this.#view(brokerId), registration, context));
     if ("refusal" in attempted) {
       throw new KafkaError(attempted.refusal.errorCode, attempted.refusal.errorMessage ?? "refused");
     }
     const planned = attempted.value;
     if (planned.isNewIncarnation) {
-      this.#logs.forget(brokerId);
+      this.#logs.registered(brokerId, clock.monotonicMs());
       this.#sessions.begin(brokerId, planned.brokerEpoch, true, clock.monotonicMs());
     }
     await this.#append(planned.records);
@@ -321,9 +321,9 @@ export class Controller {
     await this.#append(unregisterBroker(this.#view(), brokerId));
   }
 
-  #view(): ClusterView {
+  #view(registering?: number): ClusterView {
     const { clock, configOf, metadata: { latest } } = this.#options;
-    return new ClusterView(latest, configOf(latest), this.#logs.at(latest, clock.monotonicMs()));
+    return new ClusterView(latest, configOf(latest), this.#logs.at(latest, clock.monotonicMs(), registering));
   }
 
   #requireBroker(brokerId: number, epoch: number): BrokerImage {

@@ -23,8 +23,9 @@ export class LogReports {
   readonly #waitMs: number;
   /** Null: a broker that sends no reports. */
   readonly #brokers = new Map<number, ReadonlyMap<string, Received> | null>();
+  readonly #registeredAtMs = new Map<number, number>();
 
-  /** An election waits at most `waitMs` after the latest new report. */
+  /** An election waits at most `waitMs` after the latest new report or registration. */
   constructor(sessions: BrokerSessions, waitMs: number) {
     this.#sessions = sessions;
     this.#waitMs = waitMs;
@@ -40,27 +41,32 @@ export class LogReports {
   }
 
   /** A new process may have another disk. */
-  forget(brokerId: number): void {
+  registered(brokerId: number, nowMs: MonotonicMs): void {
+    this.#registeredAtMs.set(brokerId, nowMs);
     this.#brokers.delete(brokerId);
   }
 
-  at(image: MetadataImage, nowMs: MonotonicMs): LogsOf {
+  /** `registering`: a broker whose registration is being planned, and that has no session yet. */
+  at(image: MetadataImage, nowMs: MonotonicMs, registering = -1): LogsOf {
     return (topicId, index) => {
       const partition = image.topicById(topicId)?.partitions[index];
       if (partition?.leader !== NO_LEADER) return NO_LOGS;
       const reports = new Map<number, LogReport>();
-      let [latestMs, isAnyAwaited] = [-Infinity, false];
+      let isAnyAwaited = partition.replicas.includes(registering);
+      let latestMs = isAnyAwaited ? nowMs : -Infinity;
       for (const id of partition.replicas) {
         const known = this.#brokers.get(id);
         if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs))
           continue;
         const received = known?.get(keyOf(topicId, index, partition.leaderEpoch));
         isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id);
+        latestMs = Math.max(latestMs, this.#registeredAtMs.get(id) ?? -Infinity);
         if (received === undefined) continue;
         reports.set(id, received.report);
         latestMs = Math.max(latestMs, received.sinceMs);
       }
-      return { reports, isIncomplete: isAnyAwaited && nowMs - latestMs < this.#waitMs };
+      // Only a heartbeat with reports repeats the election.
+      return { reports, isIncomplete: reports.size > 0 && isAnyAwaited && nowMs - latestMs < this.#waitMs };
     };
   }
 }
