@@ -32,6 +32,7 @@ import type { Position } from "./positions.ts";
 import { toRecordInput } from "./record.ts";
 import type { EmbeddedRecord } from "./record.ts";
 import type { ReadableLog } from "./readable_log.ts";
+import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface AppendOptions {
   /** Default "none". The batch is compressed off the loop. */
@@ -215,7 +216,7 @@ export class EmbeddedLog implements AsyncDisposable {
       const reason = `the topic of ${this.topic}-${this.partition} was deleted`;
       throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason);
     }
-    const hit = await source.offsetForTimestamp(timestamp as TimestampMs, "uncommitted");
+    const hit = await keepingAlive(source.offsetForTimestamp(timestamp as TimestampMs, "uncommitted"));
     return hit === null ? null : hit.offset;
   }
 
@@ -227,7 +228,7 @@ export class EmbeddedLog implements AsyncDisposable {
     this.#requireWritable(undefined);
     const { partition, store } = this.#parts;
     this.#positions ??= new Positions(store!, this.#parts, partition!);
-    return this.#positions.open(name);
+    return keepingAlive(this.#positions.open(name));
   }
 
   /**
@@ -236,14 +237,14 @@ export class EmbeddedLog implements AsyncDisposable {
    */
   async deleteBefore(offset: number): Promise<Offset> {
     this.#requireWritable(undefined);
-    return deleteRecords(this.#parts.store!, this.#parts.partition!, offset);
+    return keepingAlive(deleteRecords(this.#parts.store!, this.#parts.partition!, offset));
   }
 
   /** Everything appended so far is on the device when this resolves, whatever the flush mode. */
   async flush(): Promise<void> {
     this.#requireWritable(undefined);
     await this.#queue;
-    await this.#parts.partition!.log.flush();
+    await keepingAlive(this.#parts.partition!.log.flush());
   }
 
   /**
@@ -252,7 +253,7 @@ export class EmbeddedLog implements AsyncDisposable {
    * (NOT_LEADER_OR_FOLLOWER).
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= keepingAlive(this.#close());
     return this.#closing;
   }
 

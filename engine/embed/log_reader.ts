@@ -1,7 +1,7 @@
 import { assert } from "../core/base/assert.ts";
 import type { Clock } from "../io/clock.ts";
 import { FILE_CLOSED } from "../io/disk.ts";
-import { keepProcessAlive } from "../io/keep_alive.ts";
+import { keepingAlive } from "../io/keep_alive.ts";
 import { Turn, endOfTick } from "../io/turn.ts";
 import { COLD_LOOKS_MAX, ColdRead } from "../storage/segment/cold_read.ts";
 import { AbortedProducers } from "../core/model/aborted_producers.ts";
@@ -230,7 +230,7 @@ export class LogReader {
       }
       if (plan.errorCode !== ErrorCode.NONE) throw refused(source, plan.errorCode, next);
       if (plan.download !== undefined) {
-        await plan.download.finally(keepProcessAlive());
+        await keepingAlive(plan.download);
         continue;
       }
       if (plan.byteCount === 0) {

@@ -18,6 +18,7 @@ import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine
 import type { DirectoryOptions } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
+import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface OpenLogOptions extends DirectoryOptions {
   /** Created when there is none. */
@@ -67,7 +68,10 @@ export async function openLog(options: OpenLogOptions): Promise<EmbeddedLog> {
     throw new UsageError(`partitions ${String(options.partitions)}: give a whole number, from 1`);
   }
   prepareRuntime({ writes: options.readOnly === true ? null : options, listens: false });
-  if (options.readOnly === true) return openReadOnly(options, index);
+  return keepingAlive((options.readOnly === true ? openReadOnly : openWritable)(options, index));
+}
+
+async function openWritable(options: OpenLogOptions, index: number): Promise<EmbeddedLog> {
   const configs = configTexts(options.config ?? {});
   const machine = systemMachine(options.logger);
   const store = await openStore(options, configOf(options, {}), machine);

@@ -4,6 +4,7 @@ import { KafkaError, UsageError } from "../core/model/errors.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
 import type { Machine } from "./machine.ts";
+import { keepingAlive } from "../io/keep_alive.ts";
 
 /**
  * How far a reader of one name has come. Kafka's tools and clients see it as the committed offset of a
@@ -56,7 +57,7 @@ export class Positions {
     const save = async (next: number): Promise<void> => {
       const saved = this.#save(name, next);
       this.#lastSave = saved;
-      await saved;
+      await keepingAlive(saved);
       offset = next;
     };
     return {

@@ -9,6 +9,7 @@ import { DIRECTORY_OPTIONS, configOf, openStore } from "./machine.ts";
 import type { DirectoryOptions } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
 import type { OptionTable } from "./options.ts";
+import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface StartBrokerOptions extends DirectoryOptions {
   /** Address to listen on (default 127.0.0.1: this machine only). */
@@ -47,17 +48,17 @@ export async function startBroker(options: StartBrokerOptions): Promise<Embedded
   const logger = options.logger ?? SILENT_LOGGER;
   const config = configOf(options, listenerOf(options));
   const { clock, codecs, random } = platform;
-  const node = await startNode(platform, {
+  const node = await keepingAlive(startNode(platform, {
     config,
     dirs: [options.dir],
     logger,
     listeners: config.listeners,
     openStore: () => openStore(options, config, { clock, codecs, random, logger }),
-  });
+  }));
   const { addresses } = node.broker!;
   const { host, port } = addresses[0]!;
   let closing: Promise<void> | null = null;
-  const close = (): Promise<void> => (closing ??= node.stop().then(() => {}));
+  const close = (): Promise<void> => (closing ??= keepingAlive(node.stop()).then(() => {}));
   return { host, port, addresses, clusterId: node.clusterId, close, [Symbol.asyncDispose]: close };
 }
 

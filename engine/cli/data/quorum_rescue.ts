@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
-import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { LineLogger } from "../../io/logger.ts";
 import { SystemRandom } from "../../io/random.ts";
@@ -65,7 +65,7 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
     terminal.out(`the znodes begin anew with this node's ${rescueZnodes(options)}. Start it as before.\n`);
     return 0;
   }
-  const { nodeId, others } = await becomeSoleVoter(options).finally(keepProcessAlive());
+  const { nodeId, others } = await keepingAlive(becomeSoleVoter(options));
   const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} are no longer voters`;
   terminal.out(`node ${nodeId} is the only controller: ${gone}. Start it as before.\n`);
   if (options.disk.exists(`${options.dir}/${ZNODE_LOG_DIRECTORY}`)) {

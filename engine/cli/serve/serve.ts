@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import type * as AdoptedTopics from "../../server/kafka/adopted_topics.ts";
 import { Broker } from "../../server/kafka/broker.ts";
 import type { Health } from "../../server/net/health.ts";
-import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
 import { LineLogger } from "../../io/logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Listener } from "../../io/net.ts";
@@ -208,7 +208,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   if (grown !== null) logger.info("another node is joining: this one reopens its data as a cluster member");
   else logger.info("stopping", { signal: typeof end === "string" ? end : excluded?.message ?? REMOVED });
   page?.stop();
-  const isWhole = await node.stop(HAND_OVER_MS_MAX).finally(keepProcessAlive());
+  const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));
   run.cancelSlowStop();
   health.stop(); // asked to the last, and then it must not keep the process
   stopTelling();

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
 import { LineLogger } from "../../io/logger.ts";
 import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Listener } from "../../io/net.ts";
@@ -68,7 +68,7 @@ async function serveZooKeeper(
   const error = typeof end !== "string" && end.kind === "excluded" ? end.error : null;
   logger.info("stopping", { signal: typeof end === "string" ? end : error?.message });
   // Without its listeners, nothing else holds the process while it writes its last snapshot.
-  const isWhole = await node.stop().finally(keepProcessAlive());
+  const isWhole = await keepingAlive(node.stop());
   status?.stop();
   if (error !== null) throw error;
   return isWhole ? 0 : 1;

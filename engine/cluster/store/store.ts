@@ -2,7 +2,7 @@ import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
-import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { DirectoryFigures, LastStop } from "../../storage/directory/log_directory.ts";
@@ -250,7 +250,7 @@ export class Store implements MetadataAccess {
     this.#users--;
     if (this.#users > 0) return Promise.resolve();
     // What goes on in slices waits for timers, and these let a process end.
-    this.#closing = this.#closeNow().finally(keepProcessAlive());
+    this.#closing = keepingAlive(this.#closeNow());
     return this.#closing;
   }
 

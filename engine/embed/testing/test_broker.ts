@@ -22,6 +22,7 @@ import { RequestFaults } from "./request_faults.ts";
 import { SlowSyncs } from "./slow_syncs.ts";
 import { HOST, TestNodes } from "./test_nodes.ts";
 import { requireWhole } from "./whole_number.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
 
 const OPTIONS = { topics: null, brokers: null, port: null, now: null, properties: null, logger: null };
 const BROKERS_MAX = 9;
@@ -152,7 +153,7 @@ class Kit implements TestBroker {
 
   close(): Promise<void> {
     this.heal();
-    return this.#closing ??= this.#nodes.stop();
+    return this.#closing ??= keepingAlive(this.#nodes.stop());
   }
 
   [Symbol.asyncDispose](): Promise<void> {
