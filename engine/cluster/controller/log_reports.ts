@@ -12,6 +12,9 @@ interface Received {
   readonly sinceMs: MonotonicMs;
 }
 
+/** A broker that registers more often in a row, each time within the wait, is in a crash loop. */
+const AWAITED_REGISTRATIONS_MAX = 3;
+
 /**
  * LogReports: where the logs of leaderless partitions end, by each broker's last heartbeat. An election that
  * may lose records uses them to choose the most complete replica.
@@ -23,7 +26,7 @@ export class LogReports {
   readonly #waitMs: number;
   /** Null: a broker that sends no reports. */
   readonly #brokers = new Map<number, ReadonlyMap<string, Received> | null>();
-  readonly #registeredAtMs = new Map<number, number>();
+  readonly #registrations = new Map<number, { readonly atMs: number; readonly inRow: number }>();
 
   /** An election waits at most `waitMs` after the latest new report or registration. */
   constructor(sessions: BrokerSessions, waitMs: number) {
@@ -42,7 +45,9 @@ export class LogReports {
 
   /** A new process may have another disk. */
   registered(brokerId: number, nowMs: MonotonicMs): void {
-    this.#registeredAtMs.set(brokerId, nowMs);
+    const last = this.#registrations.get(brokerId);
+    const inRow = last !== undefined && nowMs - last.atMs < this.#waitMs ? last.inRow + 1 : 1;
+    this.#registrations.set(brokerId, { atMs: nowMs, inRow });
     this.#brokers.delete(brokerId);
   }
 
@@ -59,11 +64,11 @@ export class LogReports {
         if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs))
           continue;
         const received = known?.get(keyOf(topicId, index, partition.leaderEpoch));
+        if (received !== undefined) reports.set(id, received.report);
+        const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(id) ?? {};
+        if (inRow > AWAITED_REGISTRATIONS_MAX && nowMs - atMs < this.#waitMs) continue;
         isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id);
-        latestMs = Math.max(latestMs, this.#registeredAtMs.get(id) ?? -Infinity);
-        if (received === undefined) continue;
-        reports.set(id, received.report);
-        latestMs = Math.max(latestMs, received.sinceMs);
+        latestMs = Math.max(latestMs, atMs, received?.sinceMs ?? -Infinity);
       }
       // Only a heartbeat with reports repeats the election.
       return { reports, isIncomplete: reports.size > 0 && isAnyAwaited && nowMs - latestMs < this.#waitMs };

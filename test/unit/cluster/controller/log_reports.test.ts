@@ -1,0 +1,35 @@
+import { expect, test } from "bun:test";
+import { BrokerSessions } from "../../../../engine/cluster/controller/broker_sessions.ts";
+import { LogReports } from "../../../../engine/cluster/controller/log_reports.ts";
+import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import type { LogReport } from "../../../../engine/core/model/log_report.ts";
+import type { MonotonicMs } from "../../../../engine/core/model/offsets.ts";
+
+const WAIT_MS = 9_000;
+const topicId = "topic" as Uuid;
+const image = {
+  topicById: () => ({ partitions: [{ leader: -1, leaderEpoch: 4, replicas: [1, 2] }] }),
+  brokers: new Map([[1, { epoch: 7 }], [2, { epoch: 7 }]]),
+} as unknown as MetadataImage;
+
+/** Broker 1 has reported. Whether the election still waits after each registration of broker 2. */
+function waits(registrationsMs: number[]): boolean[] {
+  const sessions = new BrokerSessions(WAIT_MS);
+  const reports = new LogReports(sessions, WAIT_MS);
+  return (registrationsMs as MonotonicMs[]).map((nowMs) => {
+    sessions.begin(1, 7, false, nowMs);
+    reports.take(1, [{ topicId, partitionIndex: 0, leaderEpoch: 4 } as LogReport], nowMs);
+    sessions.begin(2, 7, true, nowMs);
+    reports.registered(2, nowMs);
+    return reports.at(image, nowMs)(topicId, 0).isIncomplete;
+  });
+}
+
+test("an election waits for the logs of a broker that has just registered", () => {
+  expect(waits([0, 60_000, 120_000, 180_000, 240_000])).toEqual([true, true, true, true, true]);
+});
+
+test("a broker in a crash loop does not postpone an election for ever", () => {
+  expect(waits([0, 5_000, 10_000, 15_000, 20_000, 60_000])).toEqual([true, true, true, false, false, true]);
+});
