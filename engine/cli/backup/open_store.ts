@@ -2,8 +2,7 @@
 import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
 import { StoreNotes } from "../../cluster/tier/store_notes.ts";
 import { DirectTransfers } from "../../cluster/tier/transfers.ts";
-import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
-import { UsageError } from "../../core/model/errors.ts";
+import { defaultBucket, parseRemoteFlag } from "../../core/config/remote_settings.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
@@ -11,10 +10,8 @@ import { SystemRandom } from "../../io/random.ts";
 
 /** `text`: as for `serve --remote`. Throws UsageError. */
 export function parseLocation(text: string): StoreLocation {
-  const url = parseS3Url(text);
+  const url = parseRemoteFlag(text);
   if (url !== null) return { address: defaultBucket(url.bucket), keyPrefix: url.prefix };
-  if (text === "" || text.includes("://"))
-    throw new UsageError("--remote: give s3://BUCKET/PREFIX, or a folder");
   return { address: { kind: "folder", root: text }, keyPrefix: "" };
 }
 

@@ -27,7 +27,7 @@ here yet. Records stay where they are. A partition that has no replica in sync l
 \`millrace elect-leaders --election-type unclean\`, which may lose its last records.
 
 Never start the other controllers again with their old directories: they would be a second cluster. Format
-them, and start them only after any unclean election, which could otherwise choose an empty replica.
+them first.
 
 If there is any hope for the others, wait. Else run this again with --force, on the controller that was in
 touch with them last.

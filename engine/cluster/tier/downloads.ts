@@ -221,14 +221,11 @@ export class Downloads {
   }
 
   /** Keeps to the limits on concurrent downloads and on their rate. */
-  async #inTurn<Result>(places: Places, bytes: number, download: () => Promise<Result>): Promise<Result> {
-    await places.take();
-    try {
+  #inTurn<Result>(places: Places, bytes: number, download: () => Promise<Result>): Promise<Result> {
+    return places.run(async () => {
       await this.#context.pace("download", bytes);
-      return await download();
-    } finally {
-      places.leave();
-    }
+      return download();
+    });
   }
 }
 

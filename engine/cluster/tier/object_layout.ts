@@ -3,6 +3,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { ByteRange } from "../../io/object_store.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
+import { parseJsonObject } from "../../core/base/json_object.ts";
 
 export interface SegmentKeys {
   readonly log: string;
@@ -98,11 +99,9 @@ export function parseManifest(key: string, bytes: Uint8Array): Indexes<ByteRange
 
 /** Throws KafkaError. */
 export function jsonOf(key: string, bytes: Uint8Array): Manifest {
-  try {
-    return (JSON.parse(new TextDecoder().decode(bytes)) as Manifest | null) ?? {};
-  } catch {
-    throw damaged(key);
-  }
+  const manifest = parseJsonObject(bytes);
+  if (manifest === null) throw damaged(key);
+  return manifest;
 }
 
 export function damaged(key: string): KafkaError {

@@ -4,8 +4,8 @@ import type { StoreAddress } from "../../core/config/remote_settings.ts";
 import type { Disk } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { REMOTE_OWNER_FILE } from "../../storage/log/directory_names.ts";
-import { parseJsonObject } from "./store_notes.ts";
 import type { OwnerMarker } from "./store_notes.ts";
+import { parseJsonObject } from "../../core/base/json_object.ts";
 
 export interface StoreLocation {
   /** Without credentials. */

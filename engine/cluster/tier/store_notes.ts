@@ -6,6 +6,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { ObjectStoreError } from "../../io/object_store.ts";
 import type { PartitionId } from "./remote_segment.ts";
 import type { Transfers } from "./transfers.ts";
+import { parseJsonObject } from "../../core/base/json_object.ts";
 
 /** Names the cluster that may write. Its `claim` changes regularly, so an old copy does not know it. */
 export interface OwnerMarker {
@@ -116,14 +117,4 @@ export class StoreNotes {
 export function nullIfMissing(error: unknown): null {
   if (error instanceof ObjectStoreError && error.isMissing) return null;
   throw error;
-}
-
-/** Null: the bytes are no JSON object. */
-export function parseJsonObject(bytes: Uint8Array): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    return typeof value === "object" ? (value as Record<string, unknown> | null) : null;
-  } catch {
-    return null;
-  }
 }

@@ -3,8 +3,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { ListedObject } from "../../io/object_store.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
-import { nullIfMissing, parseJsonObject } from "./store_notes.ts";
+import { nullIfMissing } from "./store_notes.ts";
 import type { StoreNotes } from "./store_notes.ts";
+import { parseJsonObject } from "../../core/base/json_object.ts";
 
 /** The objects of one attempt to copy a segment. */
 export interface StoredCopy {

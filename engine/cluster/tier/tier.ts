@@ -123,9 +123,9 @@ export class Tier {
       retain: new Job(context, where, () => replica.retain()),
       // Retention needs the catalog also while all copiers wait for the store.
       copy: new Job(context, where, () =>
-        replica.history.readCatalog().then(() => inTurn(this.#copiers, () => replica.copy())),
+        replica.history.readCatalog().then(() => this.#copiers.run(() => replica.copy())),
       ),
-      clean: new Job(context, where, () => inTurn(this.#cleaners, () => replica.clean())),
+      clean: new Job(context, where, () => this.#cleaners.run(() => replica.clean())),
       caughtUpAtMs: context.clock.monotonicMs(),
     });
     return new RemoteReader(context, this.#downloads, replica);
@@ -297,9 +297,4 @@ function* problemsOf(
     };
   else if (leftOver !== null)
     yield { kind: "upkeep_failed", reason: `deleting segments: ${leftOver}`, ...where };
-}
-
-async function inTurn(places: Places, work: () => Promise<void>): Promise<void> {
-  await places.take();
-  await work().finally(() => places.leave());
 }

@@ -16,8 +16,9 @@ import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { fileSource } from "./file_source.ts";
 import { keysOf } from "./object_layout.ts";
 import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
-import { nullIfMissing, parseJsonObject } from "./store_notes.ts";
+import { nullIfMissing } from "./store_notes.ts";
 import type { TierContext } from "./tier_context.ts";
+import { parseJsonObject } from "../../core/base/json_object.ts";
 
 /** The store has the segment's manifest, and its last byte. */
 export function isStored(context: TierContext, id: PartitionId, segment: RemoteSegment): Promise<boolean> {

@@ -1,6 +1,7 @@
 /** Tiered storage's store, by the property names of Aiven's plugin for Apache Kafka. */
 import { atLeast, parseConfigValue } from "./config_definition.ts";
 import type { ConfigType, ConfigValue, ValueCheck } from "./config_definition.ts";
+import { UsageError } from "../model/errors.ts";
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -211,4 +212,11 @@ class Properties {
   unread(): string[] {
     return [...this.#all.keys()].filter((name) => /^(rsm|rlmm)\./.test(name) && !this.#read.has(name));
   }
+}
+
+/** The value of `--remote`. Null: it names a folder. Throws UsageError. */
+export function parseRemoteFlag(text: string): ReturnType<typeof parseS3Url> {
+  const url = parseS3Url(text);
+  if (url !== null || (text !== "" && !text.includes("://"))) return url;
+  throw new UsageError("--remote: give s3://BUCKET/PREFIX, or a folder");
 }

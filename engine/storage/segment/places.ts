@@ -19,6 +19,16 @@ export class Places {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
+  /** Holds a place while `work` runs. */
+  async run<Result>(work: () => Promise<Result>): Promise<Result> {
+    await this.take();
+    try {
+      return await work();
+    } finally {
+      this.leave();
+    }
+  }
+
   leave(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#free++;
