@@ -127,7 +127,13 @@ static void receive(struct shard *shard, struct slot *slot) {
   i64 turn = 0, room, count;
   do {
     u8 *target = shard->slab.bytes + shard->slab_at;
+    u32 until = LOAD(slot->read_until);
     room = SLAB_BYTES - shard->slab_at;
+    if (until != 0) room = min_i64(room, (i32)(until - slot->read_total));
+    if (room <= 0) {
+      set_interest(shard, slot, 0);
+      return;
+    }
     if (slot->read_max > 0) room = min_i64(room, slot->read_max);
     count = slot->tls ? tls_receive(slot, target, room)
                       : call(SYS_RECVFROM, slot->fd, (i64)target, room, MSG_DONTWAIT, 0, 0);
@@ -138,6 +144,7 @@ static void receive(struct shard *shard, struct slot *slot) {
     }
     post(shard, IS_DATA, slot->id, (i32)count);
     shard->slab_at += (i32)(count + 63) & ~63; /* JavaScript reads one cache line while the next is written */
+    slot->read_total += (u32)count;
     turn += count;
   } while (count == room && slot->read_max == 0 && turn < READ_TURN_BYTES && has_event_room(shard) && has_slab(shard));
   keep_reading(shard, slot);

@@ -57,7 +57,9 @@ struct slot {
   /* An outgoing connection reads little into slabs, and the rest of a long frame into memory of its own. */
   double target;
   i32 target_left, read_max;
-  u8 unused[32];
+  /* Bytes read so far, and the count at which the shard stops until the next DO_READ (0: none). Both wrap. */
+  u32 read_total, read_until;
+  u8 unused[24];
 };
 
 struct slab {

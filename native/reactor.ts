@@ -15,7 +15,7 @@ export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 const SLOT_BYTES = 128;
 const SLOTS_A_MAPPING = 512;
 const [ID, FD, IS_LISTENER, SEND_STATE, JOB_KIND, JOB_SENT] = [0, 1, 2, 3, 4, 5];
-const [TARGET_LEFT, READ_MAX] = [22, 23];
+const [TARGET_LEFT, READ_MAX, READ_UNTIL] = [22, 23, 25];
 const [JOB_ADDRESS, TARGET_ADDRESS] = [3, 10];
 const [SEND_RUNNING, SEND_WATCHED] = [1, 2];
 
@@ -48,6 +48,11 @@ export class Slot {
   /** Before Command.READ: the socket gets one read of at most so many bytes in a turn. */
   limitReads(bytesMax: number): void {
     this.#words[READ_MAX] = bytesMax;
+  }
+
+  /** The shard stops at this position of the stream, less than 2 GiB ahead, until the next Command.READ. */
+  readUntil(position: number): void {
+    this.#words[READ_UNTIL] = position === Infinity ? 0 : (position | 0 || 1);
   }
 
   /** The next bytes go there. No thread may be reading; the caller keeps the array until it is given back. */

@@ -174,6 +174,7 @@ export interface DirectoryEntry {
  */
 export interface DiskFile {
   readonly path: string;
+  readonly isClosed: boolean;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
   create(ifThere?: "refuse" | "keep"): void;
   createSoon(ifThere?: "refuse" | "keep"): Soon<void>;

@@ -158,6 +158,13 @@ export interface Socket extends SocketAddresses {
   giveBack?(): void;
   /** What is needed now stays as it is for good, whatever `neededBytes` says later. */
   keepReceived?(): void;
+  /**
+   * Reads no further than this position of the stream, less than 2 GiB ahead; Infinity lifts the limit.
+   * Absent: only `pause` stops it, after a read of the runtime's size.
+   */
+  readUntil?(position: number): void;
+  /** What is pending keeps a file open that its owner has closed, such as a deleted segment. */
+  readonly holdsClosedFile?: boolean;
   /** No onData until `resume`; a paused socket need not notice that the peer closed. */
   pause(): void;
   resume(): void;

@@ -142,6 +142,14 @@ export class ReactorSocket implements Socket, Member {
     this.#inbox.keep();
   }
 
+  readUntil(position: number): void {
+    if (this.#phase === "closing") return;
+    this.#slot.readUntil(position);
+    // The shard may have stopped at the previous limit.
+    const mayRead = this.#isReading && this.identity !== null;
+    if (mayRead) this.#reactor.command(this.#lane, Command.READ, this.#slot);
+  }
+
   pause(): void {
     this.#isPaused = this.#phase === "open";
     this.#syncReading();
@@ -178,6 +186,11 @@ export class ReactorSocket implements Socket, Member {
 
   get pendingBytes(): number {
     return this.#outbox.pendingBytes;
+  }
+
+  get holdsClosedFile(): boolean {
+    const { files, next } = this.#outbox;
+    return [...files, ...next.files].some(({ isClosed }) => isClosed);
   }
 
   write(bytes: Uint8Array, start: number, end: number): number {
@@ -322,6 +335,7 @@ export class ReactorSocket implements Socket, Member {
     this.end();
     this.#phase = "leaving";
     this.#isPaused = false;
+    this.readUntil(Infinity);
     this.#syncReading();
     this.#timer = setTimeout(() => this.#release(), wasTold ? 0 : LEAVING_MS_MAX).unref();
     this.#detach();

@@ -186,6 +186,10 @@ export class SimulatedFile implements DiskFile {
     }
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   borrow(): number {
     this.#checkOpen("read");
     const inode = this.#pin();

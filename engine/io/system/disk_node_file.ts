@@ -371,6 +371,10 @@ export class NodeDiskFile implements DiskFile {
     });
   }
 
+  get isClosed(): boolean {
+    return this.#slot.dropped;
+  }
+
   borrow(): number {
     this.#checkOpen("read");
     return this.#pin();
