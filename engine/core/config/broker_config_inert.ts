@@ -67,7 +67,6 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
   define("num.replica.fetchers", "int", "1", "Threads that fetch from another broker.", { check: atLeast(1), update: "cluster-wide" }),
   define("offsets.load.buffer.size", "int", "5242880", "How much of the offsets topic is read at a time.", { check: atLeast(1) }),
   define("producer.purgatory.purge.interval.requests", "int", "1000", "How many finished waits for produce requests may pile up."),
-  define("queued.max.request.bytes", "long", "-1", "Bytes of requests that may wait; -1 any."),
   define("queued.max.requests", "int", "500", "Requests that may wait for a thread.", { check: atLeast(1) }),
   define("remote.fetch.max.wait.ms", "int", "500", "How long a fetch waits for tiered data.", { check: atLeast(1), update: "cluster-wide" }),
   define("remote.list.offsets.request.timeout.ms", "long", "30000", "How long a lookup in tiered data may take.", { check: atLeast(1), update: "cluster-wide" }),

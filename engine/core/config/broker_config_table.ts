@@ -9,6 +9,7 @@ import { LONG_MAX_TEXT, atLeast, listOf } from "./config_definition.ts";
 import type { ConfigType } from "./config_definition.ts";
 import { QUOTA_CONFIGS } from "./broker_config_quotas.ts";
 import { TOPIC_CONFIGS } from "./topic_config.ts";
+import { MEMORY_CONFIGS } from "./broker_config_memory.ts";
 
 /** A broker config that is the default of a topic config: its check and its sentence. */
 function topicDefault<Name extends string, Type extends ConfigType>(
@@ -35,6 +36,7 @@ const DEFINITIONS = [
   ...CLEANER_CONFIGS,
   ...COORDINATOR_CONFIGS,
   ...DISK_CONFIGS,
+  ...MEMORY_CONFIGS,
   ...QUOTA_CONFIGS,
   define("advertised.listeners", "list", null, "The addresses advertised to clients; by default the one that a client reached."),
   define("auto.create.topics.enable", "boolean", "true", "Create a topic when a client first asks for it."),

@@ -67,6 +67,21 @@ export class FrameSplitter {
     return this.#received;
   }
 
+  /** Bytes that the incomplete frame lacks; 0 while its length is unknown. */
+  get missingBytes(): number {
+    return this.#length < 0 ? 0 : this.#length - this.#received;
+  }
+
+  /** The start of the incomplete frame (F2). */
+  get head(): Uint8Array {
+    return this.#pieces[0] ?? this.#gathered?.subarray(0, this.#gatheredBytes) ?? EMPTY;
+  }
+
+  /** Copies the incomplete frame out of the chunks, after `next` returned null. */
+  detach(): void {
+    this.#pieces = this.#pieces.map((piece) => new Uint8Array(piece));
+  }
+
   /** Gives the next chunk, once `next` has returned null. The splitter keeps views of it. */
   push(chunk: Uint8Array): void {
     assert(this.#at === this.#chunk.length, "frames are left in the last chunk", this.#at);

@@ -73,6 +73,38 @@ export function decodeProduce(
   return { transactionalId, acks, timeoutMs, topicData };
 }
 
+/** A topic by name, or by id if that is not ZERO_UUID, and one of its partitions. */
+export interface ProduceTarget {
+  readonly name: string;
+  readonly topicId: Uuid;
+  readonly index: number;
+}
+
+/** The first partition in `head`, the start of a request. Null: it is no Produce request, or ends before. */
+export function firstTargetOf(head: Uint8Array): ProduceTarget | null {
+  const field = "ProduceRequest";
+  const frame = { bytes: head, start: 0, end: head.length, rest: [], length: head.length };
+  const reader = new PieceReader(frame, 0, REQUEST_HEAP_BYTES_MAX);
+  try {
+    if (reader.int16(field) !== produceRequest.apiKey) return null;
+    const version = reader.int16(field);
+    const [isFlexible, hasId] = [version >= FLEXIBLE_FIRST, version >= TOPIC_IDS_FIRST];
+    reader.int32(field); // correlation id
+    readString(reader, false, field); // client id
+    if (isFlexible) reader.skipTags(field);
+    readString(reader, isFlexible, field); // transactional id
+    reader.int16(field); // acks
+    reader.int32(field); // timeout
+    if (readLength(reader, isFlexible, field) < 1) return null;
+    const topicId = hasId ? reader.uuid(field) : ZERO_UUID;
+    const name = hasId ? "" : readString(reader, isFlexible, field) ?? "";
+    return readLength(reader, isFlexible, field) < 1 ? null : { name, topicId, index: reader.int32(field) };
+  } catch (error) {
+    if (error instanceof WireError) return null;
+    throw error;
+  }
+}
+
 function readTopic(reader: PieceReader, version: number, isFlexible: boolean): PiecedTopic {
   let name: string | null = "";
   let topicId = ZERO_UUID;

@@ -113,7 +113,7 @@ function topicsOf(call: Call, request: Produce, fault: Fault, isMet: boolean): P
 /** The handler gets the rest of the request, and the errors are added to its answer. */
 function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): void {
   const met = topicsOf(call, request, fault, true);
-  const relay = new Relay(call, (reply) => {
+  const relay: Relay = new Relay(call, (reply) => {
     if (reply === NO_ANSWER) return call.caller.abort("an error with acks=0");
     const writer = new Writer();
     reply.writeBody(writer, call);
@@ -126,6 +126,7 @@ function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): 
       const others = answer.responses.find(isSame)?.partitionResponses ?? [];
       return { name, topicId, partitionResponses: [...others, ...errors] };
     });
+    call.write = relay.write;
     call.answer(new MessageReply(produceResponse, { ...answer, responses }));
   });
   const topicData = topicsOf(call, request, fault, false);

@@ -35,6 +35,14 @@ import { Router } from "./router.ts";
 import { ReplicationThrottle } from "./replication_throttle.ts";
 import { Settlements } from "./settlements.ts";
 import { sweepTokens } from "./token_sweep.ts";
+import { WriteQueues } from "./write_queues.ts";
+import { peersOf } from "./peer_connections.ts";
+import { firstTargetOf } from "../../core/wire/produce_request.ts";
+import type { LaneKey } from "../net/request_memory.ts";
+import type { ServerMemory } from "../net/server.ts";
+
+/** Producers wait for a stalled disk for so many of its timeouts: by default, half of their own timeout. */
+const STALL_TIMEOUTS_WAITED = 3;
 
 export interface BrokerOptions {
   readonly net: Net;
@@ -44,8 +52,6 @@ export interface BrokerOptions {
   readonly logger: Logger;
   /** Absent: those of the store's config, which another broker of this process may have taken. */
   readonly listeners?: ListenerSettings;
-  /** Bytes of requests held over all connections; absent: TOTAL_REQUEST_BYTES_MAX. */
-  readonly requestBytesMax?: number | undefined;
   /** Who handles requests; absent: SERVED_APIS. */
   readonly apis?: readonly ServedApi[];
 }
@@ -77,6 +83,7 @@ export class Broker implements Services {
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
   readonly settlements = new Settlements();
+  readonly writes: WriteQueues;
   readonly deletedTopics: DeletedTopics<Call>;
   readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
@@ -108,6 +115,7 @@ export class Broker implements Services {
     this.#coordinators = Coordinators.of({ ...options, logger: this.logger, store });
     this.access = accessTo(store, "broker", SERVED_APIS, this.logger);
     this.deletedTopics = new DeletedTopics(this.clock, (name, call) => this.#createTopic(name, call));
+    const stallMs = STALL_TIMEOUTS_WAITED * config.number("log.flush.stall.timeout.ms");
     this.#server = new KafkaServer({
       ...options,
       logger,
@@ -117,11 +125,14 @@ export class Broker implements Services {
       config: () => store.config,
       router: new Router<Services>(this, this.apis),
       heldMs: (address) => this.#allQuotas?.connectionWaitMs(address) ?? 0,
+      peers: peersOf(store),
       onSweep: (nowMs) => {
+        for (const queue of this.writes.all) queue.sweep(nowMs, stallMs);
         this.settlements.sweep(nowMs);
         logger.sweep();
       },
     });
+    this.writes = new WriteQueues(this.memory.budget.requestBytes, store.directories.length);
     this.#followQuotas(store.image);
     const watches = [
       store.onImage((image) => this.#followQuotas(image)),
@@ -185,14 +196,27 @@ export class Broker implements Services {
     return this.#server.waitingCount;
   }
 
-  /** Request bytes in memory. */
+  /** Bytes of requests without a response. */
   get heldBytes(): number {
-    return this.#server.heldBytes;
+    return this.memory.requestMemory.unansweredBytes;
+  }
+
+  get memory(): ServerMemory {
+    return this.#server;
+  }
+
+  laneOf(head: Uint8Array): LaneKey {
+    const target = firstTargetOf(head);
+    if (target === null) return null;
+    const { index, name, topicId } = target;
+    const { partitions } = this.store;
+    const partition = name === "" ? partitions.findById(topicId, index) : partitions.find(name, index);
+    return partition?.log.disk ?? null;
   }
 
   /** For a health check, with what is wrong: failing for a failed or stalled disk, and during a stop. */
   health(): Health {
-    const { fault } = this.store.disk;
+    const fault = this.store.directories.find(({ disk }) => disk.fault !== null)?.disk.fault ?? null;
     const isStalled = this.store.directoryFigures().some((directory) => directory.isStalled);
     const { count, problems } = this.store.problems.list(PROBLEMS_TOLD_MAX);
     return {
@@ -233,6 +257,7 @@ export class Broker implements Services {
     this.#coordinators.stop();
     this.deletedTopics.stop();
     await this.#server.stop(STOP_ANSWERS_MS_MAX);
+    for (const queue of this.writes.all) queue.stop();
     this.#stopWatching();
     this.sessions.close();
     this.logger.end();

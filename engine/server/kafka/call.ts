@@ -29,6 +29,9 @@ import type { FetchSessionCache } from "./fetch_session.ts";
 import { refusalIn } from "./refusal_lines.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { Settlements } from "./settlements.ts";
+import type { WriteQueues } from "./write_queues.ts";
+import type { LaneKey } from "../net/request_memory.ts";
+import type { ServerMemory } from "../net/server.ts";
 
 /** What the handlers on every listener work with, a broker's or a controller's. */
 export interface NodeServices {
@@ -48,6 +51,8 @@ export interface NodeServices {
   readonly requestMeter: RequestMeter | null;
   /** Absent on a controller, which creates no topics on demand. */
   readonly deletedTopics?: Pick<DeletedTopics, "add">;
+  /** By the start of a request. Absent on a controller, which has one lane. */
+  laneOf?(head: Uint8Array): LaneKey;
 }
 
 /** What a broker's handlers work with, the same for all its connections. */
@@ -57,6 +62,8 @@ export interface Services extends NodeServices {
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
   readonly settlements: Settlements;
+  readonly writes: WriteQueues;
+  readonly memory: ServerMemory;
   readonly deletedTopics: DeletedTopics<Call>;
   readonly transactions: TransactionCoordinator;
   readonly groups: GroupCoordinator;
@@ -134,10 +141,13 @@ export interface Caller {
   /** Null: nobody logs in on this listener. */
   readonly login: Login | null;
   /**
-   * Set while a produce request is not appended whole, because a transaction coordinator is being asked or it
-   * names many partitions: the requests behind it must not overtake it. Never rejects.
+   * Set while a produce request is not appended whole, because it waits for a disk or a transaction
+   * coordinator, or names many partitions: the requests behind it must not overtake it. Never rejects.
    */
   produceHold: Promise<void> | null;
+  /** See Connection. Absent: the request came in an envelope. */
+  appended?(call: NodeCall): void;
+  giveBackBytes?(): void;
   /** The call has its reply. */
   answered(call: NodeCall): void;
   /** Takes up no other request for so long. What is asked already is answered. */
@@ -187,6 +197,7 @@ export class Call<S extends NodeServices = Services> implements Exchange {
   /** False: somebody still needs the request's bytes when it is answered. */
   isDoneWithBytes = true;
   holdsBytes = true;
+  write: "queued" | "appended" | null = null;
   /** Where its frame begins among all bytes of its connection. */
   streamAt = 0;
   /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */

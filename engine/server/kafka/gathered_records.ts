@@ -1,5 +1,5 @@
 import type { FileRange } from "../../storage/segment/read_plan.ts";
-import { FETCH_GATHER_BYTES_MAX, SMALL_FETCH_BYTES_MAX } from "../net/broker_limits.ts";
+import { SMALL_FETCH_BYTES_MAX } from "../net/broker_limits.ts";
 import { FileHole } from "../net/exchange.ts";
 
 const NO_RECORDS = new Uint8Array(0);
@@ -22,7 +22,7 @@ export class GatheredRecords {
     const loaded = ranges.length === 1 ? ranges[0]!.loaded?.take() : null;
     if (loaded != null) return loaded;
     const start = this.#byteCount;
-    const fits = byteCount <= SMALL_FETCH_BYTES_MAX && start + byteCount <= FETCH_GATHER_BYTES_MAX;
+    const fits = byteCount <= SMALL_FETCH_BYTES_MAX && start + byteCount <= this.#scratch.length;
     if (!fits || !ranges.every(isResident)) return new FileHole(ranges, byteCount);
     for (const { file, position, length } of ranges) {
       const got = file.read(this.#scratch, this.#byteCount, length, position);

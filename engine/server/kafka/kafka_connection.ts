@@ -7,6 +7,7 @@ import { Connection } from "../net/connection.ts";
 import type { ConnectionHost } from "../net/connection.ts";
 import type { Rights } from "../security/authorizer.ts";
 import type { Caller, Endpoint, Login, NodeCall, NodeServices } from "./call.ts";
+import type { LaneKey } from "../net/request_memory.ts";
 
 /** Where the frames of a connection go: the Router, or a Guard in front of it. */
 export interface Dispatcher {
@@ -36,6 +37,10 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
     super(host, socket);
     this.endpoint = endpoint;
     this.#dispatcher = dispatcher;
+  }
+
+  override laneOf(head: Uint8Array): LaneKey {
+    return this.#dispatcher.services.laneOf?.(head) ?? null;
   }
 
   protected override isPipelined({ bytes, end, start }: Frame): boolean {

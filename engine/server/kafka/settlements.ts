@@ -1,4 +1,5 @@
 import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { WriteQueue } from "./write_queues.ts";
 
 /** Somebody whose answer depends on appends becoming durable. */
 export interface SettlementWaiter {
@@ -6,6 +7,12 @@ export interface SettlementWaiter {
   onSettled(settled: Promise<void>, error: unknown): void;
   /** Asked now and then; true when the waiter has given up by itself. */
   onSweep(now: MonotonicMs): boolean;
+}
+
+interface Group {
+  readonly waiters: SettlementWaiter[];
+  queue: WriteQueue | null;
+  bytes: number;
 }
 
 /**
@@ -20,7 +27,7 @@ export interface SettlementWaiter {
  * Owner: one broker. Errors: handed on to the waiters.
  */
 export class Settlements {
-  readonly #groups = new Map<Promise<void>, SettlementWaiter[]>();
+  readonly #groups = new Map<Promise<void>, Group>();
 
   /** Promises that are waited for. */
   get size(): number {
@@ -28,22 +35,29 @@ export class Settlements {
   }
 
   wait(settled: Promise<void>, waiter: SettlementWaiter): void {
-    const group = this.#groups.get(settled);
-    if (group !== undefined) group.push(waiter);
-    else this.#open(settled, waiter);
+    (this.#groups.get(settled) ?? this.#open(settled)).waiters.push(waiter);
   }
 
-  #open(settled: Promise<void>, waiter: SettlementWaiter): void {
-    this.#groups.set(settled, [waiter]);
+  /** Releases the bytes when the write ends, even if their request has timed out or lost its connection. */
+  releaseAfter(settled: Promise<void>, queue: WriteQueue, bytes: number): void {
+    const group = this.#groups.get(settled) ?? this.#open(settled);
+    if ((group.queue ??= queue) === queue) group.bytes += bytes;
+    else queue.release(bytes); // its partition has just moved to another directory
+  }
+
+  #open(settled: Promise<void>): Group {
+    const group: Group = { waiters: [], queue: null, bytes: 0 };
+    this.#groups.set(settled, group);
     settled.then(
       () => this.#tell(settled, null),
       (error: unknown) => this.#tell(settled, error),
     );
+    return group;
   }
 
   sweep(now: MonotonicMs): void {
     for (const group of this.#groups.values()) {
-      for (const waiter of group) waiter.onSweep(now);
+      for (const waiter of group.waiters) waiter.onSweep(now);
     }
   }
 
@@ -51,6 +65,7 @@ export class Settlements {
     const group = this.#groups.get(settled);
     if (group === undefined) return;
     this.#groups.delete(settled);
-    for (const waiter of group) waiter.onSettled(settled, error);
+    for (const waiter of group.waiters) waiter.onSettled(settled, error);
+    group.queue?.release(group.bytes);
   }
 }

@@ -73,6 +73,13 @@ export class BrokerMetrics {
     page.gauge("millrace_connections", "Client connections").add(connectionCount);
     page.gauge("millrace_connections_waiting", "Connections that wait at a limit").add(waitingCount);
     page.gauge("millrace_request_bytes", "Bytes of requests in flight").add(heldBytes);
+    const { memory, writes } = this.#broker;
+    page.gauge("millrace_memory_budget_bytes", "The memory budget").add(memory.budget.totalBytes);
+    page.gauge("millrace_response_bytes", "Memory of unsent responses").add(memory.responseBytes);
+    page.gauge("millrace_unwritten_bytes", "Bytes of produced records that wait for a write or an fsync")
+      .add(writes.all.reduce((sum, queue) => sum + queue.unwrittenBytes, 0));
+    page.gauge("millrace_requests_held", "Requests that wait for memory or for a disk")
+      .add(writes.all.reduce((sum, queue) => sum + queue.waitingCount, memory.requestMemory.waitingCount));
     page.counter("millrace_cold_reads_total", "Fetch reads that missed the page cache")
       .add(requestMeter?.coldReads ?? 0);
     const byKind = Map.groupBy(store.problems.list(Infinity).problems, ({ kind }): string => kind);

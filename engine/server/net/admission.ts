@@ -19,6 +19,16 @@ import type { WaitingRoom } from "./waiting_connection.ts";
 export interface Visitor {
   readonly address: string;
   readonly listener: string;
+  /** It has one of the connections that are reserved for peers, and counts toward no limit. */
+  readonly isReserved: boolean;
+}
+
+/** The other nodes of a cluster. */
+export interface Peers {
+  /** Connections that they may need. */
+  connectionsMax(): number;
+  /** By the first bytes of a connection. Null: more are needed. */
+  isPeer(start: Uint8Array): boolean | null;
 }
 
 export interface AdmissionOptions {
@@ -34,7 +44,14 @@ export interface AdmissionOptions {
   readonly closeIdlest: (count: number, spared: string | null) => void;
   /** How long a connection of this address is held, to be closed then; 0: it is welcome. */
   readonly heldMs?: (address: string) => number;
+  readonly peers?: Peers | undefined;
 }
+
+/** The part of the descriptors for connections that may be reserved for peers. */
+const RESERVED_SHARE = 1 / 8;
+/** How long a connection on a reserved descriptor has to show that it is a peer's. */
+const PROBATION_MS_MAX = 5_000;
+const NO_DESCRIPTORS = "the process may not open more files";
 
 /** Connections over an address's quota that are held before they are closed; more are closed at once. */
 const HELD_CONNECTIONS_MAX = 1_000;
@@ -51,6 +68,8 @@ const RATE = "max.connection.creation.rate";
  * As with Kafka, where the listener that accepts stands still, a client sees a broker that takes its time,
  * and not one that refuses. And as there, the listener of the brokers among themselves is held up only by its
  * own limits, if there is another one: an administrator gets in that way, and who was idle for longest goes.
+ *
+ * A peer that would wait, or find no descriptor, gets a reserved connection when its first request arrives.
  *
  * Invariants:
  *  A1  of one listener, who came first is served first
@@ -71,6 +90,9 @@ export class Admission implements WaitingRoom {
   /** Since the last sweep, by reason: a flood is told in one line. */
   readonly #turnedAway = new Map<string, number>();
   readonly #held = new Set<HeldConnection>();
+  /** On reserved descriptors, and not yet known to be peers; the oldest first. */
+  readonly #onProbation = new Set<WaitingConnection>();
+  #reservedCount = 0;
   #waitToldAt = -Infinity;
   #cancelTimer: Cancel | null = null;
   #isLettingIn = false;
@@ -94,27 +116,72 @@ export class Admission implements WaitingRoom {
   /** For `Net`: null turns the connection away. */
   arrive(socket: Socket, listener: string): SocketHandler | null {
     const queue = this.#queues.get(listener)!;
+    const hasReserve = this.#reservedCount < this.#reservedMax;
+    if (hasReserve && this.#isFull) return this.#putOnProbation(socket, listener);
     if (this.#isTurnedAway(socket.remoteAddress)) return null;
     const heldMs = this.#options.heldMs?.(socket.remoteAddress) ?? 0;
     if (heldMs > 0) return this.#hold(socket, heldMs);
     if (queue.size === 0 && this.#obstacle(listener) === null) return this.#enter(socket, listener);
     const waiting = new WaitingConnection(this, socket, listener, this.#nowMs);
+    waiting.delayHandshake();
     queue.add(waiting);
     this.#planNext();
     return waiting;
   }
 
-  #hold(socket: Socket, heldMs: number): SocketHandler | null {
-    const reason = "connection_creation_rate is reached";
+  #putOnProbation(socket: Socket, listener: string): SocketHandler {
+    const [oldest] = this.#onProbation;
+    if (this.#reservedCount + this.#onProbation.size >= this.#reservedMax) this.#endProbation(oldest!);
+    const waiting = new WaitingConnection(this, socket, listener, this.#nowMs);
+    this.#onProbation.add(waiting);
+    return waiting;
+  }
+
+  #endProbation(waiting: WaitingConnection): void {
+    this.#onProbation.delete(waiting);
+    this.#noteTurnedAway(NO_DESCRIPTORS);
+    waiting.socket.close();
+  }
+
+  identify(waiting: WaitingConnection, start: Uint8Array): boolean {
+    const isPeer = this.#reservedCount < this.#reservedMax && this.#options.peers!.isPeer(start);
+    if (isPeer === true) {
+      const { listener, socket } = waiting;
+      this.gone(waiting);
+      this.#reservedCount++;
+      const visitor = { address: socket.remoteAddress, listener, isReserved: true };
+      waiting.enter(this.#options.serve(socket, visitor));
+    } else if (isPeer === false && this.#onProbation.has(waiting)) this.#endProbation(waiting);
+    return isPeer !== null;
+  }
+
+  get #reservedMax(): number {
+    const { net, peers } = this.#options;
+    return Math.min(peers?.connectionsMax() ?? 0, Math.floor(net.connectionsMax * RESERVED_SHARE));
+  }
+
+  /** Clients have all their descriptors. Half of those stay with the ones that are served. */
+  get #isFull(): boolean {
+    const forClients = this.#options.net.connectionsMax - this.#reservedMax;
+    const waiting = this.waitingCount;
+    return this.#visitorCount + waiting >= forClients || waiting >= forClients / 2;
+  }
+
+  #noteTurnedAway(reason: string): void {
     this.#turnedAway.set(reason, (this.#turnedAway.get(reason) ?? 0) + 1);
+  }
+
+  #hold(socket: Socket, heldMs: number): SocketHandler | null {
+    this.#noteTurnedAway("connection_creation_rate is reached");
     if (this.#held.size >= HELD_CONNECTIONS_MAX) return null;
     const held = new HeldConnection(socket, this.#options.clock, heldMs, () => this.#held.delete(held));
     this.#held.add(held);
     return held;
   }
 
-  left({ address, listener }: Visitor): void {
-    this.#count({ address, listener }, -1);
+  left(visitor: Visitor): void {
+    if (visitor.isReserved) this.#reservedCount--;
+    else this.#count(visitor, -1);
     this.#letIn();
   }
 
@@ -124,6 +191,7 @@ export class Admission implements WaitingRoom {
   }
 
   gone(waiting: WaitingConnection): void {
+    this.#onProbation.delete(waiting);
     this.#queues.get(waiting.listener)!.delete(waiting);
   }
 
@@ -133,6 +201,9 @@ export class Admission implements WaitingRoom {
     const excess = this.#visitorCount - config().number(COUNT);
     if (excess > 0) closeIdlest(excess, this.#sparedListener);
     this.#letIn();
+    for (const waiting of this.#onProbation) {
+      if (this.#nowMs - waiting.sinceMs > PROBATION_MS_MAX) this.#endProbation(waiting);
+    }
     for (const [reason, count] of this.#turnedAway) {
       logger.warn(`connections were refused: ${reason}`, { count });
     }
@@ -145,7 +216,7 @@ export class Admission implements WaitingRoom {
     this.#isStopped = true;
     this.#cancelTimer?.();
     for (const held of [...this.#held]) held.close();
-    for (const queue of this.#queues.values()) {
+    for (const queue of [this.#onProbation, ...this.#queues.values()]) {
       for (const waiting of [...queue]) waiting.socket.close();
     }
   }
@@ -156,17 +227,14 @@ export class Admission implements WaitingRoom {
 
   #isTurnedAway(address: string): boolean {
     const reason = this.#refusal(address);
-    if (reason !== null) this.#turnedAway.set(reason, (this.#turnedAway.get(reason) ?? 0) + 1);
+    if (reason !== null) this.#noteTurnedAway(reason);
     return reason !== null;
   }
 
   /** Why one more connection from this address is too many, or null. */
   #refusal(address: string): string | null {
-    const { config, net } = this.#options;
-    const waiting = this.waitingCount;
-    // Half of the descriptors stay with those who are served.
-    const isFull = this.#visitorCount + waiting >= net.connectionsMax || waiting >= net.connectionsMax / 2;
-    if (isFull) return "the process may not open more files";
+    const { config } = this.#options;
+    if (this.#isFull) return NO_DESCRIPTORS;
     const ofAddress = this.#byAddress.get(addressKey(address)) ?? 0;
     return ofAddress < this.#addressLimits.of(address, config()) ? null : "max.connections.per.ip is reached";
   }
@@ -200,7 +268,7 @@ export class Admission implements WaitingRoom {
   }
 
   #enter(socket: Socket, listener: string): SocketHandler {
-    const visitor = { address: socket.remoteAddress, listener };
+    const visitor = { address: socket.remoteAddress, listener, isReserved: false };
     this.#ratesByListener.get(listener)!.take();
     if (listener !== this.#sparedListener) this.#rate.take();
     this.#count(visitor, 1);

@@ -13,8 +13,9 @@ export const REQUESTS_IN_FLIGHT_MAX = 1024;
  * request is let through: memory then grows with the bytes that arrive.
  */
 export const CONNECTION_REQUEST_BYTES_MAX = 16 * 1024 * 1024;
-/** The same over all connections: beyond it nobody is read from until some are answered. */
-export const TOTAL_REQUEST_BYTES_MAX = 512 * 1024 * 1024;
+
+/** A waiting request with more bytes than this fills its receive buffers well enough to keep them. */
+export const COPIED_PARTIAL_BYTES_MAX = 128 * 1024;
 
 /** A request that was not answered for so long waits for something that may never come. */
 export const PARKED_MS_MIN = 5_000;
@@ -37,8 +38,8 @@ export const TURN_MS_MAX = 8;
 /** The clock is asked once in so many requests. */
 export const REQUESTS_PER_CLOCK_CHECK = 16;
 
-/** The same for answers: beyond it those go who have read nothing for STALL_MS_MIN, the largest first. */
-export const TOTAL_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
+/** Partitions that return records in one consumer fetch while the response memory is full. */
+export const PRESSED_FETCH_PARTITIONS_MAX = 16;
 
 /**
  * What a client may say before there is a place for it, and what all who wait may; who says more is not read
@@ -94,8 +95,6 @@ export const FETCH_GATHER_BYTES_MAX = 256 * 1024;
 /** How long a stop waits for what is in flight; the whole stop takes less than ten seconds. */
 export const STOP_ANSWERS_MS_MAX = 5_000;
 
-assert(CONNECTION_REQUEST_BYTES_MAX < TOTAL_REQUEST_BYTES_MAX, "one connection cannot take all");
-assert(CONNECTION_ANSWER_BYTES_MAX < TOTAL_ANSWER_BYTES_MAX, "one connection cannot take all");
 assert(SMALL_FETCH_BYTES_MAX < FLUSH_BYTES_MAX, "a small answer fits one flush");
 
 /** Of a health check's answer: more would hide what matters. */

@@ -12,6 +12,7 @@ import type { Logger } from "../../io/logger.ts";
 import {
   CONNECTION_ANSWER_BYTES_MAX,
   CONNECTION_REQUEST_BYTES_MAX,
+  COPIED_PARTIAL_BYTES_MAX,
   FLUSH_BYTES_MAX,
   LINGER_MS_MAX,
   PARKED_MS_MIN,
@@ -24,6 +25,9 @@ import {
 } from "./broker_limits.ts";
 import { FileHole, NO_ANSWER } from "./exchange.ts";
 import type { Exchange } from "./exchange.ts";
+import { ReadMeter } from "./read_meter.ts";
+import type { MeteredConnection } from "./read_meter.ts";
+import type { LaneKey, RequestMemory } from "./request_memory.ts";
 import { Sender } from "./sender.ts";
 
 /** What the connections of a server share. */
@@ -35,11 +39,9 @@ export interface ConnectionHost {
   readonly frameBytesMax: number;
   /** The time of the last sweep: coarse, for deadlines. */
   readonly sweptAt: MonotonicMs;
-  /** Request bytes held, by all connections together: grows and shrinks by `delta`. */
-  holdBytes(delta: number): void;
-  /** Too many bytes are held: nobody reads on. `resume` is called when that is over. */
-  readonly isOverBudget: boolean;
-  waitForBudget(connection: Connection): void;
+  readonly requestMemory: RequestMemory;
+  /** Memory of unsent responses. Each connection adds its own. */
+  responseBytes: number;
   closed(connection: Connection): void;
   /** A connection ends because of the bytes that it sent. */
   refused(peer: string, error: WireError): void;
@@ -65,11 +67,13 @@ export interface ConnectionHost {
  * Owner: the Server. Concurrency: handlers may answer at any time; what is answered within one turn
  * leaves in one write. Errors: bad bytes, deadlines and broken answers end the connection, nothing else.
  */
-export abstract class Connection<Call extends Exchange = Exchange> implements SocketHandler {
+export abstract class Connection<Call extends Exchange = Exchange>
+  implements SocketHandler, MeteredConnection {
   readonly #host: ConnectionHost;
   readonly #socket: Socket;
   readonly #splitter: FrameSplitter;
   readonly #sender: Sender;
+  readonly #meter: ReadMeter;
   readonly openedAt: MonotonicMs;
 
   #calls: Call[] = [];
@@ -79,9 +83,16 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
   #chunks: Uint8Array[] = [];
   #heldBytes = 0;
   #heldBytesMax = Infinity;
+  /** The part of `#heldBytes` that is in logs. */
+  #appendedBytes = 0;
+  /** This connection's part of the host's `responseBytes`. */
+  #responseBytes = 0;
   /** Of the whole stream: how much has come, and how much of it was taken up. */
   #receivedBytes = 0;
   #takenUpBytes = 0;
+  /** Also positions in the stream: how far the socket may read, and how far the splitter has copies. */
+  #readLimit = Infinity;
+  #copiedBytes = 0;
   /** The last call taken up is not a pipelined one (C2). */
   #isBarrier = false;
   #isPaused = false;
@@ -98,6 +109,8 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
   #isClosed = false;
 
   #activeAt: MonotonicMs;
+  /** When bytes last arrived, or reading resumed. */
+  #heardAt: MonotonicMs;
   #endedAt: MonotonicMs | null = null;
   /** When the request began that has not arrived whole, as sweeps see it: `#framesSeen` before it. */
   #frameBeganAt: MonotonicMs;
@@ -111,12 +124,13 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#socket = socket;
     this.openedAt = host.clock.monotonicMs();
     this.#splitter = new FrameSplitter(host.frameBytesMax);
+    this.#meter = new ReadMeter(host.requestMemory, this, this.#splitter);
     this.#sender = new Sender(socket, {
       onIdle: () => this.#run(),
       onBroken: (error) => this.#broken(error),
       onCold: () => this.onColdRead(),
     });
-    this.#activeAt = host.sweptAt;
+    this.#activeAt = this.#heardAt = host.sweptAt;
     this.#frameBeganAt = host.sweptAt;
     this.#sentAt = host.sweptAt;
   }
@@ -174,29 +188,55 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     return this.#splitter.heldBytes;
   }
 
-  /** Bytes of requests that may never end: of a frame that has not arrived whole, and of parked ones. */
-  stuckBytes(now: MonotonicMs): number {
-    let bytes = this.partialBytes;
-    for (const { header, reply, takenUpAt } of this.#calls.slice(this.#first)) {
-      if (reply === null && now - takenUpAt > PARKED_MS_MIN) bytes += header.frameBytes;
-    }
-    return bytes;
+  get receivedBytes(): number {
+    return this.#receivedBytes;
   }
 
-  /** Bytes of answers in memory that nobody has read for a while; file ranges take none. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  get bufferedBytes(): number {
+    return this.#heldBytes - this.#appendedBytes;
+  }
+
+  get dispatchedBytes(): number {
+    return this.bufferedBytes - (this.#receivedBytes - this.#takenUpBytes);
+  }
+
+  get hasQueuedWrite(): boolean {
+    return this.calls.some(({ reply, write }) => reply === null && write === "queued");
+  }
+
+  isStuck(now: MonotonicMs): boolean {
+    if (!this.#isPaused && this.partialBytes > 0) return now - this.#heardAt > PARKED_MS_MIN;
+    return this.unreadBytes(now) > 0 || this.calls.some(({ reply, takenUpAt, write }) =>
+      reply === null && write == null && now - takenUpAt > PARKED_MS_MIN);
+  }
+
+  /** A protocol that writes to data directories overrides this. */
+  laneOf(_head: Uint8Array): LaneKey {
+    return null;
+  }
+
+  onGrantChanged(): void {
+    queueMicrotask(() => this.updateReading());
+  }
+
+  /** Memory of responses that nobody has read for a while. */
   unreadBytes(now: MonotonicMs): number {
-    return now - this.#sentAt > STALL_MS_MIN ? this.#sender.queuedBytes : 0;
+    return now - this.#sentAt > STALL_MS_MIN ? this.#sender.memoryBytes : 0;
   }
 
   onData(bytes: Uint8Array): void {
     if (this.#isClosed || this.#isEnding) return;
-    this.#activeAt = this.#host.sweptAt;
+    this.#activeAt = this.#heardAt = this.#host.sweptAt;
     this.#receivedBytes += bytes.length;
     this.#heldBytes += bytes.length;
-    this.#host.holdBytes(bytes.length);
-    if (this.#heldBytes > this.#heldBytesMax) return this.abort("too much data before authentication");
     this.#chunks.push(bytes);
     this.#hasFrames = true;
+    this.#host.requestMemory.add(bytes.length);
+    if (this.#heldBytes > this.#heldBytesMax) return this.abort("too much data before authentication");
     this.#run();
   }
 
@@ -204,7 +244,8 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     const calls = this.#calls;
     let at = this.#first;
     while (at < calls.length && !calls[at]!.holdsBytes) at++;
-    return this.#receivedBytes - (at < calls.length ? calls[at]!.streamAt : this.#takenUpBytes);
+    const from = at < calls.length ? calls[at]!.streamAt : Math.max(this.#takenUpBytes, this.#copiedBytes);
+    return this.#receivedBytes - from;
   }
 
   onWritable(): void {
@@ -226,8 +267,9 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#isClosed = true;
     this.#cancelMute?.();
     this.#sender.drop();
-    this.#host.holdBytes(-this.#heldBytes);
-    this.#heldBytes = 0;
+    this.#countResponses();
+    this.#release(this.#heldBytes);
+    this.#meter.release();
     const waiting = this.#calls.slice(this.#first);
     this.#calls = [];
     this.#first = 0;
@@ -237,8 +279,20 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#host.closed(this);
   }
 
+  /** The call's `write` has become "appended". */
+  appended(call: Call): void {
+    this.#appendedBytes += call.header.frameBytes;
+    if (this.#readLimit < Infinity) this.#planRun();
+  }
+
+  /** A call's `holdsBytes` has become false before its response. */
+  giveBackBytes(): void {
+    if (!this.#isClosed && !this.#isRunning) this.#socket.giveBack?.();
+  }
+
   answered(call: Call): void {
     if (this.#isClosed) return;
+    if (call.write === "appended") this.#appendedBytes -= call.header.frameBytes;
     this.#release(call.header.frameBytes);
     if (!call.isDoneWithBytes) this.#socket.keepReceived?.();
     if (this.#calls[this.#first] === call) this.#planRun();
@@ -300,11 +354,6 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.onClose();
   }
 
-  /** The budget has room again. */
-  resume(): void {
-    this.#run();
-  }
-
   /**
    * Ends what missed a deadline. `idleMsMax` below 0: idle connections stay. Whoever stopped in the middle
    * of a request or of an answer is idle as well, and has as long: a process may be halted, a machine asleep.
@@ -323,7 +372,13 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#sentBytesSeen = sentBytes;
     this.#framesSeen = this.#frames;
     if (hasSent || !isBlocked) this.#sentAt = now;
-    if (this.#mutedUntil > 0) this.#activeAt = now;
+    this.#countResponses();
+    if (now - this.#sentAt > STALL_MS_MIN && this.#socket.holdsClosedFile === true) {
+      const text = "closing a connection: its client does not read, and keeps a deleted segment on the disk";
+      this.#host.logger.info(text, { peer: this.remoteAddress });
+      return this.close();
+    }
+    if (this.#mutedUntil > 0 || this.#meter.isWaiting) this.#activeAt = now;
     // A request may wait for days; but a paused socket does not tell that its peer has gone.
     const isServed = this.inFlight > 0 && (hasTakenUp || !this.#isPaused);
     if (isIdle ? isServed : hasSent) this.#activeAt = now;
@@ -360,7 +415,8 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#socket.giveBack?.();
     this.onTurnEnded(beganAt);
     this.#endWhenDone();
-    this.#pauseOrResume();
+    this.#countResponses();
+    this.updateReading();
   }
 
   /** Hands requests to their handlers until there are none, or one must wait. Returns how many. */
@@ -445,28 +501,57 @@ export abstract class Connection<Call extends Exchange = Exchange> implements So
     this.#turnPlanned = true;
     this.#host.clock.atEndOfTick(() => {
       this.#turnPlanned = false;
-      this.resume();
+      this.#run();
     });
   }
 
-  /** Reading stops while requests wait or bytes are over a budget, and goes on when that is over. */
-  #pauseOrResume(): void {
-    if (this.#isClosed) return;
+  /** Reading stops while requests wait or the meter allows nothing, and goes on when that is over. */
+  updateReading(): void {
+    if (this.#isClosed || this.#isRunning) return;
     const waits = (this.#held !== null || this.#hasFrames);
     const isFull = this.#heldBytes > CONNECTION_REQUEST_BYTES_MAX && this.inFlight > 0;
-    const isStarved = this.#host.isOverBudget;
-    if (isStarved) this.#host.waitForBudget(this);
-    const pause = waits || isFull || isStarved || this.#mutedUntil > 0;
+    let pause = waits || isFull || this.#mutedUntil > 0;
+    if (this.#host.requestMemory.isPressed || this.#readLimit < Infinity) pause = !this.#meterReading(pause);
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
+    this.#heardAt = this.#host.sweptAt;
     if (pause) this.#socket.pause();
     else this.#socket.resume();
+  }
+
+  /** Returns whether the connection reads. */
+  #meterReading(isResting: boolean): boolean {
+    let allowance = Infinity;
+    if (!this.#host.requestMemory.isPressed || this.#isEnding) this.#meter.release();
+    else if (isResting) {
+      this.#meter.rest();
+      allowance = 0;
+    } else if ((allowance = this.#meter.allowance()) === 0) this.#copyPartial();
+    const limit = this.#receivedBytes + allowance;
+    if (limit !== this.#readLimit) this.#socket.readUntil?.(limit);
+    this.#readLimit = limit;
+    return allowance > 0 && !isResting;
+  }
+
+  /** The start of a waiting request would otherwise keep a whole receive buffer from being reused. */
+  #copyPartial(): void {
+    if (this.#socket.isLending !== true || this.#copiedBytes === this.#receivedBytes) return;
+    if (this.partialBytes > COPIED_PARTIAL_BYTES_MAX) return;
+    this.#splitter.detach();
+    this.#copiedBytes = this.#receivedBytes;
+    this.#socket.giveBack?.();
   }
 
   #release(bytes: number): void {
     assert(bytes <= this.#heldBytes, "more bytes released than held", bytes, this.#heldBytes);
     this.#heldBytes -= bytes;
-    this.#host.holdBytes(-bytes);
+    this.#host.requestMemory.add(-bytes);
+  }
+
+  #countResponses(): void {
+    const bytes = this.#sender.memoryBytes;
+    this.#host.responseBytes += bytes - this.#responseBytes;
+    this.#responseBytes = bytes;
   }
 
   /** Sends the answers at the front, as far as the socket takes them (C1). */

@@ -18,6 +18,8 @@ export interface Exchange {
   readonly isDoneWithBytes: boolean;
   /** False: the handler has decoded all that it needs, and may wait without holding the request's bytes. */
   holdsBytes: boolean;
+  /** Its records go to logs. Once they are appended, the logs' data directories account for its bytes. */
+  readonly write?: "queued" | "appended" | null;
   /** Where its frame begins in the byte stream of the connection. */
   streamAt: number;
   /** For a handler that waits: respond now with what there is. */

@@ -22,6 +22,9 @@ const READ_AHEAD_BYTES = 4 * 1024 * 1024;
 /** Sent parts are forgotten together, once there are so many. */
 const SENT_PARTS_MAX = 64;
 
+/** The objects that describe one part. A response for thousands of partitions consists mostly of these. */
+const PART_HEAP_BYTES = 256;
+
 /** Waiting bytes may keep a buffer alive that is this many times their size. */
 const PINNED_RATIO_MAX = 2;
 
@@ -94,6 +97,11 @@ export class Sender {
   /** Bytes held in memory: file ranges do not count. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** The same with the bookkeeping of all parts. */
+  get memoryBytes(): number {
+    return this.#queuedBytes + (this.#parts.length - this.#first) * PART_HEAP_BYTES;
   }
 
   /** `bytes` is kept until it is sent; what has to wait is copied when it pins a much larger buffer. */

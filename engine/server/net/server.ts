@@ -7,23 +7,26 @@ import type { Logger } from "../../io/logger.ts";
 import type { ListenOptions, Listener, Net, Socket } from "../../io/net.ts";
 import { Admission } from "./admission.ts";
 import type { AdmissionOptions, Visitor } from "./admission.ts";
-import {
-  REFUSALS_TOLD_MS, SWEEP_MS, TOTAL_ANSWER_BYTES_MAX, TOTAL_REQUEST_BYTES_MAX,
-} from "./broker_limits.ts";
+import { REFUSALS_TOLD_MS, SWEEP_MS } from "./broker_limits.ts";
 import type { Connection, ConnectionHost } from "./connection.ts";
+import { RequestMemory } from "./request_memory.ts";
+import { memoryBudget } from "../../io/memory_budget.ts";
+import type { MemoryBudget } from "../../core/config/broker_config_memory.ts";
 
 export interface ServerOptions<Served extends Connection>
-  extends Pick<AdmissionOptions, "config" | "heldMs" | "listeners"> {
+  extends Pick<AdmissionOptions, "config" | "heldMs" | "listeners" | "peers"> {
   readonly net: Net;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Bytes of requests held over all connections. */
-  readonly requestBytesMax?: number | undefined;
   /** The protocol: makes the connection that handles the frames of an admitted socket. */
   readonly connect: (host: ConnectionHost, socket: Socket, listener: string) => Served;
   /** The protocol's own periodic work. */
   readonly onSweep: (nowMs: MonotonicMs) => void;
 }
+
+/** What handlers and metrics see of a server's memory. */
+export type ServerMemory =
+  Readonly<Pick<Server<Connection>, "budget" | "isResponseMemoryFull" | "requestMemory" | "responseBytes">>;
 
 const NEVER = -Infinity as MonotonicMs;
 
@@ -33,8 +36,6 @@ const NEVER = -Infinity as MonotonicMs;
  *
  *   listener -> admission -> connection -> the protocol's handlers
  *
- * Invariant: `heldBytes` is the sum over all connections; above the budget no connection is read.
- *
  * Owner: a broker or a controller, until `stop`. Errors: `listen` throws NetError; afterwards a failure ends
  * a connection, never the server.
  */
@@ -43,25 +44,28 @@ export class Server<Served extends Connection> implements ConnectionHost {
   readonly logger: Logger;
   readonly writer = new Writer();
   readonly frameBytesMax: number;
+  readonly budget: MemoryBudget;
+  readonly requestMemory: RequestMemory;
+  responseBytes = 0;
   sweptAt: MonotonicMs;
 
   readonly #options: ServerOptions<Served>;
-  readonly #requestBytesMax: number;
   readonly #admission: Admission;
   readonly #listeners: Listener[] = [];
   readonly #connections = new Map<Served, Visitor>();
-  readonly #starved = new Set<Connection>();
   /** Bad requests by kind: when one was logged last, and how many have not been since. */
   readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
   readonly #cancelSweep: Cancel;
-  #heldBytes = 0;
   #allClosed: (() => void) | null = null;
 
   constructor(options: ServerOptions<Served>) {
     this.#options = options;
     this.clock = options.clock;
     this.logger = options.logger;
-    this.#requestBytesMax = options.requestBytesMax ?? TOTAL_REQUEST_BYTES_MAX;
+    this.budget = memoryBudget(options.config());
+    this.requestMemory = new RequestMemory(this.budget.requestBytes, () => {
+      for (const connection of [...this.connections]) connection.updateReading();
+    });
     this.frameBytesMax = options.config().number("socket.request.max.bytes");
     this.sweptAt = this.clock.monotonicMs();
     this.#admission = new Admission({
@@ -69,6 +73,8 @@ export class Server<Served extends Connection> implements ConnectionHost {
       serve: (socket, visitor) => {
         const connection = options.connect(this, socket, visitor.listener);
         this.#connections.set(connection, visitor);
+        this.requestMemory.connectionCount = this.#connections.size;
+        connection.updateReading();
         return connection;
       },
       closeIdlest: (count, spared) => this.#closeIdlest(count, spared),
@@ -115,9 +121,8 @@ export class Server<Served extends Connection> implements ConnectionHost {
     return this.#admission.waitingCount;
   }
 
-  /** Request bytes in memory. */
-  get heldBytes(): number {
-    return this.#heldBytes;
+  get isResponseMemoryFull(): boolean {
+    return this.responseBytes > this.budget.responseBytes;
   }
 
   problems(): Iterable<Problem> {
@@ -126,23 +131,10 @@ export class Server<Served extends Connection> implements ConnectionHost {
 
   // --- ConnectionHost ------------------------------------------------------------------------------
 
-  get isOverBudget(): boolean {
-    return this.#heldBytes > this.#requestBytesMax;
-  }
-
-  holdBytes(delta: number): void {
-    this.#heldBytes += delta;
-    if (delta < 0 && this.#starved.size > 0 && !this.isOverBudget) this.#feed();
-  }
-
-  waitForBudget(connection: Connection): void {
-    this.#starved.add(connection);
-  }
-
   closed(connection: Connection): void {
     const visitor = this.#connections.get(connection as Served);
     this.#connections.delete(connection as Served);
-    this.#starved.delete(connection);
+    this.requestMemory.connectionCount = this.#connections.size;
     if (visitor !== undefined) this.#admission.left(visitor);
     if (this.#connections.size === 0) this.#allClosed?.();
   }
@@ -160,7 +152,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
 
   #closeIdlest(count: number, spared: string | null): void {
     [...this.#connections]
-      .filter(([, { listener }]) => listener !== spared)
+      .filter(([, { isReserved, listener }]) => listener !== spared && !isReserved)
       .map(([connection]) => connection)
       .sort((one, other) => one.activeAt - other.activeAt)
       .slice(0, count)
@@ -176,14 +168,6 @@ export class Server<Served extends Connection> implements ConnectionHost {
     }
   }
 
-  #feed(): void {
-    const starved = [...this.#starved];
-    this.#starved.clear();
-    this.clock.atEndOfTick(() => {
-      for (const connection of starved) connection.resume();
-    });
-  }
-
   #sweep(): void {
     this.sweptAt = this.clock.monotonicMs();
     const idleMsMax = this.#options.config().number("connections.max.idle.ms");
@@ -194,33 +178,22 @@ export class Server<Served extends Connection> implements ConnectionHost {
     this.#tellRefusals();
   }
 
-  /**
-   * Where requests that have not arrived whole, or wait for something, fill most of the budget, nobody may
-   * ever be read from again: who holds the most has to go. So it is with answers that nobody reads.
-   */
+  /** Disconnects clients that hold memory which others need, and that make no progress. */
   #relieve(): void {
-    if (this.isOverBudget) {
-      const what = "incomplete requests fill the request memory";
-      this.#dropLargest(what, this.#requestBytesMax / 2, (connection) => connection.stuckBytes(this.sweptAt));
+    for (const stuck of this.requestMemory.sweep(this.sweptAt)) {
+      this.#drop(stuck as Served, "stuck requests fill the request memory", stuck.bufferedBytes);
     }
-    const what = "unread responses fill the response memory";
-    this.#dropLargest(what, TOTAL_ANSWER_BYTES_MAX, (connection) => connection.unreadBytes(this.sweptAt));
+    if (!this.isResponseMemoryFull) return;
+    const unread = (connection: Served): number => connection.unreadBytes(this.sweptAt);
+    const stalled = [...this.connections].filter((connection) => unread(connection) > 0);
+    for (const connection of stalled.sort((one, other) => unread(other) - unread(one))) {
+      if (!this.isResponseMemoryFull) return;
+      this.#drop(connection, "unread responses fill the response memory", unread(connection));
+    }
   }
 
-  #dropLargest(what: string, allBytesMax: number, bytesOf: (connection: Connection) => number): void {
-    let holder: Connection | null = null;
-    let most = 0;
-    let allBytes = 0;
-    for (const connection of this.connections) {
-      const bytes = bytesOf(connection);
-      allBytes += bytes;
-      if (bytes <= most) continue;
-      most = bytes;
-      holder = connection;
-    }
-    if (holder === null || allBytes < allBytesMax) return;
-    const fields = { peer: holder.remoteAddress, bytes: most };
-    this.logger.warn(`${what}: closing the connection that holds the most`, fields);
-    holder.close();
+  #drop(connection: Served, reason: string, bytes: number): void {
+    this.logger.warn(`${reason}: closing a connection`, { peer: connection.remoteAddress, bytes });
+    connection.close();
   }
 }

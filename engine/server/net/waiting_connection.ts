@@ -4,6 +4,8 @@ import type { Socket, SocketHandler } from "../../io/net.ts";
 export interface WaitingRoom {
   /** Bytes held, by all who wait: false when no more should come from this one, who holds `ownBytes`. */
   hold(bytes: number, ownBytes: number): boolean;
+  /** May admit or close the connection by its first bytes. False: ask again when there are more. */
+  identify(waiting: WaitingConnection, start: Uint8Array): boolean;
   gone(waiting: WaitingConnection): void;
 }
 
@@ -21,19 +23,24 @@ export class WaitingConnection implements SocketHandler {
   #chunks: Uint8Array[] = [];
   #heldBytes = 0;
   #isPaused = false;
+  #isIdentified = false;
 
   constructor(room: WaitingRoom, socket: Socket, listener: string, sinceMs: number) {
     this.#room = room;
     this.socket = socket;
     this.listener = listener;
     this.sinceMs = sinceMs;
-    // A TLS handshake waits, too: it is the work that limits are to spare. Its own deadline still holds.
-    this.#isPaused = socket.identity === null;
-    if (this.#isPaused) socket.pause();
+  }
+
+  /** A TLS handshake waits, too: it is the work that limits are to spare. Its own deadline still holds. */
+  delayHandshake(): void {
+    this.#isPaused = this.socket.identity === null;
+    if (this.#isPaused) this.socket.pause();
   }
 
   /** Its turn has come. */
   enter(inner: SocketHandler): void {
+    this.#isIdentified = true;
     // What comes while it is resumed is still kept, behind the rest.
     if (this.#isPaused) this.socket.resume();
     const chunks = this.#chunks;
@@ -46,7 +53,9 @@ export class WaitingConnection implements SocketHandler {
     if (this.#inner !== null) return this.#inner.onData(bytes);
     this.#chunks.push(bytes);
     this.#heldBytes += bytes.length;
-    if (this.#room.hold(bytes.length, this.#heldBytes) || this.#isPaused) return;
+    const hasRoom = this.#room.hold(bytes.length, this.#heldBytes);
+    this.#isIdentified ||= this.#room.identify(this, Buffer.concat(this.#chunks));
+    if (hasRoom || this.#isPaused || this.#inner !== null) return;
     this.#isPaused = true;
     this.socket.pause();
   }

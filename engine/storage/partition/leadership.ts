@@ -3,6 +3,8 @@ import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 
 const NEVER = -Infinity as MonotonicMs;
 const STUCK_REPEATS_MIN = 5;
+/** The lag of a follower with a backlog is known to this part of replica.lag.time.max.ms. */
+const MARKS_MAX = 16;
 
 /** A follower as its fetches tell of it. */
 interface Follower {
@@ -16,6 +18,8 @@ interface Follower {
   lastFetchMs: MonotonicMs;
   /** Where this log ended when it fetched last. */
   endAtLastFetch: Offset;
+  /** Earlier ends of this log that it has not reached, oldest first. Null: it has no backlog. */
+  marks: { readonly offset: Offset; readonly atMs: MonotonicMs }[] | null;
   /** Its last fetch asked for more than the one before, and it has not been proposed for removal since. */
   hasAdvanced: boolean;
   /** Consecutive fetches that asked again for records which were there at the fetch before. */
@@ -157,6 +161,9 @@ export class Leadership {
     else if (offset >= follower.endAtLastFetch && follower.lastFetchMs > follower.caughtUpMs) {
       follower.caughtUpMs = follower.lastFetchMs;
     }
+    const hasBacklog = offset < Math.min(written, follower.endAtLastFetch);
+    if (hasBacklog && this.#counts(brokerId)) this.#passMarks(follower, offset, written, nowMs);
+    else follower.marks = null;
     // A new process has a backlog: that the last one was near must not make the high watermark wait for it.
     const isRestarted = follower.brokerEpoch !== null && brokerEpoch > follower.brokerEpoch;
     if (isRestarted && offset < written && !this.#counts(brokerId)) follower.caughtUpMs = NEVER;
@@ -245,6 +252,19 @@ export class Leadership {
     return least;
   }
 
+  /**
+   * Under overload a follower never reaches the end that the log had at its previous fetch. It stays in the
+   * ISR for as long as it gets each record within the allowed lag.
+   */
+  #passMarks(follower: Follower, offset: Offset, written: Offset, nowMs: MonotonicMs): void {
+    const marks = (follower.marks ??= []);
+    while (marks.length > 0 && marks[0]!.offset <= offset) {
+      follower.caughtUpMs = Math.max(follower.caughtUpMs, marks.shift()!.atMs) as MonotonicMs;
+    }
+    const isDue = nowMs - (marks.at(-1)?.atMs ?? NEVER) >= this.#options.lagMsMax / MARKS_MAX;
+    if (isDue && marks.length < MARKS_MAX) marks.push({ offset: written, atMs: nowMs });
+  }
+
   /** Who had everything until now was near until now, however long ago it asked. */
   #noteWrite({ nowMs, written }: LogEnds): void {
     if (written === this.#written) return;
@@ -295,6 +315,7 @@ export class Leadership {
         caughtUpMs: isInSync ? nowMs : NEVER,
         lastFetchMs: NEVER,
         endAtLastFetch: Infinity as Offset,
+        marks: null,
         hasAdvanced: false,
         repeats: 0,
         source: null,

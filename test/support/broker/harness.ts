@@ -42,7 +42,6 @@ export interface TestBrokerOptions {
   readonly dir?: string;
   readonly logger?: Logger;
   readonly clock?: Clock;
-  readonly requestBytesMax?: number;
   /** A simulated one: then nothing of it is sent by sendfile. */
   readonly disk?: SimulatedDisk;
 }
@@ -66,8 +65,7 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
   const net = new SystemNet(disk === undefined ? native : portable);
   let broker: Broker;
   try {
-    const { requestBytesMax } = options;
-    broker = Broker.start(store, { net, ...shared, ...(requestBytesMax === undefined ? {} : { requestBytesMax }) });
+    broker = Broker.start(store, { net, ...shared });
   } catch (error) {
     await store.close();
     throw error;

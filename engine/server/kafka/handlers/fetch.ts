@@ -7,6 +7,7 @@
  *
  * - Partitions are served in order: the first with records gives one whole batch at least, whatever the
  *   limits (KIP-74); later ones get what is left of `maxBytes`, itself at most `fetch.max.bytes`.
+ * - While the response memory is full, a consumer gets the records of only a few partitions at a time.
  * - A fetch is answered at once when
  *     A  it asks for nothing, or for no waiting (maxWaitMs 0, minBytes 0)
  *     B  a partition has an error, or diverged from the client (KIP-595)
@@ -47,7 +48,7 @@ import type { Call, Caller, Reply, ServedApi } from "../call.ts";
 import { checkLeaderEpoch, checkReplicaEpoch, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
 import type { AskedPartition, FetchContext, FetchPartition } from "../fetch_session.ts";
-import { TURN_MS_MAX } from "../../net/broker_limits.ts";
+import { PRESSED_FETCH_PARTITIONS_MAX, TURN_MS_MAX } from "../../net/broker_limits.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 import { replicaInRack } from "../nearest_replica.ts";
 import { ACT_IN_CLUSTER, READ_TOPIC } from "../../security/needs.ts";
@@ -257,12 +258,17 @@ class FetchCall implements Reply {
     return isUrgent(this.#looked) ? ANSWER_NOW : this.#looked.plan!.byteCount;
   }
 
+  get #isPressed(): boolean {
+    return this.#replicaId < 0 && this.#call.services.memory.isResponseMemoryFull;
+  }
+
   /** Plans all partitions anew. True when the answer need not wait (A, B, C). */
   #plan(): boolean {
     const planned: Planned[] = [];
     let left = this.#maxBytes;
     let bytes = 0;
     let isDue = false;
+    let partitionsLeft = this.#isPressed ? PRESSED_FETCH_PARTITIONS_MAX : Infinity;
     for (const fetched of this.#context.partitions) {
       // Planned in the same way, if it is the first with records.
       const isKnown = bytes === 0 && this.#looked?.fetched === fetched;
@@ -275,8 +281,9 @@ class FetchCall implements Reply {
       const taken = this.#cold.length > coldBefore
         ? Math.min(fetched.asked.partitionMaxBytes, one.partition!.log.sizeBytes)
         : count;
-      left = Math.max(0, left - taken);
-      if (isUrgent(one)) isDue = true;
+      if (taken > 0) partitionsLeft--;
+      left = partitionsLeft > 0 ? Math.max(0, left - taken) : 0;
+      if (isUrgent(one) || partitionsLeft === 0) isDue = true;
     }
     this.#planned = planned;
     if (this.#context.isIncremental) this.#letRest();
@@ -437,7 +444,7 @@ class FetchCall implements Reply {
   #answerTopics(): TopicAnswer[] {
     const { session, isIncremental } = this.#context;
     const topics: { topic: string; topicId: typeof ZERO_UUID; partitions: PartitionAnswer[] }[] = [];
-    const gathered = new GatheredRecords(this.#call.services.scratch);
+    const gathered = new GatheredRecords(this.#isPressed ? NO_RECORDS : this.#call.services.scratch);
     for (const planned of this.#planned) {
       const { fetched } = planned;
       if (isIncremental && !hasNews(planned)) continue;

@@ -21,6 +21,8 @@
  *   See produce_verification.ts for the codes.
  * - A request that names more than PARTITIONS_AT_ONCE appends in turns, so that others are served
  *   meanwhile; what the connection produces next waits then, too.
+ * - A request waits for its turn in each data directory whose write queue is full. Where that queue has
+ *   stalled, its partitions get KAFKA_STORAGE_ERROR.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -58,6 +60,8 @@ import type { SettlementWaiter } from "../settlements.ts";
 import { mapInTurns } from "../turns.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdicts } from "./produce_verification.ts";
+import type { WriteQueue } from "../write_queues.ts";
+import { totalBytes } from "../../../storage/segment/pieces.ts";
 
 /** acks=all: every replica that is in sync has to have it. */
 const ALL = -1;
@@ -67,6 +71,7 @@ const LEADER_HINT_SINCE = 10;
 /** Time is looked at in steps of this order: a shorter timeout would be a coin toss. */
 const TIMEOUT_MS_MIN = 1000;
 const NOWHERE_ELSE: readonly NodeAnswer[] = [];
+const NO_QUEUES: readonly WriteQueue[] = [];
 /**
  * The first append to a partition makes its directory and takes 0.2 ms; 5,000 of them in one request kept
  * everybody else waiting for a second.
@@ -117,20 +122,24 @@ class ProduceCall implements Reply, SettlementWaiter {
   #bySettled: Map<Promise<void> | null, PartitionAnswer[]> | null = null;
   /** Those that are over while others are not: a timeout is not theirs. */
   #acknowledged: Promise<void>[] | null = null;
+  /** The leader's own writes. Null: memory is not short, or the response does not wait for followers. */
+  readonly #writes: Promise<void>[] | null;
   #isDone = false;
 
   constructor(call: Call, request: PiecedProduceRequest) {
     this.#call = call;
     this.#acks = request.acks;
+    this.#writes = request.acks === ALL && call.services.memory.requestMemory.isPressed ? [] : null;
     this.#deadline = call.services.sweptAt + Math.max(request.timeoutMs, TIMEOUT_MS_MIN);
   }
 
   start(asked: PiecedProduceRequest): void {
     const { caller, services: { access } } = this.#call;
     const request = access === null ? asked : this.#allowedOf(asked, access.rightsOf(this.#call));
+    this.#call.write = "queued";
     const appended = caller.produceHold === null
-      ? this.#verifyAndAppend(request)
-      : caller.produceHold.then(() => this.#verifyAndAppend(request));
+      ? this.#queueAndAppend(request, NO_QUEUES)
+      : caller.produceHold.then(() => this.#queueAndAppend(request, NO_QUEUES));
     if (appended === null) return;
     const hold = appended.catch((error: unknown) => failCall(this.#call, error)).then(() => {
       if (caller.produceHold === hold) caller.produceHold = null;
@@ -168,6 +177,37 @@ class ProduceCall implements Reply, SettlementWaiter {
       fail(answer, errorCode, null);
       answers.push(answer);
     }
+  }
+
+  /** `passed`: the queues in which it has had its turn. Returns like `#verifyAndAppend`. */
+  #queueAndAppend(request: PiecedProduceRequest, passed: readonly WriteQueue[]): Promise<void> | null {
+    const queue = this.#call.services.writes.isAnyFull ? this.#fullQueue(request, passed) : null;
+    return queue === null ? this.#verifyAndAppend(request) : this.#appendAfter(queue, request, passed);
+  }
+
+  #appendAfter(
+    queue: WriteQueue,
+    request: PiecedProduceRequest,
+    passed: readonly WriteQueue[],
+  ): Promise<void> {
+    const append = async (): Promise<void> => this.#queueAndAppend(request, [...passed, queue]) ?? undefined;
+    return new Promise((resolve) => queue.wait(() => resolve(append())));
+  }
+
+  #fullQueue({ topicData }: PiecedProduceRequest, passed: readonly WriteQueue[]): WriteQueue | null {
+    for (const topic of topicData) {
+      for (const { index } of topic.partitionData) {
+        const partition = this.#partitionOf(topic, index);
+        const queue = partition?.isLed === true ? this.#call.services.writes.of(partition.log.disk) : null;
+        if (queue?.mustWait === true && !passed.includes(queue)) return queue;
+      }
+    }
+    return null;
+  }
+
+  #partitionOf({ name, topicId }: PiecedTopic, index: number): Partition | undefined {
+    const { services: { store: { partitions } }, version } = this.#call;
+    return version >= TOPIC_IDS_SINCE ? partitions.findById(topicId, index) : partitions.find(name, index);
   }
 
   /** Null: everything is appended already. Otherwise it is when the promise resolves. */
@@ -228,11 +268,27 @@ class ProduceCall implements Reply, SettlementWaiter {
       fail(answer, ErrorCode.NOT_ENOUGH_REPLICAS, "fewer replicas are in sync than min.insync.replicas");
       return answer;
     }
+    const queue = this.#call.services.writes.of(partition.log.disk);
+    if (queue.isStalled && partition.isLed) {
+      fail(answer, ErrorCode.KAFKA_STORAGE_ERROR, "the partition's disk is stalled");
+      return answer;
+    }
+    const bytes = totalBytes(data.records!);
     const appended = partition.appendInOrder(data.records!, verdict.guard);
     if (appended instanceof Promise) {
-      (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended));
-    } else this.#take(answer, partition, appended);
+      (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended, bytes));
+    } else {
+      this.#charge(queue, bytes, appended);
+      this.#take(answer, partition, appended);
+    }
     return answer;
+  }
+
+  #charge(queue: WriteQueue, bytes: number, appended: AppendResult): void {
+    if (!appended.ok || appended.settled === SETTLED) return;
+    queue.unwrittenBytes += bytes;
+    this.#call.services.settlements.releaseAfter(appended.settled, queue, bytes);
+    this.#writes?.push(appended.settled);
   }
 
   writeBody(writer: Writer, call: Call): void {
@@ -264,18 +320,17 @@ class ProduceCall implements Reply, SettlementWaiter {
   /** Null: `answer` says what is wrong. */
   #check(
     request: PiecedProduceRequest,
-    { name, topicId }: PiecedTopic,
+    topic: PiecedTopic,
     { index, records }: PiecedPartition,
     answer: PartitionAnswer,
   ): Partition | null {
-    const { version, services, clientId } = this.#call;
+    const { version, clientId } = this.#call;
     if (this.#acks < -1 || this.#acks > 1) {
       return fail(answer, ErrorCode.INVALID_REQUIRED_ACKS, "acks must be -1, 0 or 1");
     }
     const byId = version >= TOPIC_IDS_SINCE;
-    const partition = byId
-      ? services.store.partitions.findById(topicId, index)
-      : services.store.partitions.find(name, index);
+    const { name, topicId } = topic;
+    const partition = this.#partitionOf(topic, index);
     if (partition === undefined) return fail(answer, this.#whyMissing(byId, name, topicId, index), null);
     if (isInternalTopic(partition.topic) && clientId !== ADMIN_CLIENT_ID) {
       return fail(answer, ErrorCode.INVALID_TOPIC_EXCEPTION, "only the broker writes to this topic");
@@ -321,12 +376,23 @@ class ProduceCall implements Reply, SettlementWaiter {
   async #takeLater(
     answer: PartitionAnswer,
     partition: Partition,
-    appended: Promise<AppendResult>,
+    pending: Promise<AppendResult>,
+    bytes: number,
   ): Promise<void> {
-    this.#take(answer, partition, await appended);
+    const queue = this.#call.services.writes.of(partition.log.disk);
+    queue.unwrittenBytes += bytes; // while it is being checked, too
+    try {
+      const appended = await pending;
+      this.#charge(queue, bytes, appended);
+      this.#take(answer, partition, appended);
+    } finally {
+      queue.release(bytes);
+    }
   }
 
   #waitForPreparation(): void {
+    this.#call.write = "appended";
+    this.#call.caller.appended?.(this.#call);
     if (this.#prepared === null) return this.#waitForSettlement();
     Promise.all(this.#prepared).then(
       () => this.#waitForSettlement(),
@@ -346,6 +412,15 @@ class ProduceCall implements Reply, SettlementWaiter {
       }
     }
     if (this.#pending === 0) this.#finish();
+    else if (this.#writes !== null) this.#giveBackAfter(this.#writes);
+  }
+
+  /** A request that waits only for followers needs no memory. A failed write is reported in the response. */
+  #giveBackAfter(writes: readonly Promise<void>[]): void {
+    Promise.all(writes).then(() => {
+      this.#call.holdsBytes = false;
+      this.#call.caller.giveBackBytes?.();
+    }, () => {});
   }
 
   #finish(): void {

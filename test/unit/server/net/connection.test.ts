@@ -32,6 +32,7 @@ import { WireError } from "../../../../engine/core/wire/wire_error.ts";
 import { KafkaConnection } from "../../../../engine/server/kafka/kafka_connection.ts";
 import { NO_ANSWER } from "../../../../engine/server/net/exchange.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
+import { RequestMemory } from "../../../../engine/server/net/request_memory.ts";
 
 const PIPELINED = 0;
 const ALONE = 3;
@@ -56,26 +57,19 @@ class Host implements ConnectionHost {
   readonly writer = new Writer();
   readonly frameBytesMax = FRAME_BYTES_MAX;
   readonly calls: Call[] = [];
-  heldBytes = 0;
-  budget = Infinity;
+  readonly requestMemory = new RequestMemory(Infinity, () => {});
+  responseBytes = 0;
   closedCount = 0;
-  waiting: Connection[] = [];
   /** Called for each request, in the dispatch itself. */
   onCall: (call: Call) => void = () => {};
 
   get sweptAt(): MonotonicMs {
     return this.clock.monotonicMs();
   }
-  get isOverBudget(): boolean {
-    return this.heldBytes > this.budget;
+  get heldBytes(): number {
+    return this.requestMemory.unansweredBytes;
   }
   isPipelined = (key: number) => key === PIPELINED;
-  holdBytes(delta: number): void {
-    this.heldBytes += delta;
-  }
-  waitForBudget(connection: Connection): void {
-    this.waiting.push(connection);
-  }
   closed(): void {
     this.closedCount++;
   }
@@ -361,17 +355,6 @@ describe("bounds", () => {
     expect(host.calls.length).toBe(1);
   });
 
-  test("a spent budget stops everybody who sends, and feeding goes on when asked", () => {
-    const { host, peer, connection } = open();
-    host.budget = 10;
-    peer.send(request(PIPELINED, 1));
-    expect(peer.isPaused).toBe(true);
-    expect(host.waiting).toEqual([connection]);
-    host.budget = 100;
-    connection.resume();
-    expect(peer.isPaused).toBe(false);
-  });
-
   test("all bytes are given back when the connection goes, and who waits is told", () => {
     const { host, peer } = open();
     let abandoned = 0;
@@ -534,7 +517,7 @@ describe("deadlines", () => {
       connection.sweep(host.clock.monotonicMs(), -1);
       return connection.unreadBytes(host.clock.monotonicMs());
     };
-    expect([unreadAfter(0), unreadAfter(STALL_MS_MIN), unreadAfter(1)]).toEqual([0, 0, 908]);
+    expect([unreadAfter(0), unreadAfter(STALL_MS_MIN), unreadAfter(1)]).toEqual([0, 0, 908 + 256]); // with its bookkeeping
     peer.read(10);
     expect(unreadAfter(1)).toBe(0);
   });

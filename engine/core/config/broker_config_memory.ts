@@ -1,0 +1,59 @@
+import { define } from "./broker_config_definition.ts";
+
+const MIB = 1024 * 1024;
+const BUDGET_BYTES_MIN = 16 * MIB;
+/** More memory serves a node better as page cache. */
+const DEFAULT_BUDGET_BYTES_MAX = 1024 * MIB;
+
+export const MEMORY_CONFIGS = [
+  define(
+    "memory.budget.bytes",
+    "long",
+    "-1",
+    "Millrace only: memory for requests, responses, decompression and compaction. " +
+      "-1 is a quarter of the container's or machine's memory, up to 1 GiB.",
+    { check: checkBudget, internal: true },
+  ),
+  define(
+    "queued.max.request.bytes",
+    "long",
+    "-1",
+    "Memory for requests and their unwritten records; -1 is half of memory.budget.bytes.",
+  ),
+] as const;
+
+function checkBudget(value: unknown): string | null {
+  const isValid = value === -1 || (value as number) >= BUDGET_BYTES_MIN;
+  return isValid ? null : `Value must be -1, or at least ${BUDGET_BYTES_MIN}`;
+}
+
+export interface MemoryConfig {
+  number(name: (typeof MEMORY_CONFIGS)[number]["name"]): number;
+}
+
+/** The shares are fixed, so that no kind of load can take the memory that another needs to make progress. */
+export interface MemoryBudget {
+  readonly totalBytes: number;
+  readonly requestBytes: number;
+  readonly responseBytes: number;
+  /** The most that is decompressed in one piece. Its share is twice this, for the copy that is made of it. */
+  readonly unpackedBytes: number;
+  /** The cleaner's offset maps. */
+  readonly dedupeBytes: number;
+}
+
+/** `machineBytes`: the memory that this process may use. */
+export function planMemory(config: MemoryConfig, machineBytes: number): MemoryBudget {
+  const configured = config.number("memory.budget.bytes");
+  const queued = config.number("queued.max.request.bytes");
+  const automatic = Math.max(BUDGET_BYTES_MIN, Math.min(machineBytes / 4, DEFAULT_BUDGET_BYTES_MAX));
+  const totalBytes = configured > 0 ? configured : Math.floor(automatic);
+  const eighth = Math.floor(totalBytes / 8);
+  return {
+    totalBytes,
+    requestBytes: queued > 0 ? queued : 4 * eighth,
+    responseBytes: eighth,
+    unpackedBytes: Math.min(eighth, 1024 * MIB),
+    dedupeBytes: eighth,
+  };
+}

@@ -1,0 +1,161 @@
+import type { MonotonicMs } from "../../core/model/offsets.ts";
+
+/** What a connection may buffer without a grant. Heartbeats, Metadata and most fetches fit the least. */
+const WINDOW_BYTES_MIN = 2 * 1024;
+const WINDOW_BYTES_MAX = 32 * 1024;
+/** A request that holds its grant for longer has a slow sender, or is parked. */
+const GRANT_MS_MAX = 1_000;
+
+/** The data directory that a request writes to; null for all other requests. */
+export type LaneKey = object | null;
+
+/** A connection that receives a request larger than its window. */
+export interface Applicant {
+  /** Bytes of its requests that are in memory and in no log. */
+  readonly bufferedBytes: number;
+  /** Its request is complete, and waits only for the disk. */
+  readonly hasQueuedWrite: boolean;
+  /** Its client is silent in the middle of a request, or its request has been parked for long. */
+  isStuck(nowMs: MonotonicMs): boolean;
+  /** The state of its grant has changed. */
+  onGrantChanged(): void;
+}
+
+/** The right to read the rest of one request. A lapsed one has lost that right, but still holds memory. */
+export interface Grant {
+  readonly lane: Lane;
+  state: "waiting" | "held" | "lapsed";
+  bytes: number;
+  /** When a sweep first saw it held. */
+  heldAtMs: number | null;
+  hasLapsed: boolean;
+}
+
+interface Lane {
+  grantedBytes: number;
+  /** In the order of arrival. */
+  readonly waiting: Set<Applicant>;
+}
+
+/**
+ * RequestMemory: decides which connections of a server may read. See docs/internals/broker.md, Flow control.
+ *
+ * Invariants:
+ *  M1  a connection can always receive a request that fits its window, whatever others hold
+ *  M2  a lane grants in the order of arrival, and an empty lane grants any size
+ *  M3  no lane waits for another
+ *
+ * Owner: one Server. Errors: none.
+ */
+export class RequestMemory {
+  /** Connections are metered. Otherwise they read freely, and none has a grant. */
+  isPressed = false;
+  /** Received and not yet answered, in memory or not. */
+  unansweredBytes = 0;
+  connectionCount = 0;
+  /** One each for windows, grants and lapsed grants. The fourth is for unwritten records. */
+  readonly #quarterBytes: number;
+  readonly #onPressureChanged: () => void;
+  readonly #lanes = new Map<LaneKey, Lane>();
+  readonly #grants = new Map<Applicant, Grant>();
+
+  constructor(limitBytes: number, onPressureChanged: () => void) {
+    this.#quarterBytes = limitBytes / 4;
+    this.#onPressureChanged = onPressureChanged;
+  }
+
+  get windowBytes(): number {
+    return Math.min(this.#shareBytes, WINDOW_BYTES_MAX);
+  }
+
+  /** Connections that wait for a grant. */
+  get waitingCount(): number {
+    let count = 0;
+    for (const { waiting } of this.#lanes.values()) count += waiting.size;
+    return count;
+  }
+
+  /** Whether a connection with so many unanswered bytes has to wait for a response before it sends more. */
+  isOverShare(bytes: number): boolean {
+    return bytes >= this.#shareBytes && this.unansweredBytes > this.#quarterBytes;
+  }
+
+  add(bytes: number): void {
+    this.unansweredBytes += bytes;
+    if (this.isPressed || this.unansweredBytes <= this.#quarterBytes) return;
+    this.isPressed = true;
+    this.#onPressureChanged();
+  }
+
+  /** For an applicant without a grant, or with a lapsed one. The grant may be held at once. */
+  apply(applicant: Applicant, key: LaneKey, bytes: number): Grant {
+    const lane = this.#lanes.get(key) ?? { grantedBytes: 0, waiting: new Set() };
+    this.#lanes.set(key, lane);
+    const hasLapsed = this.#grants.has(applicant);
+    const grant: Grant = { lane, state: "waiting", bytes, heldAtMs: null, hasLapsed };
+    this.#grants.set(applicant, grant);
+    if (lane.waiting.size > 0 || !this.#tryToGrant(grant)) lane.waiting.add(applicant);
+    return grant;
+  }
+
+  release(applicant: Applicant): void {
+    const { bytes, lane, state } = this.#grants.get(applicant)!;
+    this.#grants.delete(applicant);
+    lane.waiting.delete(applicant);
+    if (state === "held") lane.grantedBytes -= bytes;
+    this.#serve(lane);
+  }
+
+  /** Returns the applicants that the server has to disconnect, because others cannot go on otherwise. */
+  sweep(nowMs: MonotonicMs): Applicant[] {
+    if (this.waitingCount > 0) return this.#makeWay(nowMs);
+    if (this.isPressed && this.unansweredBytes < this.#quarterBytes / 2) {
+      this.isPressed = false;
+      this.#onPressureChanged();
+    }
+    return [];
+  }
+
+  get #shareBytes(): number {
+    return Math.max(WINDOW_BYTES_MIN, Math.floor(this.#quarterBytes / this.connectionCount));
+  }
+
+  #tryToGrant(grant: Grant): boolean {
+    const { bytes, lane } = grant;
+    if (lane.grantedBytes > 0 && lane.grantedBytes + bytes > this.#quarterBytes / this.#lanes.size)
+      return false;
+    lane.grantedBytes += bytes;
+    grant.state = "held";
+    return true;
+  }
+
+  #serve(lane: Lane): void {
+    for (const applicant of lane.waiting) {
+      if (!this.#tryToGrant(this.#grants.get(applicant)!)) return;
+      lane.waiting.delete(applicant);
+      applicant.onGrantChanged();
+    }
+  }
+
+  /** Slow holders give way to those who wait, for as long as there is memory for what they have sent. */
+  #makeWay(nowMs: MonotonicMs): Applicant[] {
+    const grants = [...this.#grants];
+    let lapsedBytes = 0;
+    let isBlocked = false;
+    for (const [applicant, { hasLapsed }] of grants) if (hasLapsed) lapsedBytes += applicant.bufferedBytes;
+    for (const [applicant, grant] of grants) {
+      if (grant.state !== "held" || grant.lane.waiting.size === 0 || applicant.hasQueuedWrite) continue;
+      if (nowMs - (grant.heldAtMs ??= nowMs) < GRANT_MS_MAX) continue;
+      isBlocked = lapsedBytes >= this.#quarterBytes;
+      if (isBlocked) continue;
+      if (!grant.hasLapsed) lapsedBytes += applicant.bufferedBytes;
+      grant.state = "lapsed";
+      grant.hasLapsed = true;
+      grant.lane.grantedBytes -= grant.bytes;
+      applicant.onGrantChanged();
+      this.#serve(grant.lane);
+    }
+    if (!isBlocked) return [];
+    return [...this.#grants.keys()].filter((applicant) => applicant.isStuck(nowMs));
+  }
+}
