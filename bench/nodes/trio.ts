@@ -67,7 +67,7 @@ export class Trio extends BenchCluster {
   readonly nodes: readonly TrioNode[];
 
   /** Nothing runs yet. The folder goes when this process ends. */
-  static async format(kind: Kind): Promise<Trio> {
+  static async format(kind: Kind, directories = [""]): Promise<Trio> {
     const dir = newDir(null, kind.name);
     const [ports, controllerPorts] = [freePorts(IDS.length), freePorts(IDS.length)];
     const nodes = await Promise.all(IDS.map(async (id, index) => {
@@ -78,7 +78,7 @@ export class Trio extends BenchCluster {
         "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
         "controller.listener.names": "CONTROLLER",
         "listeners": `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}`,
-        "log.dirs": join(dir, String(id)),
+        "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
         "min.insync.replicas": "2",
         "auto.create.topics.enable": "false",
         "auto.leader.rebalance.enable": "false",

@@ -44,6 +44,8 @@ export interface TestBrokerOptions {
   readonly clock?: Clock;
   /** A simulated one: then nothing of it is sent by sendfile. */
   readonly disk?: SimulatedDisk;
+  /** With `disk`: more data directories. */
+  readonly others?: readonly { dir: string; disk: SimulatedDisk }[];
 }
 
 export async function startTestBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
@@ -60,8 +62,8 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
     codecs,
     logger: options.logger ?? SILENT_LOGGER,
   };
-  const { disk } = options;
-  const store = await (disk === undefined ? openSharedStore({ dir, config, ...shared }) : openAlone({ dir, config, disk, ...shared }));
+  const { disk, others = [] } = options;
+  const store = await (disk === undefined ? openSharedStore({ dir, config, ...shared }) : openAlone({ dir, config, disk, others, ...shared }));
   const net = new SystemNet(disk === undefined ? native : portable);
   let broker: Broker;
   try {

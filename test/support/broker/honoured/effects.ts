@@ -126,6 +126,9 @@ const described = async (world: World): Promise<unknown> =>
 const telemetry = async (world: World): Promise<unknown> =>
   (await world.ask("GetTelemetrySubscriptions", { clientInstanceId: "AAAAAAAAAAAAAAAAAAAAKg" }, 0))["telemetryMaxBytes"];
 
+const hasRequestMemory = (bytes: number) => (world: World): Promise<unknown> =>
+  Promise.resolve(world.running.broker.memory.budget.requestBytes === bytes);
+
 /** A request of some kilobytes: the connection ends when that is too much. */
 async function largeRequest(world: World): Promise<unknown> {
   const client = await world.running.connect();
@@ -155,6 +158,8 @@ export const EFFECTS: readonly Effect[] = [
   { properties: { "max.incremental.fetch.session.cache.slots": "0" }, ask: hasFetchSession, usual: true, then: false },
   { properties: { "max.request.partition.size.limit": "1" }, ask: described, usual: null, then: { topicName: "plain", partitionIndex: 1 } },
   { properties: { "offset.metadata.max.bytes": "3" }, ask: committed, usual: 0, then: 12 },
+  { properties: { "memory.budget.bytes": "20000000" }, ask: hasRequestMemory(10_000_000), usual: false, then: true },
+  { properties: { "queued.max.request.bytes": "5000" }, ask: hasRequestMemory(5_000), usual: false, then: true },
   { properties: { "socket.request.max.bytes": "2000" }, ask: largeRequest, usual: true, then: false },
   { properties: { "telemetry.max.bytes": "77" }, ask: telemetry, usual: 1_048_576, then: 77 },
   { properties: { "transaction.max.timeout.ms": "4000" }, ask: transactionTimeout, usual: 0, then: 50 },

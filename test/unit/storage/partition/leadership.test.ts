@@ -133,3 +133,15 @@ test("a restarted follower holds up no write while it copies its backlog, howeve
   leader.fetched(fetch(3, 1_001, 52), ends(1_001, 6_000));
   expect(leader.propose(ends(1_001, 6_000))!.isr).toEqual([1, 2, 3]);
 });
+
+test.each([[20, null], [40, [1, 3]]])("a follower that is always %d s behind a steady load: the ISR becomes %p", (behind, isr) => {
+  const leader = leading();
+  let proposed = null;
+  for (let second = 1; second <= 120 && proposed === null; second++) {
+    const now = ends(second * 100, second * 1000);
+    leader.fetched(fetch(2, Math.max(second, (second - behind) * 100)), now);
+    leader.fetched(fetch(3, second * 100), now);
+    proposed = leader.propose(now);
+  }
+  expect(proposed?.isr ?? null).toEqual(isr);
+});

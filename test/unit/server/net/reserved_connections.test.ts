@@ -1,0 +1,47 @@
+import { expect, test } from "bun:test";
+import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
+import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
+import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
+import { isPeer } from "../../../../engine/server/kafka/peer_connections.ts";
+import { Admission } from "../../../../engine/server/net/admission.ts";
+import { ManualClock } from "../../../support/manual_clock.ts";
+
+/** An echo server with descriptors for 16 connections, of which 2 are reserved. */
+function open(properties: [string, string][] = []) {
+  const [net, clock, { config }] = [new SimulatedNet(), new ManualClock(), parseBrokerConfig(new Map(properties))];
+  net.connectionsMax = 16;
+  const admission: Admission = new Admission({
+    net, clock, logger: SILENT_LOGGER, config: () => config!, listeners: ["A"], closeIdlest() {},
+    peers: { connectionsMax: () => 2, isPeer },
+    serve: (socket, visitor) => ({
+      onData: (bytes) => void socket.write(bytes, 0, bytes.length), onWritable() {}, onEnd() {}, onClose: () => admission.left(visitor),
+    }),
+  });
+  net.listen({ host: "", port: 1, buffers: SYSTEM_BUFFERS, accept: (socket) => admission.arrive(socket, "A") });
+  const arrive = (clientId: string) => {
+    const peer = net.connect(1);
+    for (const byte of [...Buffer.alloc(13), clientId.length, ...Buffer.from(clientId)]) peer?.send(Uint8Array.of(byte));
+    return { peer, state: peer?.isClosed !== false ? "closed" : peer.available === 14 + clientId.length ? "served" : "waits" };
+  };
+  return { admission, arrive, clock, net };
+}
+
+test("brokers get in when clients have all other descriptors, also past silent ones", () => {
+  const { admission, arrive, clock, net } = open();
+  expect(Array.from({ length: 20 }, () => arrive("app")).filter(({ state }) => state === "served")).toHaveLength(14);
+  const silent = Array.from({ length: 5 }, () => net.connect(1)!);
+  const first = arrive("broker-2");
+  expect([first.state, silent.filter(({ isClosed }) => !isClosed).length]).toEqual(["served", 1]);
+  clock.advance(5_001);
+  admission.sweep();
+  expect(silent.every(({ isClosed }) => isClosed)).toBe(true);
+  expect(["broker-3-fetcher-0", "broker-4"].map((id) => arrive(id).state)).toEqual(["served", "closed"]);
+  first.peer!.close();
+  expect(arrive("broker-4").state).toBe("served");
+});
+
+test("brokers do not wait for max.connections", () => {
+  const { arrive } = open([["max.connections", "1"]]);
+  expect(["app", "app", "broker-2", "broker-app"].map((id) => arrive(id).state)).toEqual(["served", "waits", "served", "waits"]);
+});
