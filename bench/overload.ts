@@ -11,6 +11,7 @@ import type { Kind } from "./nodes/trio.ts";
 import type { Probed } from "./overload/probe.ts";
 import { produce, produceFrame } from "./overload/producers.ts";
 import type { Tally } from "./overload/producers.ts";
+import { useSameCongestionControl } from "./load/congestion.ts";
 
 const USAGE = `bun bench/overload.ts [options]
   --vs kafka         three nodes of Apache Kafka beside, rows in turn
@@ -76,6 +77,7 @@ async function measure({ heavy, light, trio }: Side, producers: number, seconds:
   const tookMs = performance.now() - beganMs;
   await probe.stdin.end();
   const { metadataMs, produceMs, shrunk } = (await new Response(probe.stdout).json()) as Probed;
+  if (tally.acknowledged < tally.sent) console.error(trio.nodes[0]!.log.slice(-2000));
   await trio.makeWhole();
   return {
     side: trio.name,
@@ -103,10 +105,12 @@ const loads = [
 ];
 const given = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));
 const properties = { "flush.mode": "os", "memory.budget.bytes": String(256 * MIB), ...given };
+const kafka = flags.vs === "kafka" ? await kafkaKind() : null;
+useSameCongestionControl(console.error);
 const entry = process.env["MILLRACE_ENTRY"] ?? bundledEntry(newDir(null, "bundle"));
 try {
   const sides = [await prepare(millraceKind(entry, properties))];
-  if (flags.vs === "kafka") sides.push(await prepare(await kafkaKind()));
+  if (kafka !== null) sides.push(await prepare(kafka));
   console.error("warming up");
   for (const side of sides) await measure(side, 20, 2 * seconds);
   const rows: object[] = [];

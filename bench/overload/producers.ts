@@ -1,12 +1,16 @@
 /** Producers that keep five requests in flight, as Kafka's clients do, and never retry. */
-import { connect } from "node:net";
+import type { Socket } from "bun";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { decode, encode } from "../../engine/core/wire/codec.ts";
 import { FrameSplitter, joinFrame } from "../../engine/core/wire/frame_splitter.ts";
 import { requestHeader } from "../../engine/core/wire/headers.ts";
+import { loadNative } from "../../native/native.ts";
 
 const VERSION = 7;
 const IN_FLIGHT = 5;
+/** The Java producer's. With the system's, a thousand producers on one machine exhaust its TCP memory. */
+const SEND_BUFFER_BYTES = 128 * 1024;
+const DRAIN_MS_MAX = 180_000;
 
 export interface Tally {
   sent: number;
@@ -27,33 +31,37 @@ export function produceFrame(name: string, records: Uint8Array): Buffer {
 }
 
 /** Sends five requests, and one more for each response until `endMs`. Resolves when all have their response. */
-export function produce(port: number, frame: Buffer, endMs: number, tally: Tally): Promise<void> {
-  const socket = connect({ host: "127.0.0.1", port, noDelay: true });
+export async function produce(port: number, frame: Buffer, endMs: number, tally: Tally): Promise<void> {
   const splitter = new FrameSplitter();
-  let pending = 0;
-  let written = Promise.resolve();
-  const send = (): void => {
-    pending++;
-    tally.sent++;
-    // One write at a time, or the runtime would copy them all.
-    written = written.then(() => new Promise((resolve) => socket.write(frame, () => resolve())));
+  const closed = Promise.withResolvers<void>();
+  let [requests, responses, writtenBytes] = [IN_FLIGHT, 0, 0];
+  const drain = (socket: Socket): void => {
+    for (let isTaken = true; isTaken && writtenBytes < requests * frame.length; ) {
+      const at = writtenBytes % frame.length;
+      const taken = Math.max(0, socket.write(frame, at, frame.length - at));
+      writtenBytes += taken;
+      isTaken = at + taken === frame.length;
+    }
   };
-  for (let count = 0; count < IN_FLIGHT; count++) send();
-  socket.on("data", (chunk: Buffer) => {
+  const open = (socket: Socket): void => {
+    loadNative().setSendBuffer((socket as unknown as { fd: number }).fd, SEND_BUFFER_BYTES);
+    drain(socket);
+  };
+  const data = (socket: Socket, chunk: Buffer): void => {
     splitter.push(chunk);
     for (let next = splitter.next(); next !== null; next = splitter.next()) {
       const { bytes, end, start } = joinFrame(next);
-      const { responses } = decode(produceResponse, VERSION, bytes, start + 4, end);
-      if (responses[0]!.partitionResponses[0]!.errorCode === 0) tally.acknowledged++;
-      if (performance.now() < endMs) send();
-      if (--pending === 0) socket.destroy();
+      const [topic] = decode(produceResponse, VERSION, bytes, start + 4, end).responses;
+      if (topic!.partitionResponses[0]!.errorCode === 0) tally.acknowledged++;
+      if (performance.now() < endMs) requests++;
+      if (++responses === requests) socket.end();
     }
-  });
-  socket.setTimeout(120_000, () => socket.destroy()).on("error", () => {});
-  return new Promise((resolve) =>
-    socket.on("close", () => {
-      if (pending > 0) tally.closed++;
-      resolve();
-    }),
-  );
+    drain(socket);
+  };
+  const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { open, drain, data, close: () => closed.resolve() } });
+  const timer = setTimeout(() => socket.terminate(), Math.max(0, endMs - performance.now()) + DRAIN_MS_MAX);
+  await closed.promise;
+  clearTimeout(timer);
+  tally.sent += requests;
+  if (responses < requests) tally.closed++;
 }
