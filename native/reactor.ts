@@ -2,6 +2,7 @@
 import { addressOfView, memoryAt } from "./builtins.ts";
 import { Doorbell } from "./runtime.ts";
 import { NativeError } from "./errno.ts";
+import { clampReceiveWindow } from "./receive_window.ts";
 import { Shard } from "./shard.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { NativeTls } from "./tls.ts";
@@ -162,6 +163,10 @@ export class ReactorCalls {
   accept(listenerFd: number): Accepted | number {
     const fd = this.#c.mr_accept(listenerFd, this.#addresses);
     return fd < 0 ? fd : { fd, remote: this.#endpointAt(0), local: this.#endpointAt(ADDRESS_BYTES) };
+  }
+
+  clampReceiveWindow(fd: number, bytes: number): void {
+    clampReceiveWindow(this.#c, fd, bytes);
   }
 
   /** Closing the socket will send a reset. */

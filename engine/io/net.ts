@@ -163,6 +163,8 @@ export interface Socket extends SocketAddresses {
    * Absent: only `pause` stops it, after a read of the runtime's size.
    */
   readUntil?(position: number): void;
+  /** Bounds what the kernel buffers of its input, unless the listener sets a size; Infinity lifts that. */
+  clampWindow?(bytes: number): void;
   /** What is pending keeps a file open that its owner has closed, such as a deleted segment. */
   readonly holdsClosedFile?: boolean;
   /** No onData until `resume`; a paused socket need not notice that the peer closed. */

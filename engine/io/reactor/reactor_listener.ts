@@ -15,7 +15,7 @@ const ACCEPTS_A_TURN = 64;
 const RETRY_MS = 100;
 const EXHAUSTED: ReadonlySet<string> = new Set(["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"]);
 
-export interface ListenerHome extends Omit<SocketHome, "threads"> {
+export interface ListenerHome extends Omit<SocketHome, "hasFixedReceiveBuffer" | "threads"> {
   /** Asked whenever a client connects. */
   readonly threadsNow: () => ThreadCounts;
 }
@@ -44,6 +44,10 @@ export class ReactorListener implements Member, SocketHome {
     reactor.socketThreads = this.threads.forSockets;
     this.#slot = reactor.join(this, fd, true);
     reactor.command(reactor.loop, Command.READ, this.#slot);
+  }
+
+  get hasFixedReceiveBuffer(): boolean {
+    return this.#options.buffers.receiveBytes > 0;
   }
 
   /** The port is free when this returns. */

@@ -34,6 +34,7 @@ export interface SocketHome {
   readonly leaving: LeavingCount;
   readonly tls: TlsAcceptor | null;
   readonly threads: ThreadCounts;
+  readonly hasFixedReceiveBuffer: boolean;
 }
 
 /**
@@ -148,6 +149,11 @@ export class ReactorSocket implements Socket, Member {
     // The shard may have stopped at the previous limit.
     const mayRead = this.#isReading && this.identity !== null;
     if (mayRead) this.#reactor.command(this.#lane, Command.READ, this.#slot);
+  }
+
+  clampWindow(bytes: number): void {
+    if (this.#phase !== "open" || this.#home.hasFixedReceiveBuffer) return;
+    this.#reactor.calls.clampReceiveWindow(this.#fd, bytes);
   }
 
   pause(): void {

@@ -14,9 +14,6 @@ export const REQUESTS_IN_FLIGHT_MAX = 1024;
  */
 export const CONNECTION_REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A waiting request with more bytes than this fills its receive buffers well enough to keep them. */
-export const COPIED_PARTIAL_BYTES_MAX = 128 * 1024;
-
 /** A request that was not answered for so long waits for something that may never come. */
 export const PARKED_MS_MIN = 5_000;
 

@@ -12,7 +12,6 @@ import type { Logger } from "../../io/logger.ts";
 import {
   CONNECTION_ANSWER_BYTES_MAX,
   CONNECTION_REQUEST_BYTES_MAX,
-  COPIED_PARTIAL_BYTES_MAX,
   FLUSH_BYTES_MAX,
   LINGER_MS_MAX,
   PARKED_MS_MIN,
@@ -90,9 +89,6 @@ export abstract class Connection<Call extends Exchange = Exchange>
   /** Of the whole stream: how much has come, and how much of it was taken up. */
   #receivedBytes = 0;
   #takenUpBytes = 0;
-  /** Also positions in the stream: how far the socket may read, and how far the splitter has copies. */
-  #readLimit = Infinity;
-  #copiedBytes = 0;
   /** The last call taken up is not a pipelined one (C2). */
   #isBarrier = false;
   #isPaused = false;
@@ -124,7 +120,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
     this.#socket = socket;
     this.openedAt = host.clock.monotonicMs();
     this.#splitter = new FrameSplitter(host.frameBytesMax);
-    this.#meter = new ReadMeter(host.requestMemory, this, this.#splitter);
+    this.#meter = new ReadMeter(host.requestMemory, this, this.#splitter, socket);
     this.#sender = new Sender(socket, {
       onIdle: () => this.#run(),
       onBroken: (error) => this.#broken(error),
@@ -244,8 +240,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
     const calls = this.#calls;
     let at = this.#first;
     while (at < calls.length && !calls[at]!.holdsBytes) at++;
-    const from = at < calls.length ? calls[at]!.streamAt : Math.max(this.#takenUpBytes, this.#copiedBytes);
-    return this.#receivedBytes - from;
+    if (at < calls.length) return this.#receivedBytes - calls[at]!.streamAt;
+    return this.#receivedBytes - Math.max(this.#takenUpBytes, this.#meter.copiedUpTo);
   }
 
   onWritable(): void {
@@ -282,7 +278,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
   /** The call's `write` has become "appended". */
   appended(call: Call): void {
     this.#appendedBytes += call.header.frameBytes;
-    if (this.#readLimit < Infinity) this.#planRun();
+    if (this.#meter.isOn) this.#planRun();
   }
 
   /** A call's `holdsBytes` has become false before its response. */
@@ -511,35 +507,13 @@ export abstract class Connection<Call extends Exchange = Exchange>
     const waits = (this.#held !== null || this.#hasFrames);
     const isFull = this.#heldBytes > CONNECTION_REQUEST_BYTES_MAX && this.inFlight > 0;
     let pause = waits || isFull || this.#mutedUntil > 0;
-    if (this.#host.requestMemory.isPressed || this.#readLimit < Infinity) pause = !this.#meterReading(pause);
+    if (this.#host.requestMemory.isPressed && !this.#isEnding) pause = !this.#meter.limit(pause);
+    else if (this.#meter.isOn) this.#meter.lift();
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
     this.#heardAt = this.#host.sweptAt;
     if (pause) this.#socket.pause();
     else this.#socket.resume();
-  }
-
-  /** Returns whether the connection reads. */
-  #meterReading(isResting: boolean): boolean {
-    let allowance = Infinity;
-    if (!this.#host.requestMemory.isPressed || this.#isEnding) this.#meter.release();
-    else if (isResting) {
-      this.#meter.rest();
-      allowance = 0;
-    } else if ((allowance = this.#meter.allowance()) === 0) this.#copyPartial();
-    const limit = this.#receivedBytes + allowance;
-    if (limit !== this.#readLimit) this.#socket.readUntil?.(limit);
-    this.#readLimit = limit;
-    return allowance > 0 && !isResting;
-  }
-
-  /** The start of a waiting request would otherwise keep a whole receive buffer from being reused. */
-  #copyPartial(): void {
-    if (this.#socket.isLending !== true || this.#copiedBytes === this.#receivedBytes) return;
-    if (this.partialBytes > COPIED_PARTIAL_BYTES_MAX) return;
-    this.#splitter.detach();
-    this.#copiedBytes = this.#receivedBytes;
-    this.#socket.giveBack?.();
   }
 
   #release(bytes: number): void {

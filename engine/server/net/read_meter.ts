@@ -1,5 +1,9 @@
 import type { FrameSplitter } from "../../core/wire/frame_splitter.ts";
 import type { Applicant, Grant, LaneKey, RequestMemory } from "./request_memory.ts";
+import type { Socket } from "../../io/net.ts";
+
+/** A waiting request with more bytes than this fills its receive buffers well enough to keep them. */
+const COPIED_BYTES_MAX = 128 * 1024;
 
 export interface MeteredConnection extends Applicant {
   /** Of the whole stream. */
@@ -14,15 +18,21 @@ export interface MeteredConnection extends Applicant {
 
 /** ReadMeter: how much one connection may read while its server is short of request memory. */
 export class ReadMeter {
+  /** The splitter has copies of the stream up to here. */
+  copiedUpTo = 0;
   readonly #memory: RequestMemory;
   readonly #connection: MeteredConnection;
   readonly #splitter: FrameSplitter;
+  readonly #socket: Socket;
+  #readLimit = Infinity;
+  #socketBytes = Infinity;
   #grant: Grant | null = null;
   /** Positions in the stream: where the request of the grant ends, and what had arrived at the last look. */
   #grantEnd = 0;
   #seenBytes = 0;
 
-  constructor(memory: RequestMemory, connection: MeteredConnection, splitter: FrameSplitter) {
+  constructor(memory: RequestMemory, connection: MeteredConnection, splitter: FrameSplitter, socket: Socket) {
+    this.#socket = socket;
     this.#memory = memory;
     this.#connection = connection;
     this.#splitter = splitter;
@@ -33,8 +43,56 @@ export class ReadMeter {
     return this.#grant?.state === "waiting";
   }
 
+  get isOn(): boolean {
+    return this.#readLimit < Infinity;
+  }
+
+  /** Returns whether the connection may read. `isResting`: it has paused for its own reasons. */
+  limit(isResting: boolean): boolean {
+    const { bufferedBytes, receivedBytes } = this.#connection;
+    const allowance = isResting ? 0 : this.#allowance();
+    if (isResting && bufferedBytes < this.#memory.windowBytes) this.release();
+    if (!isResting && allowance === 0) this.#copyPartial();
+    // What the broker does not read would otherwise pile up in the kernel, megabytes for each connection.
+    if (allowance === 0) this.#clampSocket(this.#memory.socketBytes);
+    this.#readUntil(receivedBytes + allowance);
+    return allowance > 0;
+  }
+
+  lift(): void {
+    this.release();
+    this.#clampSocket(Infinity);
+    this.#readUntil(Infinity);
+  }
+
+  release(): void {
+    if (this.#grant === null) return;
+    this.#grant = null;
+    this.#memory.release(this.#connection);
+  }
+
+  #readUntil(position: number): void {
+    if (position !== this.#readLimit) this.#socket.readUntil?.(position);
+    this.#readLimit = position;
+  }
+
+  #clampSocket(bytes: number): void {
+    if (bytes !== this.#socketBytes) this.#socket.clampWindow?.(bytes);
+    this.#socketBytes = bytes;
+  }
+
+  /** The start of a waiting request would otherwise keep a whole receive buffer from being reused. */
+  #copyPartial(): void {
+    const { receivedBytes } = this.#connection;
+    if (this.#socket.isLending !== true || this.copiedUpTo === receivedBytes) return;
+    if (this.#splitter.heldBytes > COPIED_BYTES_MAX) return;
+    this.#splitter.detach();
+    this.copiedUpTo = receivedBytes;
+    this.#socket.giveBack?.();
+  }
+
   /** Bytes that may be read now. Every complete request must have been dispatched. */
-  allowance(): number {
+  #allowance(): number {
     const { bufferedBytes, dispatchedBytes, heldBytes, receivedBytes } = this.#connection;
     const hasNewBytes = receivedBytes > this.#seenBytes;
     this.#seenBytes = receivedBytes;
@@ -49,17 +107,6 @@ export class ReadMeter {
     const { windowBytes } = this.#memory;
     if (bufferedBytes < windowBytes) return windowBytes - bufferedBytes;
     return dispatchedBytes > 0 ? 0 : this.#apply();
-  }
-
-  /** For a connection that has paused for its own reasons: it keeps a grant only for what it buffers. */
-  rest(): void {
-    if (this.#connection.bufferedBytes < this.#memory.windowBytes) this.release();
-  }
-
-  release(): void {
-    if (this.#grant === null) return;
-    this.#grant = null;
-    this.#memory.release(this.#connection);
   }
 
   #apply(): number {

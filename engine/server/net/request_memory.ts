@@ -3,6 +3,8 @@ import type { MonotonicMs } from "../../core/model/offsets.ts";
 /** What a connection may buffer without a grant. Heartbeats, Metadata and most fetches fit the least. */
 const WINDOW_BYTES_MIN = 2 * 1024;
 const WINDOW_BYTES_MAX = 32 * 1024;
+/** About the fixed receive buffer of Apache Kafka. */
+const SOCKET_BYTES_MIN = 128 * 1024;
 /** A request that holds its grant for longer has a slow sender, or is parked. */
 const GRANT_MS_MAX = 1_000;
 
@@ -66,6 +68,11 @@ export class RequestMemory {
 
   get windowBytes(): number {
     return Math.min(this.#shareBytes, WINDOW_BYTES_MAX);
+  }
+
+  /** What the kernel may buffer for a connection that is held back. A power of two, so it seldom changes. */
+  get socketBytes(): number {
+    return Math.max(SOCKET_BYTES_MIN, 2 ** Math.floor(Math.log2(this.#shareBytes)));
   }
 
   /** Connections that wait for a grant. */

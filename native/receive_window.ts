@@ -1,0 +1,18 @@
+import type { ShimSymbols } from "./symbols.ts";
+
+const [SOL_SOCKET, SO_RCVBUF, SO_BUF_LOCK, RECEIVE_LOCK] = [1, 8, 72, 2];
+const [IPPROTO_TCP, TCP_WINDOW_CLAMP] = [6, 10];
+
+/**
+ * Bounds the window that a socket advertises, and suspends the tuning of its buffer; Infinity ends both. With
+ * a smaller SO_RCVBUF, the kernel would drop data that it has invited. Before Linux 5.14 the tuning goes on,
+ * and may widen the window again.
+ */
+export function clampReceiveWindow(c: ShimSymbols, fd: number, bytes: number): void {
+  const isClamped = bytes < Infinity;
+  const locks = c.mr_get_option(fd, SOL_SOCKET, SO_BUF_LOCK);
+  if (locks >= 0)
+    c.mr_set_option(fd, SOL_SOCKET, SO_BUF_LOCK, isClamped ? locks | RECEIVE_LOCK : locks & ~RECEIVE_LOCK);
+  const bufferBytes = c.mr_get_option(fd, SOL_SOCKET, SO_RCVBUF);
+  if (bufferBytes > 0) c.mr_set_option(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, Math.min(bytes, bufferBytes));
+}
