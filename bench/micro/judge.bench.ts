@@ -6,7 +6,7 @@
 import { encodeBatch } from "../../engine/cli/bench/batch.ts";
 import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
-import { UNPACKED_BYTES_MAX } from "../../engine/storage/log/batch_preparation.ts";
+import { UNPACKED_BYTES_MAX } from "../../engine/storage/segment/log_environment.ts";
 import { inspectNow, inspectRecords } from "../../engine/storage/log/record_inspection.ts";
 import { Codec } from "../../engine/core/model/compression.ts";
 import type { CodecName } from "../../engine/core/model/compression.ts";
@@ -52,7 +52,7 @@ for (const name of ["gzip", "snappy", "lz4", "zstd"] satisfies CodecName[]) {
     native.scanBatch(batch, scan, SCAN_DENSE);
     const inspection = { batch, scan, rules, native, codecs };
     const now = await cost(() => inspectNow(inspection, UNPACKED_BYTES_MAX));
-    const beside = await cost(() => inspectRecords(inspection));
+    const beside = await cost(() => inspectRecords(inspection, Infinity));
     cells.push(`${size}: ${now.toFixed(0)} / ${beside.toFixed(0)}`);
   }
   console.log(`${name.padEnd(7)} ${cells.map((cell) => cell.padEnd(17)).join("")}`);

@@ -15,6 +15,7 @@ import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { refuseMisplaced, refuseNewFirst } from "./several_directories.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { directorySettings } from "./store_settings.ts";
+import { memoryBudget } from "../../io/memory_budget.ts";
 
 /** The data directories of one node, for this process alone. */
 export interface Held {
@@ -105,6 +106,7 @@ function holdDirectory(holding: Holding): { directory: LogDirectory; environment
   const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
   const environment = createLogEnvironment({
     disk, clock, random, codecs, syncer, producerExpirationMs, hasPeers,
+    unpackedBytesMax: memoryBudget(config).unpackedBytes,
   });
   const settings = directorySettings(config);
   return { environment, directory: LogDirectory.open({ dir, environment, logger, settings, expected }) };

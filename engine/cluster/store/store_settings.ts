@@ -6,6 +6,7 @@ import type { EndpointImage } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
 import type { MetadataLogSettings } from "../raft/log_files.ts";
+import { memoryBudget } from "../../io/memory_budget.ts";
 
 /** Configs of the broker in the terms of the floors below. */
 export function directorySettings(config: BrokerConfig): DirectorySettings {
@@ -37,10 +38,17 @@ export function cleanerSettings(config: BrokerConfig): CleanerSettings {
     threads: config.number("log.cleaner.threads"),
     backoffMs: config.number("log.cleaner.backoff.ms"),
     ioBytesPerSecond: config.number("log.cleaner.io.max.bytes.per.second"),
-    dedupeBufferBytes: config.number("log.cleaner.dedupe.buffer.size"),
+    dedupeBufferBytes: dedupeBufferBytes(config),
     loadFactor: config.number("log.cleaner.io.buffer.load.factor"),
     ioBufferBytes: config.number("log.cleaner.io.buffer.size"),
   };
+}
+
+/** Each data directory has a cleaner. A size that the operator has set wins over the memory budget. */
+function dedupeBufferBytes(config: BrokerConfig): number {
+  const name = "log.cleaner.dedupe.buffer.size";
+  const share = Math.floor(memoryBudget(config).dedupeBytes / Math.max(1, config.dataDirectories.length));
+  return config.isSetAnywhere(name) ? config.number(name) : Math.min(config.number(name), share);
 }
 
 export function metadataLogSettings(config: BrokerConfig): MetadataLogSettings {

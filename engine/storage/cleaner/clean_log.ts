@@ -106,6 +106,7 @@ class LogCleaning {
       native,
       codecs: environment.codecs,
       pace,
+      unpackedBytesMax: environment.unpackedBytesMax,
       chunkBytes: this.#bufferBytes,
       guard: (segment) => this.#guard([segment]),
     });

@@ -15,7 +15,7 @@ import type { ControlKind } from "./clean_transactions.ts";
 import { CONTROL_ABORT, CONTROL_COMMIT } from "../segment/control_record.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { joined } from "../segment/pieces.ts";
-import { splitBatch } from "../log/split_batch.ts";
+import { PART_BYTES, splitBatch } from "../log/split_batch.ts";
 
 /**
  * Packed bytes that are unpacked on the loop: sending them to a thread would cost more. What grows beyond
@@ -23,8 +23,8 @@ import { splitBatch } from "../log/split_batch.ts";
  */
 const PACKED_NOW_BYTES_MAX = 16 * 1024;
 const UNPACKED_NOW_BYTES_MAX = 256 * 1024;
-/** Records of one batch that are looked at together, in memory; batches with more are split. */
-const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;
+/** A batch is split if it decompresses to more than this share of the limit for one record. */
+const UNSPLIT_SHARE = 1 / 4;
 /** Messages of earlier formats that are made batches of in one go: about a millisecond's work. */
 const UPGRADED_BYTES_MAX = 32 * 1024;
 
@@ -35,6 +35,8 @@ export interface CleanReaderOptions {
   readonly native: Scans;
   readonly codecs: Codecs;
   readonly pace: CleaningPace;
+  /** The limit for one decompressed record. */
+  readonly unpackedBytesMax: number;
   /** Read at a time; a larger batch makes the buffer grow to its size. */
   readonly chunkBytes: number;
   /** Throws CleaningAborted when the segment is not part of its log any more. */
@@ -112,10 +114,10 @@ export class CleanReader {
 
   /** Makes batches of the messages at the start of the chunk: a part of them, so as not to hold the loop. */
   async #upgrade(needed: number): Promise<void> {
-    const { codecs, native, pace } = this.#options;
+    const { codecs, native, pace, unpackedBytesMax } = this.#options;
     const source = this.#chunk.subarray(0, Math.min(this.#filled, Math.max(needed, UPGRADED_BYTES_MAX)));
     const { crc32c } = native;
-    const tools = { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX, keepsCodec: true };
+    const tools = { codecs, crc32c, unpackedBytesMax, keepsCodec: true };
     try {
       const run = await pace.during(upgradedRun(source, tools));
       this.bytes = run.bytes;
@@ -247,9 +249,13 @@ export class CleanReader {
   }
 
   async #unpackLater(codec: Codec, packed: Uint8Array): Promise<Uint8Array> {
-    const { codecs, pace } = this.#options;
+    const { codecs, pace, unpackedBytesMax } = this.#options;
+    // A part has at most one large record, and some small ones around it.
+    const partBytesMax = unpackedBytesMax + 2 * PART_BYTES;
+    const isPart = this.isUpgraded || batch.recordsCountOf(this.bytes, this.start) === 1;
+    const batchBytesMax = Math.max(Math.floor(unpackedBytesMax * UNSPLIT_SHARE), 2 * PART_BYTES);
     try {
-      return await pace.during(codecs.decompress(codec, packed, UNPACKED_BYTES_MAX));
+      return await pace.during(codecs.decompress(codec, packed, isPart ? partBytesMax : batchBytesMax));
     } catch (error) {
       if (!(error instanceof CompressionError)) throw error;
       if (error.code === "TOO_LARGE") throw new BatchTooLarge(error.message);
@@ -259,13 +265,14 @@ export class CleanReader {
 
   /** Puts several smaller batches in the place of the current one; `next` goes to the first of them. */
   async split(): Promise<void> {
-    const { codecs, native, pace } = this.#options;
+    const { codecs, native, pace, unpackedBytesMax } = this.#options;
     const { baseOffset, bytes, sizeBytes, start } = this;
     const { crc32c } = native;
     // What follows in a chunk is read again, but what was made of earlier formats is only here.
     const rest = this.isUpgraded ? bytes.subarray(start + sizeBytes, this.#filled) : new Uint8Array(0);
     try {
-      const parts = await pace.during(splitBatch(bytes.subarray(start, start + sizeBytes), codecs, crc32c));
+      const stored = bytes.subarray(start, start + sizeBytes);
+      const parts = await pace.during(splitBatch(stored, codecs, crc32c, unpackedBytesMax));
       this.bytes = joined([parts, rest], parts.length + rest.length);
     } catch (error) {
       if (!(error instanceof CompressionError || error instanceof RecordsError)) throw error;
@@ -285,6 +292,9 @@ export class CleanReader {
 
   #damaged(what: string, cause?: unknown): KafkaError {
     const path = this.#segment?.file.path;
+    if (cause instanceof CompressionError && cause.code === "TOO_LARGE") {
+      return new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, `${path}, near byte ${this.#position}: ${what}`);
+    }
     return new KafkaError(
       ErrorCode.CORRUPT_MESSAGE,
       `${path} is damaged near byte ${this.#position}: ${what}`,

@@ -22,15 +22,14 @@ import { Places } from "../segment/places.ts";
 import { blameEveryRecord, isOfManyRecords } from "./record_blame.ts";
 import { inspectNow, inspectRecords, packedRecords, refuseDamage } from "./record_inspection.ts";
 import type { Inspection } from "./record_inspection.ts";
-
-/**
- * A batch may unpack to this much at most where its records must be seen. A hundred times the usual
- * max.message.bytes: real data never gets there, a bomb is stopped early.
- */
-export const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 
 /** Of the whole process: so many batches at a time have in memory what they unpack to, or a piece of it. */
 const UNPACKING = new Places(4);
+/** Only one of them may take more than this share of the limit for one batch. */
+const SMALL_SHARE = 1 / 8;
+const UNPACKING_LARGE = new Places(1);
 
 /**
  * Up to here, and to here unpacked, a batch is judged at about the price of handing it over, and before
@@ -95,18 +94,20 @@ export async function prepareBatch(
   preparation: "inspect" | "recompress",
   rules: AppendRules,
   native: Scans,
-  codecs: Codecs,
+  { codecs, unpackedBytesMax }: Pick<LogEnvironment, "codecs" | "unpackedBytesMax">,
 ): Promise<Prepared> {
   const inspection = beginInspection(records, rules, native, codecs);
   if (inspection === null) return { ok: true, records };
-  await UNPACKING.take();
-  try {
-    const refused = await inspectRecords(inspection);
-    if (refused !== null) return isOfManyRecords(refused) ? await blameAll(refused, inspection) : refused;
-    return preparation === "inspect" ? { ok: true, records } : await recompress(inspection);
-  } finally {
-    UNPACKING.leave();
-  }
+  return UNPACKING.run(async () => {
+    // The cleaner needs each record in one piece.
+    const refused = await inspectRecords(inspection, isCompacted(rules.config) ? unpackedBytesMax : Infinity);
+    const bytesMax = Math.floor(unpackedBytesMax * SMALL_SHARE);
+    if (refused !== null) return isOfManyRecords(refused) ? blameAll(refused, inspection, bytesMax) : refused;
+    if (preparation === "inspect") return { ok: true, records };
+    const small = await recompress(inspection, bytesMax);
+    if (small.ok || small.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) return small;
+    return UNPACKING_LARGE.run(() => recompress(inspection, unpackedBytesMax));
+  });
 }
 
 /** Null: the append will refuse the batch for what its head says. */
@@ -123,16 +124,16 @@ function beginInspection(
 }
 
 /** The first record that is to blame was found, and the client wants to hear of all of them. */
-async function blameAll(refused: AppendRefusal, inspection: Inspection): Promise<AppendRefusal> {
-  const unpacked = await unpack(inspection);
+async function blameAll(refused: AppendRefusal, inspection: Inspection, bytesMax: number): Promise<Prepared> {
+  const unpacked = await unpack(inspection, bytesMax);
   if (!(unpacked instanceof Uint8Array)) return refused;
   const plain = rebuilt(inspection, unpacked, Codec.none);
   return blameEveryRecord(refused, [plain], inspection.rules);
 }
 
-async function recompress(inspection: Inspection): Promise<Prepared> {
+async function recompress(inspection: Inspection, bytesMax: number): Promise<Prepared> {
   const { codecs, rules: { config } } = inspection;
-  const unpacked = await unpack(inspection);
+  const unpacked = await unpack(inspection, bytesMax);
   if (!(unpacked instanceof Uint8Array)) return unpacked;
   const codec = parseCodec(config.compressionType)!;
   const packed = codec === Codec.none
@@ -141,9 +142,10 @@ async function recompress(inspection: Inspection): Promise<Prepared> {
   return { ok: true, records: [rebuilt(inspection, packed, codec)] };
 }
 
-async function unpack({ batch, codecs, scan }: Inspection): Promise<Uint8Array | AppendRefusal> {
+async function unpack(inspection: Inspection, bytesMax: number): Promise<Uint8Array | AppendRefusal> {
+  const { batch, codecs, scan } = inspection;
   try {
-    return await codecs.decompress(scan.codec as Codec, packedRecords(batch), UNPACKED_BYTES_MAX);
+    return await codecs.decompress(scan.codec as Codec, packedRecords(batch), bytesMax);
   } catch (error) {
     return refuseDamage(error);
   }

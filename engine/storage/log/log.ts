@@ -380,8 +380,7 @@ export class Log {
     const prepared = this.prepareNow(records, isOwn);
     if (prepared !== null) return prepared;
     const preparation = preparationOf(this.#config, records[0]!, isOwn) as "inspect" | "recompress";
-    const { codecs } = this.#environment;
-    return prepareBatch(records, preparation, this.#clientRules(), scans(), codecs);
+    return prepareBatch(records, preparation, this.#clientRules(), scans(), this.#environment);
   }
 
   #clientRules(): AppendRules {

@@ -14,6 +14,7 @@ import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
+import { RecordHeads, recordTooLarge } from "./record_heads.ts";
 
 /**
  * What a compressed batch's records say, walked as they are unpacked: a refusal, or null once its head
@@ -28,22 +29,33 @@ export interface Inspection {
   readonly codecs: Codecs;
 }
 
-/** Off the loop, in any size. */
-export async function inspectRecords(inspection: Inspection): Promise<AppendRefusal | null> {
-  const { codecs, native, scan } = inspection;
+/** No block of LZ4 or snappy decompresses to more than this many times its size. */
+const BLOCK_RATIO_MAX = 255;
+
+/** Off the loop, in any size. One record may have at most `recordBytesMax`. */
+export async function inspectRecords(
+  inspection: Inspection,
+  recordBytesMax: number,
+): Promise<AppendRefusal | null> {
+  const { batch, codecs, native, scan } = inspection;
   let walk = startWalk(scan);
+  const heads = recordBytesMax === Infinity ? null : new RecordHeads();
   try {
-    const reason = await unpackBeside(inspection, walk);
+    const surelyFits = totalBytes(batch) * BLOCK_RATIO_MAX <= recordBytesMax;
+    const reason = surelyFits ? await unpackBeside(inspection, walk) : UNPACKS_TO_MORE;
     if (reason === BLOCK_DAMAGED) return refuseDamage(DAMAGED_BLOCK);
     if (reason === UNPACKS_TO_MORE) {
       walk = startWalk(scan);
-      await codecs.decompressInPieces(scan.codec as Codec, packedRecords(inspection.batch), (piece) =>
-        native.walkRecords(walk, piece, 0, piece.length) === SCAN_OK);
+      await codecs.decompressInPieces(scan.codec as Codec, packedRecords(batch), (piece) => {
+        heads?.take(piece);
+        return native.walkRecords(walk, piece, 0, piece.length) === SCAN_OK;
+      });
     }
   } catch (error) {
     return refuseDamage(error);
   }
-  return judge(inspection, walk);
+  const isTooLarge = heads !== null && heads.largestRecordBytes > recordBytesMax;
+  return judge(inspection, walk) ?? (isTooLarge ? refuseDamage(recordTooLarge(recordBytesMax)) : null);
 }
 
 /** In one go on a native thread, where there are some and they know the codec; else UNPACKS_TO_MORE. */

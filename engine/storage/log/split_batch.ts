@@ -7,9 +7,10 @@ import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { joined } from "../segment/pieces.ts";
 import { EXACT_TIMESTAMP_MAX, finish } from "./clean_batch.ts";
+import { RecordHeads, recordTooLarge } from "./record_heads.ts";
 
 /** Unpacked records of one part, or a single larger one: packed on the loop, in a few milliseconds. */
-const PART_BYTES = 1024 * 1024;
+export const PART_BYTES = 1024 * 1024;
 /** Sequences go from 0 to 2^31 - 1, and around. */
 const SEQUENCES = 2 ** 31;
 
@@ -22,16 +23,26 @@ const SEQUENCES = 2 ** 31;
  *
  * Offsets, sequences and times stay as they were.
  *
- * For whoever looks into the records of any batch. Throws RecordsError, CompressionError.
+ * Throws RecordsError, and CompressionError: TOO_LARGE for a record of more than `recordBytesMax`.
  */
-export async function splitBatch(stored: Uint8Array, codecs: Codecs, crc32c: Crc32c): Promise<Uint8Array> {
+export async function splitBatch(
+  stored: Uint8Array,
+  codecs: Codecs,
+  crc32c: Crc32c,
+  recordBytesMax = Infinity,
+): Promise<Uint8Array> {
+  const heads = new RecordHeads();
   const splitting = new Splitting(stored, codecs, crc32c);
   const codec = (batch.attributesOf(stored, 0) & batch.CODEC_MASK) as Codec;
   // An exception thrown while a piece is taken would be nobody's.
   let failure: unknown = null;
   await codecs.decompressInPieces(codec, stored.subarray(batch.RECORDS_AT), (piece) => {
     try {
-      splitting.take(piece);
+      heads.take(piece);
+      if (heads.largestRecordBytes > recordBytesMax) throw recordTooLarge(recordBytesMax);
+      for (let at = 0; at < piece.length; at += PART_BYTES) {
+        splitting.take(piece.subarray(at, at + PART_BYTES));
+      }
     } catch (error) {
       failure = error;
     }
@@ -63,11 +74,11 @@ class Splitting {
   take(piece: Uint8Array): void {
     this.#pieces.push(piece.slice());
     this.#pieceBytes += piece.length;
-    if (this.#pieceBytes >= this.#wanted) this.#cut(false);
+    if (this.#pieceBytes >= this.#wanted) this.#cut();
   }
 
   finish(): Uint8Array {
-    this.#cut(true);
+    this.#cut();
     if (this.#pieceBytes > 0 || this.#recordCount !== batch.recordsCountOf(this.#stored, 0)) {
       throw new RecordsError("the records of a batch do not end where its header says");
     }
@@ -75,7 +86,7 @@ class Splitting {
   }
 
   /** Makes a part of the whole records at hand. */
-  #cut(isLast: boolean): void {
+  #cut(): void {
     const bytes = joined(this.#pieces, this.#pieceBytes);
     const part = new Part(bytes);
     while (part.next());
@@ -84,6 +95,7 @@ class Splitting {
     this.#pieces = [rest];
     this.#pieceBytes = rest.length;
     this.#wanted = Math.max(PART_BYTES, part.nextBytes);
+    const isLast = this.#recordCount === batch.recordsCountOf(this.#stored, 0);
     if (part.count > 0) this.#add(this.#sealed(part, isLast));
   }
 

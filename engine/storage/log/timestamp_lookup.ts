@@ -10,14 +10,15 @@ import {
   CODEC_MASK,
   MAGIC_V2,
   TIMESTAMP_TYPE_BIT,
-  batchBytesOf,
+  baseTimestampOf,
   magicOf,
 } from "../../core/model/record_batch.ts";
-import { readRecords } from "../../core/model/records.ts";
+import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
-import { splitBatch } from "./split_batch.ts";
+import { RecordHeads } from "./record_heads.ts";
+import { Places } from "../segment/places.ts";
 
 /** A record found by its time. */
 export interface TimestampHit {
@@ -27,8 +28,12 @@ export interface TimestampHit {
   readonly leaderEpoch: LeaderEpoch;
 }
 
-/** Records of one batch that are looked at together, in memory; a batch with more comes in parts. */
-const UNPACKED_BYTES_MAX = 128 * 1024 * 1024;
+/** Records of one batch that are looked at together, in memory; a batch with more comes in pieces. */
+const UNPACKED_BYTES_MAX = 2 * 1024 * 1024;
+/** A wrapper of format 0 or 1 can only be read whole. */
+const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
+/** Lookups of the whole process that decompress at the same time. */
+const LOOKUPS = new Places(4);
 
 export interface TimestampQuery {
   /** The segments of this moment, by offset: asked for again after every wait. */
@@ -184,33 +189,38 @@ function inBatch(
   const packed = batch.bytes.subarray(BATCH_HEADER_BYTES);
   const codec = (batch.attributes & CODEC_MASK) as Codec;
   if (codec === Codec.none) return look(hitsIn(batch, packed, bounds));
-  return bounds.codecs.decompress(codec, packed, UNPACKED_BYTES_MAX).then(
+  return LOOKUPS.run(() => bounds.codecs.decompress(codec, packed, UNPACKED_BYTES_MAX).then(
     (unpacked) => look(hitsIn(batch, unpacked, bounds)),
     (error: unknown) => {
       const isTooLarge = error instanceof CompressionError && error.code === "TOO_LARGE";
-      if (isTooLarge) return inParts(batch, bounds, look);
+      if (isTooLarge) return inPieces(batch, bounds, look);
       throw error;
     },
-  );
+  ));
 }
 
-/** What `look` finds in each part, and among that. */
-async function inParts(
-  batch: BatchBytes,
-  bounds: Omit<TimestampQuery, "timestamp">,
+/** `look` chooses among the records of each piece and its earlier choice. */
+async function inPieces(
+  { attributes, baseOffset, bytes, leaderEpoch }: BatchBytes,
+  { codecs, from, upTo }: Omit<TimestampQuery, "timestamp">,
   look: (records: Iterable<TimestampHit>) => TimestampHit | null,
 ): Promise<TimestampHit | null> {
-  const { codecs } = bounds;
-  const parts = await splitBatch(batch.bytes, codecs, () => 0); // nobody asks for their CRC
-  const codec = (batch.attributes & CODEC_MASK) as Codec;
-  const found: TimestampHit[] = [];
-  for (let at = 0; at < parts.length; at += batchBytesOf(parts, at)) {
-    const bytes = parts.subarray(at, at + batchBytesOf(parts, at));
-    const unpacked = await codecs.decompress(codec, bytes.subarray(BATCH_HEADER_BYTES), UNPACKED_BYTES_MAX);
-    const hit = look(hitsIn({ ...batch, bytes }, unpacked, bounds));
-    if (hit !== null) found.push(hit);
-  }
-  return look(found);
+  const heads = new RecordHeads();
+  const baseTimestamp = baseTimestampOf(bytes, 0);
+  const codec = (attributes & CODEC_MASK) as Codec;
+  let found: TimestampHit | null = null;
+  await codecs.decompressInPieces(codec, bytes.subarray(BATCH_HEADER_BYTES), (piece) => {
+    const hits = found === null ? [] : [found];
+    heads.take(piece, (offsetDelta, timestampDelta) => {
+      const offset = (baseOffset + offsetDelta) as Offset;
+      const timestamp = (baseTimestamp + timestampDelta) as TimestampMs;
+      if (offset >= from && offset < upTo) hits.push({ offset, timestamp, leaderEpoch });
+    });
+    found = look(hits);
+    return !heads.isDamaged;
+  });
+  if (!heads.isComplete) throw new RecordsError("a record is malformed");
+  return found;
 }
 
 function inLegacy(
@@ -223,7 +233,7 @@ function inLegacy(
       .map(({ offset, timestamp }) => ({ offset, timestamp, leaderEpoch: NO_EPOCH })));
   const packed = packedLegacyOf(bytes, 0, bytes.length);
   if (packed === null) return within([readLegacy(bytes, 0, bytes.length)]);
-  return bounds.codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX)
+  return LOOKUPS.run(() => bounds.codecs.decompress(packed.codec, packed.bytes, LEGACY_BYTES_MAX))
     .then((unpacked) => within(readWrapped(bytes, 0, unpacked)));
 }
 

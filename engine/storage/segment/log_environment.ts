@@ -41,6 +41,8 @@ export interface LogEnvironment {
   readonly suspects: Suspects;
   /** producer.id.expiration.ms, which may change while running. */
   readonly producerExpirationMs: () => number;
+  /** The most that is decompressed into one piece of memory: see MemoryBudget. */
+  readonly unpackedBytesMax: number;
   /** What of a log a start after a kill may have to scan. */
   readonly unrememberedBytesMax: number;
   /**
@@ -52,6 +54,8 @@ export interface LogEnvironment {
 
 /** It takes about 15 ms (bench/load, scenario "life"). */
 const UNREMEMBERED_BYTES_MAX = 32 << 20;
+/** That of the largest default memory budget. */
+export const UNPACKED_BYTES_MAX = 128 << 20;
 
 export interface LogEnvironmentOptions {
   readonly disk: Disk;
@@ -64,6 +68,8 @@ export interface LogEnvironmentOptions {
   readonly producerExpirationMs?: () => number;
   /** Absent: UNREMEMBERED_BYTES_MAX. */
   readonly unrememberedBytesMax?: number;
+  /** Absent: UNPACKED_BYTES_MAX. */
+  readonly unpackedBytesMax?: number;
   /** Absent: false. */
   readonly hasPeers?: boolean;
 }
@@ -85,6 +91,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     stall: new StallWatch(options.disk, options.clock),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),
     unrememberedBytesMax: options.unrememberedBytesMax ?? UNREMEMBERED_BYTES_MAX,
+    unpackedBytesMax: options.unpackedBytesMax ?? UNPACKED_BYTES_MAX,
     hasPeers: options.hasPeers ?? false,
   };
 }

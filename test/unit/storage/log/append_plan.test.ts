@@ -1,7 +1,7 @@
 /** What a leader refuses, with which code, in which order; and what it rewrites. */
 import { describe, expect, test } from "bun:test";
 import { readInt64, writeInt16, writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";
-import { UNPACKED_BYTES_MAX } from "../../../../engine/storage/log/batch_preparation.ts";
+import { UNPACKED_BYTES_MAX } from "../../../../engine/storage/segment/log_environment.ts";
 import type { AppendResult, AppendSource } from "../../../../engine/storage/log/append_result.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";

@@ -1,7 +1,7 @@
 /** Batches that unpack to more than is looked at in one piece: as several they say the same, and are compacted. */
 import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
-import { NativeCodecs } from "../../../../engine/io/codecs/compression.ts";
+import { RecordHeads } from "../../../../engine/storage/log/record_heads.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { splitBatch } from "../../../../engine/storage/log/split_batch.ts";
 import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
@@ -64,24 +64,48 @@ test("damage in one is reported, and not made into a batch", async () => {
   await expect(splitBatch(whole, codecs, crc32c)).rejects.toThrow("do not end where");
 });
 
-/** Unpacks no more than 2 MiB in one piece, whatever it is allowed. */
-class TightCodecs extends NativeCodecs {
-  override decompress(codec: Codec, bytes: Uint8Array, outputBytesMax: number): Promise<Uint8Array> {
-    return super.decompress(codec, bytes, Math.min(outputBytesMax, 2 * MIB));
-  }
+test("the last part keeps the batch's last offset where a compaction has removed that record", async () => {
+  const whole = makeBatch(records([10, 2 * MIB]), { codec: Codec.zstd });
+  whole[batch.LAST_OFFSET_DELTA_AT + 3] = 9;
+  const parts = await splitBatch(whole, codecs, crc32c);
+  expect<number>(batch.lastOffsetOf(parts, [...batchesIn(parts, 0, parts.length)].at(-1)!.start)).toBe(9);
+});
+
+test.each([1, 2, 3, 7, 1_000])("record heads are read from pieces of %d bytes", (size) => {
+  const timed = records([0, 300, 5]).map((record, at) => ({ ...record, timestamp: (NOW + at * 100_000) as TimestampMs }));
+  const bytes = makeBatch(timed).subarray(batch.RECORDS_AT);
+  const [heads, seen] = [new RecordHeads(), [] as number[][]];
+  for (let at = 0; at < bytes.length; at += size) heads.take(bytes.subarray(at, at + size), (...deltas) => seen.push(deltas));
+  expect([seen, heads.isComplete, heads.largestRecordBytes]).toEqual([[[0, 0], [1, 100_000], [2, 200_000]], true, 316]);
+});
+
+/** A compacted log of a node that decompresses at most 4 MiB in one piece. */
+function tightLog() {
+  const config = { cleanupPolicy: ["compact" as const], flushMode: "os" as const, messageTimestampAfterMaxMs: INT64_MAX };
+  const [clock, disk] = [new ManualClock(NOW), simulatedDisk()];
+  const limits = { unrememberedBytesMax: Infinity, unpackedBytesMax: 4 * MIB };
+  const environment = createLogEnvironment({ disk, clock, random: noRandom, codecs, ...limits });
+  return { clock, disk, environment, log: openLog({ clock, config, disk, environment }).log };
 }
 
+test.each(["gzip", "snappy", "lz4", "zstd"] as const)("a compacted log refuses a %s record that the cleaner cannot hold", async (name) => {
+  const prepare = (sizes: number[]) => tightLog().log.prepare([makeBatch(records(sizes), { codec: Codec[name] })]);
+  expect(await prepare([3 * MIB, 3 * MIB])).toMatchObject({ ok: true });
+  expect(await prepare([10, 5 * MIB])).toMatchObject({ errorCode: 10, message: expect.stringContaining("memory.budget.bytes") });
+}, TIMEOUT_MS);
+
+test("a stored record of that size stops the compaction with a remedy, and is still found by time", async () => {
+  const { clock, environment, log } = tightLog();
+  appended(log, makeBatch(records([10, 8 * MIB], 1), { codec: Codec.zstd }));
+  await log.roll();
+  clock.endTick();
+  await log.flush();
+  await expect(clean(log, environment)).rejects.toThrow("raise the broker's memory.budget.bytes");
+  expect(await log.offsetForTimestamp(0 as TimestampMs, log.stableOffset)).toMatchObject({ offset: 0 });
+}, TIMEOUT_MS);
+
 test("a batch that is too large to be unpacked in one piece is searched by time, and compacted", async () => {
-  const config = {
-    cleanupPolicy: ["compact" as const],
-    flushMode: "os" as const,
-    messageTimestampAfterMaxMs: INT64_MAX,
-  };
-  const clock = new ManualClock(NOW);
-  const disk = simulatedDisk();
-  const codecs = new TightCodecs();
-  const environment = createLogEnvironment({ disk, clock, random: noRandom, codecs, unrememberedBytesMax: Infinity });
-  const { log } = openLog({ clock, config, disk, environment });
+  const { clock, disk, environment, log } = tightLog();
   appended(log, makeBatch(records([10]), { codec: Codec.zstd }));
   const many = records(new Array<number>(1_400).fill(2 * 1024), 10);
   const timed = many.map((record, index) => ({ ...record, timestamp: (NOW + index) as TimestampMs }));
