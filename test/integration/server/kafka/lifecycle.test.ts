@@ -13,9 +13,6 @@ import { UsageError } from "../../../../engine/core/model/errors.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
-import { encode } from "../../../../engine/core/wire/codec.ts";
-import { requestHeader } from "../../../../engine/core/wire/headers.ts";
-import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
 
