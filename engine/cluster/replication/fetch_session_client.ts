@@ -35,35 +35,57 @@ const EPOCH_MAX = 0x7fff_ffff;
 export class FetchSessionClient {
   /** As the leader knows them. */
   readonly #told = new Map<string, FetchPosition>(); // by key
+  readonly #wanted = new Map<string, FetchPosition>();
+  /** The keys at which the two may differ. */
+  readonly #changed = new Set<string>();
   #sessionId = 0;
   #epoch = FIRST_EPOCH;
 
   reset(): void {
     this.#told.clear();
+    this.#wanted.clear();
+    this.#changed.clear();
     this.#sessionId = 0;
     this.#epoch = FIRST_EPOCH;
   }
 
-  /**
-   * Each partition once. One that has not moved since the last request comes as the same object, and costs no
-   * more than a look: a broker may follow ten thousand of them.
-   */
-  next(wanted: readonly FetchPosition[]): SessionRequest {
-    const asked: FetchPosition[] = [];
-    for (const position of wanted) {
-      if (this.#told.get(position.key) === position) continue;
-      this.#told.set(position.key, position);
-      asked.push(position);
-    }
-    const forgotten = this.#told.size > wanted.length ? this.#forgetAllBut(wanted) : [];
-    return { sessionId: this.#sessionId, sessionEpoch: this.#epoch, asked, forgotten };
+  /** The next request is a full one, so the caller has to `put` every partition. */
+  get isNew(): boolean {
+    return this.#sessionId === 0;
   }
 
-  #forgetAllBut(wanted: readonly FetchPosition[]): FetchPosition[] {
-    const kept = new Set(wanted);
-    const forgotten = [...this.#told.values()].filter((position) => !kept.has(position));
-    for (const { key } of forgotten) this.#told.delete(key);
-    return forgotten;
+  get isEmpty(): boolean {
+    return this.#wanted.size === 0;
+  }
+
+  /** A position that has not moved comes as the same object. */
+  put(position: FetchPosition): void {
+    if (this.#wanted.get(position.key) === position) return;
+    this.#wanted.set(position.key, position);
+    this.#changed.add(position.key);
+  }
+
+  remove(key: string): void {
+    if (this.#wanted.delete(key)) this.#changed.add(key);
+  }
+
+  next(): SessionRequest {
+    const asked: FetchPosition[] = [];
+    const forgotten: FetchPosition[] = [];
+    for (const key of this.#changed) {
+      const wanted = this.#wanted.get(key);
+      const told = this.#told.get(key);
+      if (wanted === told) continue;
+      if (wanted === undefined) {
+        this.#told.delete(key);
+        forgotten.push(told!);
+      } else {
+        this.#told.set(key, wanted);
+        asked.push(wanted);
+      }
+    }
+    this.#changed.clear();
+    return { sessionId: this.#sessionId, sessionEpoch: this.#epoch, asked, forgotten };
   }
 
   /** The leader answered; `sessionId` 0: it keeps no session. */

@@ -81,6 +81,8 @@ const BACKOFF_MS_FIRST = 5;
 /** Shorter errors are those of a leader election. */
 const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
+/** How often idle partitions are examined for local changes, such as retention or a closed log. */
+const SWEEP_MS = 1_000;
 const FETCH = { request: fetchRequest, response: fetchResponse };
 export const CUT_MESSAGE = "truncated records that the leader does not have";
 
@@ -93,6 +95,7 @@ export const CUT_MESSAGE = "truncated records that the leader does not have";
  * Invariants:
  *  F1  an offset is asked for only when all below it is as safe here as the leader may take it for
  *  F2  an answer counts only for the leader epoch and the offset that were asked with
+ *  F3  a partition that was added, was in a response or has ended its work is examined before the next fetch
  *
  * Owner: Replication, which says whom to follow. Errors: none; what fails is tried again later, and told.
  */
@@ -101,6 +104,12 @@ export class ReplicaFetcher {
   readonly #followed = new Map<FollowedPartition, Followed>();
   readonly #byKey = new Map<string, Followed>();
   readonly #session = new FetchSessionClient();
+  /** F3. A round costs as much as these, however many partitions are idle. */
+  #changed = new Set<Followed>();
+  /** None of these is due before `#retryAtMs`. */
+  readonly #postponed = new Set<Followed>();
+  #retryAtMs = Infinity;
+  #sweepAtMs = -Infinity;
   #client: Client | null = null;
   #wake: (() => void) | null = null;
   #isStopped = false;
@@ -129,6 +138,7 @@ export class ReplicaFetcher {
     };
     this.#followed.set(partition, followed);
     this.#byKey.set(key, followed);
+    this.#changed.add(followed);
     this.#goOn();
   }
 
@@ -136,7 +146,11 @@ export class ReplicaFetcher {
     const followed = this.#followed.get(partition);
     if (followed === undefined) return;
     this.#followed.delete(partition);
-    if (this.#byKey.get(followed.key) === followed) this.#byKey.delete(followed.key);
+    this.#changed.delete(followed);
+    this.#postponed.delete(followed);
+    if (this.#byKey.get(followed.key) !== followed) return;
+    this.#byKey.delete(followed.key);
+    this.#session.remove(followed.key);
   }
 
   stop(): void {
@@ -158,15 +172,15 @@ export class ReplicaFetcher {
 
   async #run(): Promise<void> {
     while (!this.#isStopped && this.#followed.size > 0) {
-      const { dueMs, ready } = this.#ready();
-      if (ready.length === 0) {
+      const dueMs = this.#updateSession();
+      if (this.#session.isEmpty) {
         await this.#pause(dueMs);
         continue;
       }
       try {
         // More partitions may be ready when there is a connection.
         if (this.#client?.isLost !== false) await this.#connect();
-        else await this.#fetch(this.#client, ready, dueMs);
+        else await this.#fetch(this.#client, dueMs);
       } catch (error) {
         if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
         this.#lost(error);
@@ -176,25 +190,42 @@ export class ReplicaFetcher {
     this.#isRunning = false;
   }
 
-  /** `dueMs`: from now until the first of the others is to be tried again. */
-  #ready(): { readonly ready: readonly Followed[]; readonly dueMs: number } {
+  /** Returns the time until the first postponed partition is due. */
+  #updateSession(): number {
     const nowMs = this.#options.clock.monotonicMs();
-    const ready: Followed[] = [];
-    let dueMs = Infinity;
-    for (const followed of this.#followed.values()) {
-      if (followed.isBusy) continue;
-      const { leaderEpoch, notBeforeMs, partition } = followed;
-      // Its log is closed while it is cut, be it for the leader before: that is no end.
-      if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
-      if (followed.notBeforeMs > nowMs) {
-        dueMs = Math.min(dueMs, followed.notBeforeMs - nowMs);
-        continue;
-      }
-      const unsettled = partition.unsettled(); // F1
-      if (unsettled === null) ready.push(followed);
-      else void this.#whileBusy(followed, unsettled);
+    const isSweep = this.#session.isNew || nowMs >= this.#sweepAtMs;
+    if (isSweep) this.#sweepAtMs = nowMs + SWEEP_MS;
+    if (isSweep || nowMs >= this.#retryAtMs) {
+      for (const followed of this.#postponed) this.#changed.add(followed);
+      this.#postponed.clear();
+      this.#retryAtMs = Infinity;
     }
-    return { ready, dueMs };
+    const changed = this.#changed;
+    this.#changed = new Set();
+    for (const followed of isSweep ? this.#followed.values() : changed) {
+      if (this.#byKey.get(followed.key) !== followed) continue;
+      if (this.#prepare(followed, nowMs)) this.#session.put(this.#position(followed));
+      else this.#session.remove(followed.key);
+    }
+    return this.#retryAtMs - nowMs;
+  }
+
+  /** Whether the partition may be fetched now. If not, arranges for it to be examined again. */
+  #prepare(followed: Followed, nowMs: MonotonicMs): boolean {
+    if (followed.isBusy) return false;
+    const { leaderEpoch, notBeforeMs, partition } = followed;
+    // Its log is closed while it is cut, be it for the leader before: that is no end.
+    if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
+    if (followed.notBeforeMs > nowMs) {
+      this.#postponed.add(followed);
+      this.#retryAtMs = Math.min(this.#retryAtMs, followed.notBeforeMs);
+      return false;
+    }
+    const unsettled = partition.unsettled(); // F1
+    if (unsettled !== null) void this.#whileBusy(followed, unsettled);
+    // It skips fsyncs only until the metadata puts it in the ISR, which no response announces.
+    else if (partition.isBehind) this.#changed.add(followed);
+    return unsettled === null;
   }
 
   /** Until then, or until something has changed. */
@@ -231,9 +262,8 @@ export class ReplicaFetcher {
     this.#options.lostLeaders.remove(this.#options.leaderId);
   }
 
-  async #fetch(client: Client, ready: readonly Followed[], dueMs: number): Promise<void> {
-    const positions = ready.map((followed) => this.#position(followed));
-    const { asked, forgotten, sessionEpoch, sessionId } = this.#session.next(positions);
+  async #fetch(client: Client, dueMs: number): Promise<void> {
+    const { asked, forgotten, sessionEpoch, sessionId } = this.#session.next();
     const { settings } = this.#options;
     const { replicaId, replicaState } = this.#identity(client);
     this.#wake = this.#nudge;
@@ -264,6 +294,7 @@ export class ReplicaFetcher {
       for (const part of partitions) {
         if (records === null || records.length === 0) records = part.records as Uint8Array | null;
         const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
+        if (followed !== undefined) this.#changed.add(followed);
         if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
         if (part.records !== null && part.records.length > 0) {
           this.#moveToEnd(followed);
@@ -440,6 +471,7 @@ export class ReplicaFetcher {
       this.#failed(followed, error);
     } finally {
       followed.isBusy = false;
+      if (this.has(followed.partition)) this.#changed.add(followed);
       this.#wake?.();
     }
   }
