@@ -31,11 +31,8 @@ interface PreservedChange {
 export function preservedChange(record: PreservedRecord): PreservedChange {
   const frame = () => encodeMetadataRecord(record as MetadataRecord);
   switch (record.kind) {
-    case "clientQuota": {
-      const entity = record.value.entity.map((part) => [part.entityType, part.entityName]);
-      const key = `1 quota ${JSON.stringify([entity.sort(), record.value.key])}`;
-      return { key, frame: record.value.remove ? null : frame() };
-    }
+    case "clientQuota":
+      return { key: quotaKey(record.value), frame: record.value.remove ? null : frame() };
     case "zkMigrationState":
       return { key: MIGRATION_KEY, frame: frame() };
     case "accessControlEntry":
@@ -82,6 +79,18 @@ export function isMigratingFromZooKeeper(image: MetadataImage): boolean {
   const frame = image.parts.preserved.get(MIGRATION_KEY);
   if (frame === undefined) return false;
   return MIGRATING_STATES.includes(decoded(frame, "zkMigrationState").zkMigrationState);
+}
+
+type QuotaName = Pick<ValueOfRecord<"clientQuota">, "entity" | "key">;
+
+function quotaKey({ entity, key }: QuotaName): string {
+  const parts = entity.map((part) => [part.entityType, part.entityName]);
+  return KEY_STARTS.clientQuota + JSON.stringify([parts.sort(), key]);
+}
+
+export function storedQuota(image: MetadataImage, name: QuotaName): number | null {
+  const frame = image.parts.preserved.get(quotaKey(name));
+  return frame === undefined ? null : quotaOfFrame(frame).value;
 }
 
 export function isQuotaKey(key: string): boolean {

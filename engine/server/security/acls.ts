@@ -7,8 +7,9 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
 import { DONE, refused } from "../../cluster/metadata/plan.ts";
-import { storedAcls } from "../../cluster/metadata/preserved.ts";
+import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+import { AclLookup } from "./acl_lookup.ts";
 
 /** Which ACLs are meant: null and ANY stand for everything. */
 export interface AclFilter {
@@ -29,10 +30,14 @@ export interface AclDeletion extends Outcome {
 export const ACL_CHANGES_MAX = 10_000;
 
 /** CreateAcls (30): each with a result of its own. One that is there is granted, and not written again. */
-export function planAclCreation({ image, newId }: PlanContext, creations: readonly Acl[]): Plan<Outcome> {
-  const names = new Set(creations.map(({ resourceName }) => resourceName));
+export function planAclCreation(
+  { image, newId }: PlanContext,
+  creations: readonly Acl[],
+  lookup: AclLookup = new AclLookup(),
+): Plan<Outcome> {
+  const similar = new Set(creations.map((acl) => lookup.candidates(image, acl.resourceName, acl.principal)));
   const known = new Set<string>();
-  for (const acl of storedAcls(image)) if (names.has(acl.resourceName)) known.add(aclText(acl));
+  for (const acls of similar) for (const acl of acls) known.add(aclText(acl));
   const records: MetadataRecord[] = [];
   const results = creations.map((acl) => {
     const reason = creationRefusal(acl);
@@ -52,14 +57,17 @@ export function planAclCreation({ image, newId }: PlanContext, creations: readon
  * DeleteAcls (31). Throws a KafkaError when more match than a request may delete: nobody would notice that
  * only a part of them went.
  */
-export function planAclDeletion({ image }: PlanContext, filters: readonly AclFilter[]): Plan<AclDeletion> {
-  const stored = [...storedAcls(image)];
+export function planAclDeletion(
+  { image }: PlanContext,
+  filters: readonly AclFilter[],
+  lookup: AclLookup = new AclLookup(),
+): Plan<AclDeletion> {
   const removed = new Set<string>();
   const records: MetadataRecord[] = [];
   const results = filters.map((filter): AclDeletion => {
     if (!isKnownFilter(filter))
       return { ...refused(ErrorCode.INVALID_REQUEST, "Unknown filter."), deleted: [] };
-    const deleted = stored.filter((acl) => matches(filter, acl));
+    const deleted = findAcls(image, filter, lookup);
     for (const { id } of deleted) {
       if (removed.has(id)) continue;
       removed.add(id);
@@ -72,8 +80,14 @@ export function planAclDeletion({ image }: PlanContext, filters: readonly AclFil
 }
 
 /** DescribeAcls (29). */
-export function findAcls(image: MetadataImage, filter: AclFilter): Acl[] {
-  return [...storedAcls(image)].filter((acl) => matches(filter, acl));
+export function findAcls(
+  image: MetadataImage,
+  filter: AclFilter,
+  lookup: AclLookup = new AclLookup(),
+): StoredAcl[] {
+  // MATCH also finds the wildcard and prefixes, which are stored under other names.
+  const name = filter.patternTypeFilter === PatternType.MATCH ? null : filter.resourceNameFilter;
+  return [...lookup.candidates(image, name, filter.principalFilter)].filter((acl) => matches(filter, acl));
 }
 
 /** Whether this release knows every number in it. */

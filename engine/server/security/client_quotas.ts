@@ -2,7 +2,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
 import { DONE, refused } from "../../cluster/metadata/plan.ts";
-import { preservedRecords } from "../../cluster/metadata/preserved.ts";
+import { preservedRecords, storedQuota } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 
 /** One side of who a quota is about: all of a type by default when the name is null (KIP-546). */
@@ -63,7 +63,6 @@ export function planClientQuotas(
   { image }: PlanContext,
   alterations: readonly QuotaAlteration[],
 ): Plan<AlteredQuota> {
-  const stored = storedQuotas(image);
   const records: MetadataRecord[] = [];
   const results = new Map<string, AlteredQuota>();
   for (const { entity: parts, ops } of alterations) {
@@ -80,9 +79,9 @@ export function planClientQuotas(
       answer(invalid(reason));
       continue;
     }
-    const before = stored.get(key)?.values;
     for (const op of ops) {
-      const isChange = op.remove ? before?.has(op.key) === true : before?.get(op.key) !== op.value;
+      const before = storedQuota(image, { entity: partsOf(entity), key: op.key });
+      const isChange = op.remove ? before !== null : before !== op.value;
       if (!isChange) continue;
       const { remove } = op;
       const value = { entity: partsOf(entity), key: op.key, value: remove ? 0 : op.value, remove };

@@ -4,7 +4,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
 import { DONE, refused, separateDuplicates } from "../../cluster/metadata/plan.ts";
-import { preservedRecords } from "../../cluster/metadata/preserved.ts";
+import { preservedRecords, preservedScramCredential } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 
 export interface ScramDeletion {
@@ -37,7 +37,6 @@ export function planScramCredentials(
   deletions: readonly ScramDeletion[],
   upsertions: readonly ScramUpsertion[],
 ): Plan<ScramResult> {
-  const stored = new Set(preservedRecords(image, "userScramCredential").map(credentialKey));
   const results = new Map<string, Outcome>();
   const planned = new Map<string, MetadataRecord>();
   const take = (name: string, refusal: Outcome | null, record: () => MetadataRecord) => {
@@ -50,7 +49,7 @@ export function planScramCredentials(
     if (refusal === null) planned.set(name, record());
   };
   for (const { name, mechanism } of deletions) {
-    take(name, deletionRefusal(stored, name, mechanism), () =>
+    take(name, deletionRefusal(image, name, mechanism), () =>
       ({ kind: "removeUserScramCredential", version: 0, value: { name, mechanism } }));
   }
   for (const upsertion of upsertions) {
@@ -88,14 +87,10 @@ export function describeScramUsers(
   });
 }
 
-function credentialKey({ name, mechanism }: ScramDeletion): string {
-  return `${mechanism} ${name}`;
-}
-
-function deletionRefusal(stored: ReadonlySet<string>, name: string, mechanism: number): Outcome | null {
+function deletionRefusal(image: MetadataImage, name: string, mechanism: number): Outcome | null {
   const wrong = userRefusal(name, mechanism);
   if (wrong !== null) return wrong;
-  const isThere = stored.has(credentialKey({ name, mechanism }));
+  const isThere = preservedScramCredential(image, mechanism, name) !== null;
   return isThere ? null : refused(ErrorCode.RESOURCE_NOT_FOUND, "There is no such credential to delete.");
 }
 

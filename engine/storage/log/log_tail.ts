@@ -26,6 +26,8 @@ const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 }
 
 /** Scanning takes so much for a batch, as if it had so many bytes more to be checked. */
 const BATCH_SCAN_BYTES = 2048;
+/** A snapshot encodes every producer. Beyond this many, snapshots get rarer to keep their cost per byte. */
+const PRODUCERS_PER_INTERVAL = 8192;
 
 export interface LogTailOptions {
   readonly environment: LogEnvironment;
@@ -288,7 +290,8 @@ export class LogTail implements StagedTail {
   /** Queues what is staged. On a fault everything unwritten is undone, and its groups rejected. */
   #write(): TailWrite {
     const segment = this.#segments.newest!;
-    const remembers = this.#unrememberedBytes > this.#environment.unrememberedBytesMax;
+    const intervals = Math.max(1, this.#producers.size / PRODUCERS_PER_INTERVAL);
+    const remembers = this.#unrememberedBytes > intervals * this.#environment.unrememberedBytesMax;
     if (remembers) this.#unrememberedBytes = 0;
     const write: TailWrite = {
       segment,

@@ -2,6 +2,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import type { Group, GroupContext } from "./group.ts";
+import { SubscriberIndex } from "./subscriber_index.ts";
 
 /** What a coordinator keeps beside a group and does not store, above all its members' timers. */
 export interface TransientState {
@@ -15,6 +16,8 @@ export interface GroupProtocol<G extends Group, T extends TransientState> {
   readonly name: "Consumer" | "Share" | "Streams";
   readonly groupClass: new (groupId: string) => G;
   readonly newTransient: (groupId: string) => T;
+  /** The topics on which the group's assignment depends. */
+  readonly topicsOf: (group: G) => Iterable<string>;
 }
 
 /** A record of `__consumer_offsets`; a null value is a tombstone. */
@@ -41,6 +44,10 @@ export class GroupHost<G extends Group, T extends TransientState> {
   readonly #context: GroupContext;
   readonly #protocol: GroupProtocol<G, T>;
   readonly #transients = new Map<string, T>();
+  readonly #subscribers = new SubscriberIndex((groupId) => {
+    const group = this.find(groupId);
+    return group === null ? [] : this.#protocol.topicsOf(group);
+  });
   #isUnloaded = false;
 
   constructor(context: GroupContext, protocol: GroupProtocol<G, T>) {
@@ -84,6 +91,11 @@ export class GroupHost<G extends Group, T extends TransientState> {
     return [...this.#context.groups.values()].filter((group): group is G => group instanceof groupClass);
   }
 
+  /** The ids of the groups that depend on any of these topics. */
+  subscribersOf(topics: Iterable<string>): ReadonlySet<string> {
+    return this.#subscribers.groupsOf(topics);
+  }
+
   /** K2. A write may have deleted the group, or failed and unloaded the shard. */
   hosts(groupId: string): boolean {
     return !this.#isUnloaded && this.find(groupId) !== null;
@@ -100,6 +112,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
   /** K1. Returns the group that the record is to be applied to; null: there is none, or no longer. */
   prepareReplay({ key: { groupId }, value }: GroupRecord, subject: RecordSubject): G | null {
     const present = this.find(groupId);
+    if (value !== null || present !== null) this.#subscribers.invalidate(groupId);
     if (value !== null) return present ?? this.#create(groupId);
     if (present === null || subject === null) return present;
     if (subject !== "group") {
@@ -108,6 +121,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
     }
     this.#transients.get(groupId)?.stop();
     this.#transients.delete(groupId);
+    this.#subscribers.remove(groupId);
     this.#context.groups.delete(groupId);
     return null;
   }

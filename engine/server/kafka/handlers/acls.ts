@@ -24,12 +24,21 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { WireError } from "../../../core/wire/wire_error.ts";
 import { sharedApi } from "../call.ts";
-import type { AnswerOf, NodeCall } from "../call.ts";
+import type { Access, AnswerOf, NodeCall } from "../call.ts";
+import { AclLookup } from "../../security/acl_lookup.ts";
 
 const DISABLED = {
   errorCode: ErrorCode.SECURITY_DISABLED,
   errorMessage: "No Authorizer is configured on the broker",
 } as const;
+
+const LOOKUPS = new WeakMap<Access, AclLookup>();
+
+/** One for each node, from its first request about ACLs. */
+function lookupOf(access: Access): AclLookup {
+  if (!LOOKUPS.has(access)) LOOKUPS.set(access, new AclLookup());
+  return LOOKUPS.get(access)!;
+}
 
 export const describeAcls = sharedApi(
   findApi(describeAclsRequest.apiKey),
@@ -58,7 +67,7 @@ function describe(
 ): AnswerOf<typeof describeAclsResponse> {
   if (access === null) return { ...DISABLED, resources: [] };
   requireKnown(isKnownFilter(filter));
-  const found = findAcls(store.image, filter);
+  const found = findAcls(store.image, filter, lookupOf(access));
   const byPattern = Map.groupBy(found, ({ patternType, resourceName, resourceType }) =>
     JSON.stringify([resourceType, resourceName, patternType]));
   const resources = Array.from(byPattern.values(), (acls) => {
@@ -76,7 +85,7 @@ async function create(
   const acls = creations.map(({ resourcePatternType: patternType, ...acl }): Acl =>
     ({ ...acl, patternType }));
   requireKnown(acls.every(isKnownAcl));
-  return { results: await store.change((context) => planAclCreation(context, acls)) };
+  return { results: await store.change((context) => planAclCreation(context, acls, lookupOf(access))) };
 }
 
 async function remove(
@@ -86,7 +95,7 @@ async function remove(
   if (access === null) return { filterResults: filters.map(() => ({ ...DISABLED, matchingAcls: [] })) };
   requireKnown(filters.every(isKnownFilter));
   try {
-    const results = await store.change((context) => planAclDeletion(context, filters));
+    const results = await store.change((context) => planAclDeletion(context, filters, lookupOf(access)));
     const filterResults = results.map(({ deleted = [], ...outcome }) =>
       ({ ...outcome, matchingAcls: deleted.map((acl) => ({ ...DONE, ...acl })) }));
     return { filterResults };

@@ -40,10 +40,7 @@ type Answer = JoinAnswer | SyncAnswer | LeaveAnswer | ErrorCode;
 interface Living {
   readonly group: ClassicGroup;
   readonly deadlines: Deadlines<TimerKey>;
-  /**
-   * Members whose session ended in this turn. After a restart all may, and each step copies the group's
-   * members: so they are one.
-   */
+  /** Members whose session ended in this turn. After a restart all may, so they share one step. */
   readonly silent: Set<string>;
   cancelSilent: Cancel | null;
 }

@@ -16,10 +16,8 @@ const ENTERED_FROM: Readonly<Record<Phase, readonly Phase[]>> = {
 };
 
 /**
- * One step of a group on its way: the state it began with, what has changed so far, and the actions that
- * the step asks for. The state that it began with never changes.
- *
- *   state ----> Draft (members, statics, pending syncs are copied when they are first changed) ----> finish()
+ * One step of a group on its way: its state by now, and the actions that the step asks for. Members, statics
+ * and pending syncs change in place: a copy for each request would make a rebalance quadratic.
  *
  * A member that goes takes everything of it along: its session timer, its place in all lists, and whoever
  * waits for it is answered.
@@ -31,9 +29,6 @@ export class Draft {
   readonly nowMs: number;
   readonly actions: ClassicAction[] = [];
   #state: ClassicState;
-  #members: Map<string, ClassicMember> | null = null;
-  #statics: Map<string, string> | null = null;
-  #pendingSyncs: Set<string> | null = null;
 
   constructor(state: ClassicState, rules: ClassicRules, nowMs: number) {
     this.#state = state;
@@ -76,15 +71,18 @@ export class Draft {
     assert(!members.has(memberId), "a member added twice", memberId);
     assert(groupInstanceId === null || !statics.has(groupInstanceId), "a static member added twice");
     this.removePendingJoin(memberId);
-    this.#ownMembers().set(memberId, member);
+    this.#state.members.set(memberId, member);
     this.#count(member.protocols, 1);
-    if (groupInstanceId !== null) this.#ownStatics().set(groupInstanceId, memberId);
+    this.#countJoined(Number(member.joinTicket !== null));
+    if (groupInstanceId !== null) this.#state.statics.set(groupInstanceId, memberId);
     if (this.#state.leaderId === null) this.set({ leaderId: memberId });
   }
 
   update(memberId: string, changes: Partial<Omit<ClassicMember, "memberId" | "groupInstanceId">>): void {
     const member = this.member(memberId);
-    this.#ownMembers().set(memberId, { ...member, ...changes });
+    const updated = { ...member, ...changes };
+    this.#state.members.set(memberId, updated);
+    this.#countJoined(Number(updated.joinTicket !== null) - Number(member.joinTicket !== null));
     if (changes.protocols === undefined || changes.protocols === member.protocols) return;
     this.#count(member.protocols, -1);
     this.#count(changes.protocols, 1);
@@ -97,10 +95,10 @@ export class Draft {
     this.failJoin(memberId, ErrorCode.UNKNOWN_MEMBER_ID, NO_MEMBER_ID);
     this.failSync(memberId, ErrorCode.UNKNOWN_MEMBER_ID);
     this.act({ kind: "stopTimer", timer: sessionTimer(memberId) });
-    const members = this.#ownMembers();
+    const { members } = this.#state;
     members.delete(memberId);
     this.#count(member.protocols, -1);
-    if (member.groupInstanceId !== null) this.#ownStatics().delete(member.groupInstanceId);
+    if (member.groupInstanceId !== null) this.#state.statics.delete(member.groupInstanceId);
     this.removePendingSync(memberId);
     if (this.#state.leaderId === memberId) this.set({ leaderId: members.keys().next().value ?? null });
   }
@@ -112,14 +110,14 @@ export class Draft {
     this.failJoin(memberId, ErrorCode.FENCED_INSTANCE_ID);
     this.failSync(memberId, ErrorCode.FENCED_INSTANCE_ID);
     this.act({ kind: "stopTimer", timer: sessionTimer(memberId) });
-    const members = this.#ownMembers();
+    const { members } = this.#state;
     members.set(newId, { ...this.member(memberId), memberId: newId, isNew: false });
     members.delete(memberId);
-    this.#ownStatics().set(groupInstanceId, newId);
+    this.#state.statics.set(groupInstanceId, newId);
     if (this.#state.leaderId === memberId) this.set({ leaderId: newId });
     if (this.#state.pendingSyncs.has(memberId)) {
       this.removePendingSync(memberId);
-      this.#ownPendingSyncs().add(newId);
+      this.#state.pendingSyncs.add(newId);
     }
   }
 
@@ -138,12 +136,11 @@ export class Draft {
   }
 
   removePendingSync(memberId: string): void {
-    if (this.#state.pendingSyncs.has(memberId)) this.#ownPendingSyncs().delete(memberId);
+    this.#state.pendingSyncs.delete(memberId);
   }
 
   setPendingSyncs(memberIds: Iterable<string>): void {
-    this.#pendingSyncs = new Set(memberIds);
-    this.set({ pendingSyncs: this.#pendingSyncs });
+    this.set({ pendingSyncs: new Set(memberIds) });
   }
 
   /** The time in which the member is to be heard of again. */
@@ -217,28 +214,8 @@ export class Draft {
     this.set({ protocolCounts: recount(this.#state.protocolCounts, protocols, change) });
   }
 
-  #ownMembers(): Map<string, ClassicMember> {
-    if (this.#members === null) {
-      this.#members = new Map(this.#state.members);
-      this.set({ members: this.#members });
-    }
-    return this.#members;
-  }
-
-  #ownStatics(): Map<string, string> {
-    if (this.#statics === null) {
-      this.#statics = new Map(this.#state.statics);
-      this.set({ statics: this.#statics });
-    }
-    return this.#statics;
-  }
-
-  #ownPendingSyncs(): Set<string> {
-    if (this.#pendingSyncs === null) {
-      this.#pendingSyncs = new Set(this.#state.pendingSyncs);
-      this.set({ pendingSyncs: this.#pendingSyncs });
-    }
-    return this.#pendingSyncs;
+  #countJoined(change: number): void {
+    if (change !== 0) this.set({ joinedCount: this.#state.joinedCount + change });
   }
 }
 

@@ -36,7 +36,6 @@ import { electProtocol, fits, sameProtocols } from "./protocols.ts";
 import { completeIfAllJoined, prepareRebalance, rebalanceOrComplete } from "./rebalance.ts";
 import { valueOf } from "./record.ts";
 import { NO_ASSIGNMENT, NO_MEMBER_ID } from "./state.ts";
-import type { ClassicState } from "./state.ts";
 
 type JoinEvent = Extract<ClassicEvent, { kind: "join" }>;
 type Replacement = Extract<Purpose, { kind: "replacement" }>;
@@ -206,13 +205,7 @@ function hasRoom(draft: Draft, memberId: string): boolean {
   const member = members.get(memberId);
   if (phase === "Empty") return true;
   if (phase !== "PreparingRebalance") return member !== undefined || members.size < membersMax;
-  return (member !== undefined && member.joinTicket !== null) || countWaiting(draft.state) < membersMax;
-}
-
-function countWaiting(state: ClassicState): number {
-  let count = 0;
-  for (const { joinTicket } of state.members.values()) if (joinTicket !== null) count++;
-  return count;
+  return (member !== undefined && member.joinTicket !== null) || draft.state.joinedCount < membersMax;
 }
 
 /** Whoever is turned away because the group is full does not hold it up either. */

@@ -34,7 +34,7 @@ export function electProtocol(members: Members, protocolCounts = countsOf(member
 }
 
 function isCommon(
-  { members, protocolCounts }: Pick<ClassicState, "members" | "protocolCounts">,
+  { members, protocolCounts }: { readonly members: Members; readonly protocolCounts: SharedMap<number> },
   name: string,
 ): boolean {
   return (protocolCounts.get(name) ?? 0) === members.size;

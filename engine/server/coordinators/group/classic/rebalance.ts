@@ -53,9 +53,7 @@ export function completeIfAllJoined(draft: Draft): void {
 }
 
 export function allHaveJoined(state: ClassicState): boolean {
-  if (state.pendingJoins.size > 0) return false;
-  for (const member of state.members.values()) if (member.joinTicket === null) return false;
-  return true;
+  return state.pendingJoins.size === 0 && state.joinedCount === state.members.size;
 }
 
 /** Time is up for joining, in the initial delay or after it. */

@@ -39,7 +39,7 @@ export interface InitialDelay {
 }
 
 /**
- * ClassicState: one group of the classic protocol, as a value that never changes; `step` makes the next.
+ * ClassicState: one group of the classic protocol. Only `step` changes it, and returns the next.
  *
  *                  join              all joined, or time is up          leader's assignment is stored
  *   Empty --------------> Preparing -------------------> Completing -------------------> Stable
@@ -72,14 +72,16 @@ export interface ClassicState {
   readonly protocolName: string | null;
   readonly leaderId: string | null;
   /** By id, in the order of their coming. */
-  readonly members: ReadonlyMap<string, ClassicMember>;
+  readonly members: Map<string, ClassicMember>;
+  /** How many members have a JoinGroup waiting. */
+  readonly joinedCount: number;
   /** Member ids by instance id. */
-  readonly statics: ReadonlyMap<string, string>;
+  readonly statics: Map<string, string>;
   readonly protocolCounts: SharedMap<number>;
   /** Ids given out to members that were asked to join again with them (KIP-394): no limit holds for these. */
   readonly pendingJoins: SharedMap<true>;
   /** Members of this generation that have not asked for their assignment yet. */
-  readonly pendingSyncs: ReadonlySet<string>;
+  readonly pendingSyncs: Set<string>;
   /** Null where that is not known. */
   readonly subscribedTopics: ReadonlySet<string> | null;
   readonly initialDelay: InitialDelay | null;
@@ -112,6 +114,7 @@ export function emptyState(groupId: string, nowMs: number): ClassicState {
     protocolName: null,
     leaderId: null,
     members: new Map(),
+    joinedCount: 0,
     statics: new Map(),
     protocolCounts: SharedMap.empty(),
     pendingJoins: SharedMap.empty(),

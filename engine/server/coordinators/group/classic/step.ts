@@ -17,7 +17,7 @@ export interface Step {
 
 /**
  * The classic group protocol: what becomes of a group when something happens to it, and what is to be done.
- * Pure: the same arguments give the same step, and none of them changes. The cases are listed, and
+ * Deterministic. It consumes `state`, whose collections the next state reuses. The cases are listed, and
  * lettered, in the files of what happens: join (J, S), rebalance (B, C), sync (Y, W, H, E), leave (L).
  *
  * `nowMs` is wall time: it is only stored.

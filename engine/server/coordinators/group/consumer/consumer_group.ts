@@ -118,6 +118,11 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMember, Partitions> im
     return this.#nameCounts.has(topic) || this.#topicRegexCounts.has(topic);
   }
 
+  /** By name or by pattern; a topic may be listed twice. */
+  subscribedTopics(): string[] {
+    return [...this.#nameCounts.counts.keys(), ...this.#topicRegexCounts.counts.keys()];
+  }
+
   judgeOffsetCommit(claim: OffsetCommitClaim): ErrorCode | PartitionJudge {
     return judgeCommit(this, claim);
   }

@@ -58,7 +58,12 @@ export class ConsumerGroups {
     this.#context = context;
     this.#classic = classic;
     const newTransient = (groupId: string) => this.#newUpkeep(groupId);
-    this.#host = new GroupHost(context, { name: "Consumer", groupClass: ConsumerGroup, newTransient });
+    this.#host = new GroupHost(context, {
+      name: "Consumer",
+      groupClass: ConsumerGroup,
+      topicsOf: (group) => group.subscribedTopics(),
+      newTransient,
+    });
   }
 
   /** Timers that run, of all groups. */
@@ -337,10 +342,9 @@ export class ConsumerGroups {
     }
     const names = [...changed, ...delta.deletedTopics.values()].map(({ name }) => name);
     if (names.length === 0) return;
-    for (const [groupId, upkeep] of this.#host.transients) {
-      const group = this.find(groupId);
-      if (group === null) continue;
-      if (names.some((name) => group.isSubscribedTo(name))) upkeep.topicsMayHaveChanged = true;
+    for (const groupId of this.#host.subscribersOf(names)) {
+      const upkeep = this.#host.transients.get(groupId);
+      if (upkeep !== undefined) upkeep.topicsMayHaveChanged = true;
     }
   }
 }

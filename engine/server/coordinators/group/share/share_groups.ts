@@ -63,7 +63,12 @@ export class ShareGroups {
     this.#states = states;
     const newTransient = (groupId: string) =>
       new Upkeep(context.clock, (memberIds) => memberIds.forEach((id) => this.#passed(groupId, id)));
-    this.#host = new GroupHost(context, { name: "Share", groupClass: ShareGroup, newTransient });
+    this.#host = new GroupHost(context, {
+      name: "Share",
+      groupClass: ShareGroup,
+      topicsOf: (group) => group.nameCounts.keys(),
+      newTransient,
+    });
   }
 
   get timerCount(): number {
@@ -293,10 +298,9 @@ export class ShareGroups {
     const names = [...changedTopics].map((id) => image.topicById(id)!.name);
     for (const { name } of deletedTopics.values()) names.push(name);
     if (names.length === 0) return;
-    for (const group of this.#host.all()) {
-      if (names.some((name) => group.isSubscribedTo(name))) this.#stale.add(group.groupId);
-      if (deletedTopics.size > 0) this.#forgetTopics(group, deletedTopics);
-    }
+    for (const groupId of this.#host.subscribersOf(names)) this.#stale.add(groupId);
+    if (deletedTopics.size === 0) return;
+    for (const group of this.#host.all()) this.#forgetTopics(group, deletedTopics);
   }
 
   /** Topics that were deleted: the share coordinator deletes their states. */

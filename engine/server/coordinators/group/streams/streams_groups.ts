@@ -98,7 +98,12 @@ export class StreamsGroups {
     this.#context = context;
     this.#internalTopics = new InternalTopics(createTopics, context.clock, context.logger);
     const newTransient = (groupId: string) => this.#newTransient(groupId);
-    this.#host = new GroupHost(context, { name: "Streams", groupClass: StreamsGroup, newTransient });
+    this.#host = new GroupHost(context, {
+      name: "Streams",
+      groupClass: StreamsGroup,
+      topicsOf: ({ topology }) => (topology === null ? [] : topicsOf(topology)),
+      newTransient,
+    });
   }
 
   /** Timers that run, of all groups. */
@@ -314,9 +319,9 @@ export class StreamsGroups {
     const names = new Set([...changedTopics].map((id) => image.topicById(id)!.name));
     for (const { name } of deletedTopics.values()) names.add(name);
     if (names.size === 0) return;
-    for (const [groupId, transient] of this.#host.transients) {
-      const topology = this.find(groupId)?.topology;
-      if (topology != null && !topicsOf(topology).isDisjointFrom(names)) transient.configured = null;
+    for (const groupId of this.#host.subscribersOf(names)) {
+      const transient = this.#host.transients.get(groupId);
+      if (transient !== undefined) transient.configured = null;
     }
   }
 

@@ -62,8 +62,9 @@ class World {
   happen(event: ClassicEvent): void {
     const before = this.state;
     const copy = this.#chance.is(0.05) ? structuredClone(before) : null;
-    const { state, actions } = step(before, event, this.#rules, ++this.#nowMs);
-    if (copy !== null) expect(before).toEqual(copy); // nothing that was given away changes
+    const consumed = { members: new Map(before.members), statics: new Map(before.statics), pendingSyncs: new Set(before.pendingSyncs) };
+    const { state, actions } = step({ ...before, ...consumed }, event, this.#rules, ++this.#nowMs);
+    if (copy !== null) expect(before).toEqual(copy); // nothing changes but those three collections
     this.state = state;
     for (const action of actions) this.#carryOut(action);
     this.phases.add(state.phase);
@@ -237,6 +238,7 @@ function ticketsOf(state: ClassicState): Ticket[] {
 function checkState(state: ClassicState): void {
   const { members, phase, leaderId, statics, pendingJoins, pendingSyncs, protocolName } = state;
   const all = [...members.values()];
+  expect(state.joinedCount).toBe(all.filter(({ joinTicket }) => joinTicket !== null).length);
   if (phase === "Empty") expect(members.size).toBe(0);
   if (phase === "CompletingRebalance" || phase === "Stable") {
     expect(members.size).toBeGreaterThan(0);
