@@ -18,6 +18,8 @@ import { InjectedErrors } from "./injected_errors.ts";
 import { NodeWatch } from "./node_watch.ts";
 import { SimulatedCodecs } from "./world.ts";
 import type { SeededRandom, World } from "./world.ts";
+import { checkErrors } from "../support/check_errors.ts";
+import { SECOND_DIR } from "./cluster.ts";
 
 /** From one host to another. */
 export type Way = readonly [from: string, to: string];
@@ -144,6 +146,12 @@ export abstract class Machine {
   /** Its wall clock is wrong by so much from now on. */
   jumpClock(ms: number): void {
     if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;
+  }
+
+  /** What `millrace check` would report now. It reads copies, which no injected fault reaches. */
+  checkErrors(dir = DATA_DIR): string[] {
+    const second = this.secondDisk === null ? [] : checkErrors([SECOND_DIR], this.secondDisk.kill());
+    return [...checkErrors([dir], this.disk.kill()), ...second].map((line) => `${this.name} ${line}`);
   }
 
   protected newDisk(): SimulatedDisk {

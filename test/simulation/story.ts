@@ -273,11 +273,17 @@ class Story {
     }
     for (const { check, name } of actors) if (check !== undefined) this.#waitFor(name, check());
     this.#comeToRest();
+    this.#checkDirectories();
     this.#tier?.end();
     return {
       operations: this.#history.operations, events: time.events, messages: network.messages, faults: this.#faults.count,
       elections: this.#whole?.invariants.elections ?? 0, transforms: this.#output.commits, simulatedMs: time.nowMs,
     };
+  }
+
+  #checkDirectories(): void {
+    const errors = this.#cluster.machines.flatMap((machine) => machine.checkErrors());
+    if (errors.length > 0) throw new Violation(`millrace check reports: ${errors.join("\n")}`);
   }
 
   #play(actors: readonly StoryClient[]): void {

@@ -11,6 +11,7 @@ import type { Disk } from "../../engine/io/disk.ts";
 import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
 import type { DiskPoint, PointOutcome } from "../../engine/io/simulated/disk_simulated_point.ts";
 import type { CrashChoice } from "../../engine/io/simulated/disk_simulated_tree.ts";
+import { checkErrors, requireNoErrors } from "./check_errors.ts";
 
 /** Another stream of the same seed for each purpose: a new draw moves no old one. */
 export function randomBits(seed: number): () => number {
@@ -65,6 +66,8 @@ export function crashVariants(seed: number, randomCount = 4): CrashVariant[] {
 }
 
 export interface CrashEnumeration<Model, Recovered> {
+  /** A data directory in which `millrace check` must find no error after `verify`. */
+  readonly checkedDir?: string;
   /** A disk with whatever the workload starts from, all durable. */
   readonly makeDisk: () => SimulatedDisk;
   /** Notes in `model` what was acknowledged, at the moment that it was. */
@@ -156,6 +159,7 @@ async function recoverAndVerify<Model, Recovered>(
     const recovered = await plan.recover(disk);
     disk.plan = null;
     await plan.verify(recovered, model, disk);
+    if (plan.checkedDir !== undefined) requireNoErrors(checkErrors([plan.checkedDir], disk));
   } catch (error) {
     throw new Error(`crash state: ${label}`, { cause: error });
   }

@@ -1,5 +1,8 @@
 import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import { Log } from "../../storage/log/log.ts";
+import {
+  PARTITION_METADATA_FILE, formatPartitionMetadata, parsePartitionMetadata,
+} from "../../storage/log/partition_metadata.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import { METADATA_BATCH_BYTES_MAX } from "../../core/model/limits.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
@@ -7,6 +10,7 @@ import type { FlushMode } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import type { SnapshotSettings } from "./snapshot_keeper.ts";
+import type { Disk } from "../../io/disk.ts";
 
 const FOR_EVER = -1;
 
@@ -31,6 +35,7 @@ export interface MetadataFiles {
 /** As Kafka's: nothing is deleted by age or size, but only below a snapshot. */
 export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset): Log {
   const { cleanStop, dir, environment, flushMode, settings: { segmentBytes, segmentMs } } = files;
+  repairTopicId(environment.disk, dir);
   return Log.open({
     environment,
     dir,
@@ -51,4 +56,12 @@ export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset):
     isScannedWhole: true,
     logStartOffset,
   });
+}
+
+/** A power cut during the first start can leave the file without its content. */
+function repairTopicId(disk: Disk, dir: string): void {
+  const path = `${dir}/${PARTITION_METADATA_FILE}`;
+  const bytes = disk.readAll(path);
+  if (bytes === null || parsePartitionMetadata(bytes).ok) return;
+  disk.replaceFile(path, formatPartitionMetadata({ topicId: METADATA_TOPIC_ID }));
 }

@@ -57,6 +57,10 @@ export interface CheckOptions {
   readonly isOfCluster?: boolean;
   /** The log of such a topic may start before its first local segment. */
   readonly isTiered?: (topic: string) => boolean;
+  /** A follower copies its leader's gaps, and a kill may precede the cleaner's checkpoint. */
+  readonly mayBeCompacted?: (topic: string) => boolean;
+  /** Up to where the Raft log in this directory is known to be fsynced. Absent: all of it. */
+  readonly fsyncedOffsetOf?: (dir: string) => number;
   /** A ZooKeeper server may have a metadata log of an earlier release, which no start recovers. */
   readonly isMetadataUnused?: boolean;
   /** What meta.properties must say. Absent: whatever parses. */
@@ -126,6 +130,11 @@ class DirectoryChecker {
     }
     this.#compareCheckpoints(checkpoints);
     return this.#report.problems;
+  }
+
+  /** Only a single node's clean stop leaves logs, checkpoints and metadata in step with each other. */
+  get #mayLag(): boolean {
+    return !this.#isClean || this.#options.isOfCluster === true;
   }
 
   #checkMeta(): void {
@@ -228,7 +237,8 @@ class DirectoryChecker {
       logStart: checkpoints.logStarts.get(topic, partition) ?? null,
       mayLoseSegments: true,
       isTiered: this.#options.isTiered?.(topic) === true,
-      mayHaveGaps: checkpoints.cleaned.get(topic, partition) !== undefined,
+      mayHaveGaps: checkpoints.cleaned.get(topic, partition) !== undefined ||
+        (this.#mayLag && this.#options.mayBeCompacted?.(topic) === true),
       epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),
@@ -249,6 +259,7 @@ class DirectoryChecker {
       // Recovered in full at every start: nothing in it is promised by a checkpoint.
       recoveryPoint: 0 as Offset,
       logStart: metadataLogStart(this.#disk, path),
+      fsyncedOffset: this.#options.fsyncedOffsetOf?.(path) ?? Infinity,
       mayLoseSegments: false,
       mayHaveGaps: false,
       epochsMayLag: true,
@@ -272,9 +283,12 @@ class DirectoryChecker {
     const { topicIdOf } = this.#options;
     let other = topicIdOf === undefined ? (this.#topicIds.get(topic) ?? topicId) : topicIdOf(topic);
     if (topic === METADATA_LOG_DIRECTORY) other = METADATA_TOPIC_ID;
-    if (other === undefined && !this.#isClean) {
+    const mayBeReplaced = this.#options.isOfCluster === true && topic !== METADATA_LOG_DIRECTORY;
+    if (other === undefined && this.#mayLag) {
       // The stop, or this look, came between the deletion of the topic and that of its directory.
       this.#report.warning(path, "belongs to no existing topic: the next start sets its directory aside");
+    } else if (mayBeReplaced && other !== undefined && areUnrelated(topicId, other)) {
+      this.#report.warning(path, "belongs to another topic of this name, which was deleted or created anew");
     } else if (other !== topicId) {
       const message = `topic id is ${topicId}, elsewhere it is ${other ?? "unknown"}`;
       this.#report.error(path, message, 0, bytes.length);
@@ -350,6 +364,11 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
 function isChecked(directoryName: string): boolean {
   const partition = parsePartitionDirectory(directoryName);
   return directoryName === METADATA_LOG_DIRECTORY || partition?.kind === "live";
+}
+
+/** Two random ids differ in nearly every character; a damaged id differs from the true one in few. */
+function areUnrelated(one: Uuid, other: Uuid): boolean {
+  return one.split("").filter((character, at) => character !== other[at]).length > one.length / 2;
 }
 
 /** The order of lines is free. */

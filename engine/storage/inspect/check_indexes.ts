@@ -149,12 +149,14 @@ export class TxnIndexCheck {
     }
     const entry = this.#entry();
     const version = readInt16(this.#file.bytes, this.#at);
+    const differs = (stored: Offset, seen: Offset | null): boolean =>
+      seen !== null && stored !== seen && (stored < 0 || stored >= aborted.firstBase);
     if (version !== 0) this.#complain(`entry is of unknown version ${version}`);
     else if (entry.producerId !== aborted.producerId) {
       this.#complain(`entry names producer ${entry.producerId}, its marker ${aborted.producerId}`);
-    } else if (aborted.firstOffset !== null && entry.firstOffset !== aborted.firstOffset) {
+    } else if (differs(entry.firstOffset, aborted.firstOffset)) {
       this.#complain(`entry begins at ${entry.firstOffset}, its transaction at ${aborted.firstOffset}`);
-    } else if (aborted.lastStableOffset !== null && entry.lastStableOffset !== aborted.lastStableOffset) {
+    } else if (differs(entry.lastStableOffset, aborted.lastStableOffset)) {
       this.#complain(
         `entry has last stable offset ${entry.lastStableOffset}, not ${aborted.lastStableOffset}`,
       );

@@ -31,6 +31,8 @@ export interface PartitionCheck {
   readonly isClean: boolean;
   /** Everything below was synced: damage there is loss, damage beyond is what recovery cuts away. */
   readonly recoveryPoint: Offset;
+  /** Of a Raft log, which has no recovery point: no write below this offset can be torn. */
+  readonly fsyncedOffset?: number;
   /** Null: where the first segment starts. */
   readonly logStart: Offset | null;
   /** Its epochs also cover the remote segments. */
@@ -185,7 +187,9 @@ class PartitionChecker {
       const { crc32c } = tools.native;
       const parsed = parseProducerSnapshot(bytes, crc32c);
       // One beyond the recovery point of an unclean stop was perhaps never synced: the next start removes it.
-      const isDoubted = !this.#check.isClean && baseOffset > this.#check.recoveryPoint;
+      // Nor does the recovery point wait for the fsync of one within a segment.
+      const isUnsynced = baseOffset > this.#check.recoveryPoint || !this.#sizes.has(baseOffset);
+      const isDoubted = !this.#check.isClean && isUnsynced;
       const severity = isDoubted ? "warning" : "error";
       if (!parsed.ok) this.#report.add(severity, path, parsed.reason, parsed.start, parsed.end);
       else this.#snapshots.push({ path, offset: baseOffset, entries: parsed.value });
@@ -211,6 +215,21 @@ class PartitionChecker {
     this.#isCut = true;
     const message = "unfinished, truncated by the next start with all segments that follow";
     this.#report.warning(path, `${message} (${damage.message})`, damage.start, damage.end);
+  }
+
+  /** Sectors reach the device in any order, so a power cut can leave zeros before whole batches. */
+  #isTorn(window: FileWindow, { end, start }: Damage, offset: Offset): boolean {
+    if (end === window.size || !this.#isUnpromised(offset)) return false;
+    if (offset < (this.#check.fsyncedOffset ?? 0)) return false;
+    const limit = Math.min(end + BASE_OFFSET_BYTES, window.size);
+    for (let sector = start - start % SECTOR_BYTES; sector + SECTOR_BYTES <= limit; sector += SECTOR_BYTES) {
+      const from = Math.max(sector, start);
+      const length = sector + SECTOR_BYTES - from;
+      // The base offset of an intact batch begins with zeros, too.
+      if (length <= BASE_OFFSET_BYTES || !window.load(from, length)) continue;
+      if (isUnwritten(window.bytes.subarray(window.at, window.at + length))) return true;
+    }
+    return false;
   }
 
   /** Nothing from `offset` on was promised to survive an unclean stop. */
@@ -250,11 +269,13 @@ class PartitionChecker {
       const damages: Damage[] = [];
       walkBatches(window, window.size, tools,
         (checked) => {
-          end = this.#checkBatch(path, base, checked, indexes);
+          if (!this.#isCut) end = this.#checkBatch(path, base, checked, indexes);
           this.#report.advance(path, checked.size);
         },
         (damage) => {
-          damages.push(damage);
+          const isFirst = damages.length === 0 && !this.#isCut;
+          if (isFirst && this.#isTorn(window, damage, end)) this.#cutAt(path, damage);
+          if (!this.#isCut) damages.push(damage);
           this.#continuity.skipDamage();
           indexes.stop();
           this.#report.advance(path, damage.end - damage.start);
@@ -420,6 +441,9 @@ class PartitionChecker {
     }
   }
 }
+
+const SECTOR_BYTES = 512;
+const BASE_OFFSET_BYTES = 8;
 
 /** Relative offsets are 32-bit, signed. */
 const OFFSETS_PER_SEGMENT_MAX = 2 ** 31 - 1;

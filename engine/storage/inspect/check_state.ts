@@ -26,8 +26,10 @@ export interface SeenAbort {
   readonly firstOffset: Offset | null;
   readonly lastOffset: Offset;
   readonly lastStableOffset: Offset | null;
-  /** All its records lie there. */
+  /** All its records lie there, or it had none. */
   readonly mayLackEntry: boolean;
+  /** An offset below this is of a transaction that began in a deleted segment. */
+  readonly firstBase: Offset;
 }
 
 /**
@@ -213,7 +215,8 @@ export class LogContinuity {
       firstOffset: first !== null && this.#mayBeForgotten(first) ? null : first,
       lastOffset: scan.baseOffset as Offset,
       lastStableOffset: this.#mayBeForgotten(stable) ? null : stable as Offset,
-      mayLackEntry: seen !== undefined && this.#mayBeForgotten(seen.lastOffset),
+      mayLackEntry: seen === undefined || this.#mayBeForgotten(seen.lastOffset),
+      firstBase: this.#firstBase,
     };
   }
 

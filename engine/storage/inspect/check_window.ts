@@ -10,7 +10,7 @@ const WINDOW_BYTES = 1 << 20;
  */
 export class FileWindow {
   readonly size: number;
-  bytes: Uint8Array = new Uint8Array(WINDOW_BYTES);
+  bytes: Uint8Array;
   at = 0;
   readonly #file: DiskFile;
   /** File position of bytes[0], and how many bytes behind it are filled. */
@@ -21,6 +21,7 @@ export class FileWindow {
   constructor(file: DiskFile, size: number) {
     this.#file = file;
     this.size = size;
+    this.bytes = new Uint8Array(Math.max(0, Math.min(size, WINDOW_BYTES)));
   }
 
   /** Makes [position, position + length), which lies in the file, available. False: it got shorter. */

@@ -39,10 +39,12 @@ export class PartitionFiles {
     }
     this.touchNames();
     const path = `${this.#dir}/${PARTITION_METADATA_FILE}`;
-    if (!this.#isNew && ((yield* step.stat(this.#disk, path))?.sizeBytes ?? 0) > 0) {
+    const bytes = formatPartitionMetadata({ topicId: this.#topicId });
+    // A full disk may have cut an earlier attempt short.
+    if (!this.#isNew && ((yield* step.stat(this.#disk, path))?.sizeBytes ?? 0) >= bytes.length) {
       return yield* this.touchFound();
     }
-    yield* this.#writeNew(path, formatPartitionMetadata({ topicId: this.#topicId }), "keep");
+    yield* this.#writeNew(path, bytes, "keep");
   }
 
   /**

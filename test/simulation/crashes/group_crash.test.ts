@@ -10,7 +10,7 @@ import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Store } from "../../../engine/cluster/store/store.ts";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
-import { NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";
+import { DATA_DIR, NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";
 import { CountingRandom, TickingClock, createTopics, openStore, topic } from "../../support/store_harness.ts";
 
 const PROPERTIES = { "flush.mode": "commit", "offsets.topic.num.partitions": "2" };
@@ -132,6 +132,7 @@ async function recover(disk: SimulatedDisk): Promise<Opened> {
 test("no cut loses what was acknowledged", async () => {
   const report = await enumerateCrashes<Model, Opened>({
     makeDisk: simulatedDisk,
+    checkedDir: DATA_DIR,
     makeModel: () => ({ offsets: new Map(), allowed: new Map(), isTopicDoomed: false }),
     copyModel: (model) => ({
       ...model,

@@ -12,7 +12,7 @@ import { Shares } from "../../../engine/server/coordinators/share/shares.ts";
 import type { Store } from "../../../engine/cluster/store/store.ts";
 import { batchOf } from "../../support/broker/harness.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
-import { NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";
+import { DATA_DIR, NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";
 import { TickingClock, createTopics, openStore, topic } from "../../support/store_harness.ts";
 
 const PROPERTIES = {
@@ -104,6 +104,7 @@ async function work(opened: Opened, model: Model): Promise<void> {
 test("no cut delivers again what was accepted, or loses anything else", async () => {
   const report = await enumerateCrashes<Model, Opened>({
     makeDisk: simulatedDisk,
+    checkedDir: DATA_DIR,
     makeModel: () => ({ recordCount: 0, isBegun: false, accepted: new Set(), maybe: new Set() }),
     copyModel: (model) => ({ ...model, accepted: new Set(model.accepted), maybe: new Set(model.maybe) }),
     workload: async (disk, model) => work(await open(disk as SimulatedDisk), model),

@@ -10,7 +10,7 @@ import { ownTopicConfigs } from "../../../engine/cluster/metadata/topic_configs.
 import { deleteTopics, incrementalAlterConfigs } from "../../../engine/cluster/store/metadata_changes.ts";
 import type { Store } from "../../../engine/cluster/store/store.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
-import { simulatedDisk } from "../../support/log_harness.ts";
+import { DATA_DIR, simulatedDisk } from "../../support/log_harness.ts";
 import { append, createTopics, openStore, topic, valuesOf } from "../../support/store_harness.ts";
 
 interface Model {
@@ -87,6 +87,7 @@ function verify(store: Store, model: Model): void {
 test("at every point leave what was acknowledged, and no more than was begun", async () => {
   const report = await enumerateCrashes<Model, Store>({
     makeDisk: simulatedDisk,
+    checkedDir: DATA_DIR,
     makeModel: () => ({ values: new Map(), topics: new Map(), doomed: new Set(), retention: null, producerIds: 0 }),
     copyModel: (model) => ({
       ...model,

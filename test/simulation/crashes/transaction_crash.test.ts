@@ -9,7 +9,7 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { committedValues } from "../../support/committed_view.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
 import type { CrashVariant } from "../../support/crash_states.ts";
-import { simulatedDisk } from "../../support/log_harness.ts";
+import { DATA_DIR, simulatedDisk } from "../../support/log_harness.ts";
 import { TestProducer, TOPIC, dataPartition, openWorld, passTimeouts, settle } from "../../support/transaction/harness.ts";
 import type { World } from "../../support/transaction/harness.ts";
 
@@ -109,6 +109,7 @@ async function verify(world: World, model: Model): Promise<void> {
 
 const plan = (flushMode: "commit" | "os", order: "in turn" | "at once" = "in turn") => ({
   makeDisk: simulatedDisk,
+  checkedDir: DATA_DIR,
   makeModel: (): Model => ({ transactions: new Map(), fenced: [] }),
   copyModel: ({ fenced, transactions }: Model): Model => ({
     transactions: new Map(transactions),

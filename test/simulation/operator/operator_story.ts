@@ -11,6 +11,7 @@ import { Violation } from "../history.ts";
 import { World } from "../world.ts";
 import { KINDS, Site } from "./site.ts";
 import type { Voter } from "./site.ts";
+import { requireNoErrors } from "../../support/check_errors.ts";
 
 const THREE = [1, 2, 3];
 const MISTAKES_A_STORY = 3;
@@ -20,6 +21,8 @@ export class OperatorStory {
   readonly site: Site;
   readonly #chance: Chance;
   readonly #world: World;
+  /** Damage that does a node no harm may remain, as in a snapshot that it does not read. */
+  readonly #damaged: string[] = [];
 
   constructor(seed: number) {
     this.#chance = new Chance(seed);
@@ -52,6 +55,8 @@ export class OperatorStory {
       site.serve(...THREE);
     }
     site.killAll();
+    const errors = THREE.map((id) => site.at(id)).flatMap((voter) => voter.checkErrors(voter.folder.replace(/\/[^/]+$/, "")));
+    requireNoErrors(errors.filter((line) => !this.#damaged.some((path) => line.includes(path))));
   }
 
   /** Two empty nodes that start first cannot know of the old one, and found a cluster of their own. */
@@ -164,6 +169,7 @@ export class OperatorStory {
     const name = chance.one(Object.keys(damages));
     this.site.note(`${name} in ${path} at ${at}`);
     damages[name]!();
+    this.#damaged.push(path);
     victim.disk.settle();
   }
 

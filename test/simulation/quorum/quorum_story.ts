@@ -6,6 +6,8 @@ import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
 import { Chance } from "../../support/chance.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 import type { VoterNode } from "./voters.ts";
+import { checkErrors } from "../../support/check_errors.ts";
+import { DATA_DIR } from "../../support/log_harness.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -87,6 +89,9 @@ class Story {
       world.time.advance(untilMs - world.time.nowMs);
     }
     this.#mend();
+    // These voters have a metadata log, but no formatted data directory around it.
+    const errors = this.#quorum.nodes.flatMap(({ disk }) => checkErrors([DATA_DIR], disk.kill())).filter((line) => !line.includes("meta.properties"));
+    if (errors.length > 0) throw new Violation(`millrace check reports: ${errors.join("\n")}`);
   }
 
   #start(node: VoterNode): void {

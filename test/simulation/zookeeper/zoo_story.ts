@@ -88,5 +88,7 @@ export function zooStory(seed: number): Findings {
   const [first, ...others] = machines.map(({ node }) => [node!.znodes!.service!.state.sessions, [...node!.znodes!.service!.state.tree.frozen()]]);
   findings.require(others.every((other) => Bun.deepEquals(other, first)), "the servers' trees differ");
   findings.require(machines[0]!.node!.znodes!.service!.state.sessions.size === 0, "a session outlives its client");
+  const errors = machines.flatMap((machine) => machine.checkErrors(`${DATA_DIR}/millrace`));
+  findings.require(errors.length === 0, `millrace check reports: ${errors.join("\n")}`);
   return findings;
 }

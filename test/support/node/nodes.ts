@@ -1,5 +1,5 @@
 /** Whole nodes of one cluster, each a process of its own on free ports of this machine. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
@@ -10,6 +10,7 @@ import { formatDirectory } from "../../../engine/cluster/metadata/format.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../engine/core/wire/schema.ts";
 import { Program, freePort } from "../programs/process.ts";
+import { checkErrors, requireNoErrors } from "../check_errors.ts";
 
 /** That of the foreign nodes in test/external/foreign, too. */
 export const CLUSTER_ID = "bWlsbHJhY2UtZ29sZGVuLQ";
@@ -53,9 +54,13 @@ export class Nodes {
     await Promise.all(this.all.map((node) => node.start()));
   }
 
+  /** Rejects if `millrace check` finds errors on a node that the test has killed. */
   async remove(): Promise<void> {
+    const killed = this.all.filter(({ dir, wasKilled }) => wasKilled && existsSync(dir));
     await Promise.all(this.all.map((node) => node.kill()));
+    const errors = killed.flatMap(({ dir }) => checkErrors([dir]));
     rmSync(this.root, { recursive: true, force: true });
+    requireNoErrors(errors);
   }
 }
 
@@ -73,6 +78,7 @@ export class WholeNode {
   readonly controllerPort: number;
   readonly dir: string;
   readonly config: string;
+  wasKilled = false;
   #program: Program | null = null;
 
   constructor(root: string, { controllerPort, id, port, role }: Place, shared: Properties) {
@@ -122,6 +128,7 @@ export class WholeNode {
   }
 
   async kill(): Promise<void> {
+    this.wasKilled ||= this.isRunning;
     await this.#program?.kill();
   }
 

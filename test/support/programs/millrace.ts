@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Program, type RunResult, run } from "./process.ts";
+import { checkErrors, requireNoErrors } from "../check_errors.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 export const MAIN = join(ROOT, "engine/cli/main.ts");
@@ -76,6 +77,12 @@ export class Millrace {
   async stop(): Promise<void> {
     const code = await this.#program.stop();
     if (code !== 0) throw new Error(`millrace serve ended with ${code}\n${this.log.slice(-3_000)}`);
+  }
+
+  /** What a kill leaves is no damage. */
+  async killAndCheck(): Promise<void> {
+    await this.kill();
+    requireNoErrors(checkErrors([this.dataDir]));
   }
 
   async kill(): Promise<void> {

@@ -91,7 +91,7 @@ test("a killed broker delivers nothing again that it had answered for", async ()
       working.catch(() => {});
       if (kill < KILLS) {
         await until(() => seen.accepted.size >= wanted, "enough is accepted");
-        await broker.kill();
+        await broker.killAndCheck();
       }
       await working;
       if (kill < KILLS) broker = await Millrace.start({ dataDir, args: ARGS });

@@ -220,7 +220,7 @@ describe("a broker that is killed", () => {
       await sync(client, "stable", anna, { [anna.memberId]: "mine" });
       const bert = await joinTwice(client, "empty");
       await client.call(LEAVE, { groupId: "empty", members: [{ memberId: bert.memberId }] }, 5);
-      await broker.kill();
+      await broker.killAndCheck();
       client.close();
 
       broker = await Millrace.start({ dataDir, args });

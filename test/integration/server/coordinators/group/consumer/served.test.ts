@@ -170,7 +170,7 @@ describe("after a kill", () => {
       await createTopic(first, "kept", 2);
       await join(first, "kept", "m1", ["kept"], { subscribedTopicRegex: "ke.*" });
       const late = await join(first, "kept", "m2", ["kept"]);
-      await broker.kill();
+      await broker.killAndCheck();
       first.close();
 
       broker = await Millrace.start({ dataDir, args });

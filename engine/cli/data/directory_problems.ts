@@ -1,0 +1,102 @@
+import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
+import type { Disk } from "../../io/disk.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
+import { checkDirectory } from "../../storage/inspect/check.ts";
+import type { Problem } from "../../storage/inspect/check_report.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { loadMetadata } from "../../cluster/metadata/metadata_reader.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import {
+  LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata,
+} from "../../cluster/store/lost_metadata.ts";
+import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
+import type { CheckOptions } from "../../storage/inspect/check.ts";
+import { ConfigResourceType } from "../../cluster/metadata/image.ts";
+import { readCommitMark } from "../../cluster/raft/commit_mark.ts";
+
+/** Which of a node's data directories has the metadata log. */
+export function findMetadataDir(disk: Disk, dirs: readonly string[]): string | null {
+  return dirs.find((dir) => hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`)) ?? null;
+}
+
+/** What `millrace check` reports of one data directory, given the node's metadata. */
+export function directoryProblems(
+  disk: Disk,
+  dir: string,
+  metadataDir: string | null,
+  options: Pick<CheckOptions, "codecs" | "onProgress">,
+): Problem[] {
+  const topics = new TopicIds(disk, metadataDir ?? dir);
+  const meta = parseMetaProperties(disk.readAll(`${dir}/${META_PROPERTIES_FILE}`) ?? new Uint8Array(0));
+  const problems = checkDirectory(disk, dir, {
+    ...options,
+    isTiered: (topic) => topics.isTiered(topic),
+    mayBeCompacted: (topic) => topics.mayBeCompacted(topic),
+    fsyncedOffsetOf: (folder) => readCommitMark(disk, folder),
+    isMetadataUnused: meta.ok && meta.value.clusterId === ENSEMBLE_ID,
+    isOfCluster: topics.areOfCluster,
+    ...(topics.areKnown ? { topicIdOf: (topic: string) => topics.of(topic) } : {}),
+  });
+  if (metadataDir === null && topicsWithoutMetadata(disk, dir).length > 0) {
+    const elsewhere = "unless another directory in log.dirs has it";
+    const message = `missing, so that no broker knows the topics, ${elsewhere}: ${LOST_METADATA_ADVICE}`;
+    problems.push({ severity: "warning", path: `${dir}/${METADATA_LOG_DIRECTORY}`, message });
+  }
+  return problems;
+}
+
+/** The ids of topics as the metadata has them. */
+class TopicIds {
+  readonly #disk: Disk;
+  readonly #metadataDir: string;
+  #image: MetadataImage | null;
+
+  constructor(disk: Disk, dir: string) {
+    this.#disk = disk;
+    this.#metadataDir = `${dir}/${METADATA_LOG_DIRECTORY}`;
+    this.#image = this.#load();
+  }
+
+  /** False where the metadata cannot be read: the check of its log says why. */
+  get areKnown(): boolean {
+    return this.#image !== null && this.#image.topicCount > 0;
+  }
+
+  /** Also where nothing tells: the metadata may be in another directory. */
+  get areOfCluster(): boolean {
+    return !this.areKnown || this.#image!.brokers.size > 1;
+  }
+
+  isTiered(topic: string): boolean {
+    return this.#image !== null && isTiered(this.#image, topic);
+  }
+
+  /** Also a topic of which this node's metadata says nothing. */
+  mayBeCompacted(topic: string): boolean {
+    const image = this.#image;
+    if (image?.topic(topic) === undefined) return true;
+    const own = image.configs(ConfigResourceType.TOPIC, topic).get("cleanup.policy");
+    return ["", ...image.brokers.keys()].some((broker) => {
+      const policy = own ?? image.configs(ConfigResourceType.BROKER, `${broker}`).get("log.cleanup.policy");
+      return policy?.includes("compact") === true;
+    });
+  }
+
+  /** Looks again for one that is not there: a broker may have created it since. */
+  of(topic: string) {
+    const known = this.#image?.topic(topic);
+    if (known !== undefined) return known.id;
+    this.#image = this.#load();
+    return this.#image?.topic(topic)?.id;
+  }
+
+  #load(): MetadataImage | null {
+    try {
+      return loadMetadata(this.#disk, this.#metadataDir, null).image;
+    } catch (error) {
+      if (error instanceof DataDirectoryError) return null;
+      throw error;
+    }
+  }
+}
