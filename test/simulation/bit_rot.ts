@@ -17,6 +17,8 @@ export interface Rot {
   readonly isChecksummed: boolean;
   /** The bit is right again or its records are deleted, and the broker knows. */
   isOver(): boolean;
+  /** Whether a line of `millrace check` may be about this bit: deleted records get no repair. */
+  explains(error: string): boolean;
 }
 
 /** In one partition with several replicas: in one of them, or in each, but never twice in the same records. */
@@ -56,6 +58,8 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
     partition, first, last,
     told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
     isChecksummed: at - start >= CRC_AT,
+    explains: (error) => error.startsWith(`${node.name} ${log.dir}/`) && node.disk.exists(logPath) &&
+      (node.store?.partitions.openedAt(topic, index)?.log.logStartOffset ?? 0) > last,
     isOver: () => {
       const now = node.store?.partitions.openedAt(topic, index)?.log;
       const isThere = rotten.equals(node.disk.readAll(logPath)?.subarray(0, end) ?? new Uint8Array());

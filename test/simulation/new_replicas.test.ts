@@ -107,6 +107,7 @@ test.each([0, 8, 30])("message formats 0 and 1 are copied byte for byte, from of
   harness.world.wait(harness.node(2).start());
   expect(boundsAt(harness, 2)).toEqual([start, endOffset]);
   expect(bytesAt(harness, 2)).toEqual(expected);
+  expect(harness.node(2).checkErrors()).toEqual([]);
 });
 
 test("a compacted log whose first batches are gone still starts at 0 after a restart", () => {

@@ -11,6 +11,7 @@ import { readBytes } from "../support/log_harness.ts";
 import { Committer, IdempotentProducer, Reader, TOPIC, TransactionalProducer } from "./actors.ts";
 import { createTopic } from "./admin.ts";
 import { rot } from "./bit_rot.ts";
+import type { Rot } from "./bit_rot.ts";
 import { hitOneMachine } from "./bystanders.ts";
 import { Caller } from "./caller.ts";
 import type { ClusterOptions } from "./cluster.ts";
@@ -136,6 +137,7 @@ class Story {
   /** The scrub runs all the time, and bits flip when the first faults are over. */
   readonly #endsInRot: boolean;
   #hasRotted = false;
+  #flipped: readonly Rot[] = [];
   readonly #tier: StoryTier | null;
   readonly #replicasMin: number;
   readonly #metadataVersion: number | undefined;
@@ -282,7 +284,8 @@ class Story {
   }
 
   #checkDirectories(): void {
-    const errors = this.#cluster.machines.flatMap((machine) => machine.checkErrors());
+    const errors = this.#cluster.machines.flatMap((machine) => machine.checkErrors())
+      .filter((error) => !this.#flipped.some((each) => each.explains(error)));
     if (errors.length > 0) throw new Violation(`millrace check reports: ${errors.join("\n")}`);
   }
 
@@ -306,7 +309,7 @@ class Story {
   #rot(actors: readonly StoryClient[]): void {
     this.#settle();
     this.#hasRotted = true;
-    const flipped = rot(this.#cluster, this.#chance);
+    const flipped = this.#flipped = rot(this.#cluster, this.#chance);
     for (const each of flipped) {
       this.#invariants.rotted(each);
       this.#tell(each.told);

@@ -341,6 +341,12 @@ class PartitionChecker {
     this.#passSnapshots(scan.baseOffset as Offset);
     if (checked.wrong !== null) this.#report.error(path, checked.wrong, position, position + size);
     this.#checkFirstOffset(path, scan.baseOffset);
+    // A replica may begin inside a compressed message of an old format, which tells only its last offset.
+    const straddles = position === 0 && base === this.#bases[0] && scan.baseOffset < base &&
+      scan.baseOffset + scan.lastOffsetDelta >= base;
+    if (straddles && batch.magicOf(checked.bytes, checked.start) < batch.MAGIC_V2) {
+      this.#continuity.begin(scan.baseOffset as Offset);
+    }
     const offsets = this.#continuity.offsetReason(scan);
     if (offsets !== null) this.#report.error(path, offsets, position, position + 8);
     const last = (scan.baseOffset + scan.lastOffsetDelta) as Offset;
