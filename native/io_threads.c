@@ -92,6 +92,7 @@ static void move_to(struct io_threads *threads, struct io_thread *thread, i32 pl
 #else
 #define O_DIRECT 0200000
 #endif
+#define F_GETFL 3
 #define O_CLOEXEC 02000000
 #define AT_FDCWD -100
 #define ERR_NOSPC 28
@@ -102,10 +103,11 @@ static u8 direct_zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
 static i64 write_directly(i32 fd, struct piece pages, i64 zeros, i64 position) {
   struct piece pieces[2] = {pages, {direct_zeros, zeros}};
   i32 count = zeros > 0 ? 2 : 1;
-  i64 result;
-  call(SYS_FCNTL, fd, F_SETFL, O_DIRECT, 0, 0, 0);
+  i64 result, flags = call(SYS_FCNTL, fd, F_GETFL, 0, 0, 0, 0); /* O_NOATIME must stay */
+  if (flags < 0) return -flags;
+  call(SYS_FCNTL, fd, F_SETFL, flags | O_DIRECT, 0, 0, 0);
   result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
-  call(SYS_FCNTL, fd, F_SETFL, 0, 0, 0, 0);
+  call(SYS_FCNTL, fd, F_SETFL, flags & ~O_DIRECT, 0, 0, 0);
   if (result == -ERR_INVAL) result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
   if (result < 0) return -result;
   return result < pages.size + zeros ? ERR_NOSPC : 0;

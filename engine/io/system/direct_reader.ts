@@ -6,6 +6,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import { DIRECT_BLOCK_BYTES } from "../disk.ts";
 import type { DirectReader } from "../disk.ts";
 import { codeOf } from "../disk_fault.ts";
+import { openDataFile } from "./open_data_file.ts";
 
 /** Absent on macOS. */
 const O_DIRECT = (fs.constants as { readonly O_DIRECT?: number }).O_DIRECT ?? 0;
@@ -51,7 +52,7 @@ export class NodeDirectReader implements DirectReader {
 
   async #readBlocks(start: number, size: number): Promise<number> {
     if (this.#fd < 0) {
-      this.#fd = fs.openSync(this.#path, fs.constants.O_RDONLY | (this.#isDirect ? O_DIRECT : 0));
+      this.#fd = openDataFile(this.#path, fs.constants.O_RDONLY | (this.#isDirect ? O_DIRECT : 0));
       if (!this.#isDirect) this.#native.fadvise(this.#fd, 0, 0, FADVISE_RANDOM);
     }
     const fd = this.#fd;

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import { assert } from "../../core/base/assert.ts";
+import { openDataFile } from "./open_data_file.ts";
 
 /**
  * DescriptorPool: at most `limit` descriptors for any number of files.
@@ -20,6 +21,8 @@ export class DescriptorPool {
   #limit: number;
   #count = 0;
   #pinned = 0;
+  /** Descriptors outside the list: for the work of an OpenQueue, or being closed on another thread. */
+  #reserved = 0;
   /** Head of the ring: `next` is the oldest, `previous` the newest. */
   readonly #ring = new DescriptorSlot("", false, new WriteNumbers());
 
@@ -52,12 +55,26 @@ export class DescriptorPool {
       }
       return slot.fd;
     }
-    assert(!slot.dropped, "file used after close", slot.path);
-    if (this.#count >= this.#limit) this.#evict(1);
+    assert(!slot.dropped || slot.pins > 0, "file used after close", slot.path);
+    this.freeOne();
     slot.fd = this.withRoom(() => openSlot(slot));
     this.#count++;
     this.#linkNewest(slot);
     return slot.fd;
+  }
+
+  /** Closes an idle descriptor if the pool is full. False: there is still no room for another. */
+  freeOne(): boolean {
+    if (this.#count + this.#reserved >= this.#limit) this.#evict(1);
+    return this.#count + this.#reserved < this.#limit;
+  }
+
+  reserve(): void {
+    this.#reserved++;
+  }
+
+  unreserve(): void {
+    this.#reserved--;
   }
 
   /** Takes in a descriptor that was opened elsewhere. */
@@ -91,7 +108,8 @@ export class DescriptorPool {
     if (--slot.pins > 0) return;
     this.#pinned--;
     if (slot.dropped) this.#close(slot);
-    else if (this.#count > this.#limit) this.#evict(1);
+    // The search gives up behind many pinned slots.
+    else if (this.#count > this.#limit && this.#evict(1) === 0) this.#close(slot);
   }
 
   /** The slot's owner is done with it. */
@@ -138,9 +156,9 @@ export class DescriptorPool {
   }
 
   /** Closes up to `wanted` idle descriptors, oldest first; those with unsynced writes only after others. */
-  #evict(wanted: number): void {
-    let left = wanted - this.#evictWhere(wanted, (slot) => slot.isSynced);
-    if (left > 0) left -= this.#evictWhere(left, () => true);
+  #evict(wanted: number): number {
+    const synced = this.#evictWhere(wanted, (slot) => slot.isSynced);
+    return synced + this.#evictWhere(wanted - synced, () => true);
   }
 
   #evictWhere(wanted: number, may: (slot: DescriptorSlot) => boolean): number {
@@ -153,6 +171,10 @@ export class DescriptorPool {
         evicted++;
       } else if (wanted === 1 && ++looked >= EVICTION_LOOKS_MAX) {
         break;
+      } else if (wanted === 1 && slot.pins > 0) {
+        // Otherwise the pinned slots of a hung disk would end every search.
+        unlink(slot);
+        this.#linkNewest(slot);
       }
       slot = next;
     }
@@ -168,8 +190,9 @@ export class DescriptorPool {
     // The last descriptor of an unlinked file frees it, and one of a file that is written back may wait for
     // that: tens of milliseconds for a full segment.
     const mayTakeLong = slot.isUnlinked || (slot.dropped && !slot.isSynced);
-    if (mayTakeLong) fs.close(fd, () => {});
-    else fs.closeSync(fd);
+    if (!mayTakeLong) return fs.closeSync(fd);
+    this.reserve();
+    fs.close(fd, () => this.unreserve());
   }
 
   #linkNewest(slot: DescriptorSlot): void {
@@ -250,7 +273,7 @@ export function processDescriptorLimit(): number {
 function openSlot(slot: DescriptorSlot): number {
   if (!slot.readOnly) {
     try {
-      const fd = fs.openSync(slot.path, fs.constants.O_RDWR);
+      const fd = openDataFile(slot.path, fs.constants.O_RDWR);
       slot.writable = true;
       return fd;
     } catch (error) {
@@ -259,7 +282,7 @@ function openSlot(slot: DescriptorSlot): number {
     }
   }
   slot.writable = false;
-  return fs.openSync(slot.path, fs.constants.O_RDONLY);
+  return openDataFile(slot.path, fs.constants.O_RDONLY);
 }
 
 function unlink(slot: DescriptorSlot): void {

@@ -21,6 +21,7 @@ import { PendingSyncs } from "../pending_syncs.ts";
 import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
 import { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
+import { OpenQueue } from "./open_queue.ts";
 
 export interface NodeDiskOptions {
   readonly native: Native;
@@ -56,6 +57,7 @@ export class NodeDisk implements Disk {
     this.#latch.onFault(() => this.#lock?.doubtPageCache());
     this.#fileContext = {
       ...options,
+      opens: new OpenQueue(options.descriptors),
       latch: this.#latch,
       scratch: new Scratch(),
       pace: { lastSyncMs: Infinity, times: this.syncTimes },
@@ -230,7 +232,11 @@ export class NodeDisk implements Disk {
     }
   }
 
-  async syncDirectoryLater(dir: string): Promise<void> {
+  syncDirectoryLater(dir: string): Promise<void> {
+    return this.#fileContext.opens.run(() => this.#openAndSyncDirectory(dir));
+  }
+
+  async #openAndSyncDirectory(dir: string): Promise<void> {
     this.#latch.guard(SYNC_STAGE, dir);
     const fd = this.hasThreads ? await this.#openBeside("open", dir, READING) : this.#openDirectory(dir);
     try {
@@ -319,8 +325,14 @@ export class NodeDisk implements Disk {
 
   async replaceFileLater(path: string, bytes: Uint8Array): Promise<void> {
     this.#latch.guard("write", path);
-    const threads = this.#threads;
     const temporary = path + TEMPORARY_SUFFIX;
+    await this.#fileContext.opens.run(() => this.#writeTemporary(temporary, bytes));
+    await this.renameSoon(temporary, path);
+    await this.syncDirectoryLater(dirname(path));
+  }
+
+  async #writeTemporary(temporary: string, bytes: Uint8Array): Promise<void> {
+    const threads = this.#threads;
     const fd = threads === null
       ? this.#createTemporary(temporary)
       : await this.#openBeside("create", temporary, REPLACING);
@@ -334,8 +346,6 @@ export class NodeDisk implements Disk {
     } finally {
       await this.#closeSoon(fd);
     }
-    await this.renameSoon(temporary, path);
-    await this.syncDirectoryLater(dirname(path));
   }
 
   fileSize(path: string): number {

@@ -21,6 +21,8 @@ import type { FaultLatch } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
 import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
+import { openDataFile, openDataFileOn } from "./open_data_file.ts";
+import type { OpenQueue } from "./open_queue.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -55,6 +57,7 @@ const NEAR_BYTES_MAX = 256 * 1024;
 export interface FileContext {
   readonly native: Native;
   readonly descriptors: DescriptorPool;
+  readonly opens: OpenQueue;
   readonly latch: FaultLatch;
   readonly scratch: Scratch;
   readonly pace: SyncPace;
@@ -99,7 +102,7 @@ export class NodeDiskFile implements DiskFile {
     const { latch, descriptors } = this.#context;
     latch.guard("create", this.path);
     const fd = latch.run("create", this.path, () =>
-      descriptors.withRoom(() => fs.openSync(this.path, creationFlags(ifThere), 0o644)),
+      descriptors.withRoom(() => openDataFile(this.path, creationFlags(ifThere))),
     );
     descriptors.adopt(this.#slot, fd);
     this.#pace = { bytes: 0, ms: performance.now() };
@@ -109,9 +112,10 @@ export class NodeDiskFile implements DiskFile {
     const { latch, descriptors, threads } = this.#context;
     if (threads === null) return this.create(ifThere);
     latch.guard("create", this.path);
-    const opening = descriptors.withRoomLater(() => threads.open(this.path, creationFlags(ifThere)));
+    const open = (): Promise<number> => openDataFileOn(threads, this.path, creationFlags(ifThere));
     descriptors.hold(this.#slot);
-    return latch.during("create", this.path, opening).then((fd) => {
+    return this.#context.opens.run(async () => {
+      const fd = await latch.during("create", this.path, descriptors.withRoomLater(open));
       descriptors.adopt(this.#slot, fd);
       this.#pace = { bytes: 0, ms: performance.now() };
     }).finally(() => descriptors.unpin(this.#slot));
@@ -274,7 +278,7 @@ export class NodeDiskFile implements DiskFile {
       latch.guard(SYNC_STAGE, this.path);
       if (slot.isUnlinked && slot.fd < 0) return Promise.resolve();
       this.#checkOpen(SYNC_STAGE);
-      if (slot.fd < 0 && this.#context.threads !== null) {
+      if (slot.fd < 0) {
         return this.#opened(() => this.#sync(write)).catch((error: unknown) => {
           if (!slot.isUnlinked || latch.fault !== null) throw error;
         });
@@ -486,12 +490,15 @@ export class NodeDiskFile implements DiskFile {
 
   /** Runs `work` with the descriptor pinned. A thread opens it, if the disk has any. */
   async #opened<Result>(work: (fd: number) => Promise<Result>): Promise<Result> {
-    const { descriptors, threads } = this.#context;
+    const { descriptors, opens, threads } = this.#context;
     this.#checkOpen("open");
     descriptors.hold(this.#slot);
     try {
-      if (this.#slot.fd < 0 && threads !== null) await (this.#opening ??= this.#openBeside(threads));
-      return await work(this.#use());
+      if (this.#slot.fd >= 0) return await work(this.#use());
+      return await opens.run(async () => {
+        if (this.#slot.fd < 0 && threads !== null) await (this.#opening ??= this.#openBeside(threads));
+        return work(this.#use());
+      });
     } finally {
       descriptors.unpin(this.#slot);
     }
@@ -499,7 +506,8 @@ export class NodeDiskFile implements DiskFile {
 
   async #openBeside(threads: DiskThreads): Promise<void> {
     const { descriptors, latch, readOnly } = this.#context;
-    const open = (flags: number) => descriptors.withRoomLater(() => threads.open(this.path, flags));
+    const open = (flags: number) =>
+      descriptors.withRoomLater(() => openDataFileOn(threads, this.path, flags));
     let isWritable = !readOnly;
     try {
       for (;;) {
