@@ -117,6 +117,45 @@ EXPORT double mr_munmap(double address, double length) {
   return (double)call(SYS_MUNMAP, (i64)address, (i64)length, 0, 0, 0, 0);
 }
 
+#define PAGE_BYTES_MIN 4096L
+#define PAGE_BYTES_MAX 65536L
+
+/*
+ * Lets the kernel touch each page of a mapped range: it gets EFAULT where the process would get SIGBUS. 1 when
+ * all are in memory now. rt_sigprocmask reads its argument before it rejects the operation -1, and unlike
+ * MADV_POPULATE_READ it exists in every kernel and sandbox. A SIGBUS handler would replace the host's.
+ */
+EXPORT double mr_touch(double address, double length) {
+  i64 at, end = (i64)address + (i64)length;
+  for (at = (i64)address & -PAGE_BYTES_MIN; at < end; at += PAGE_BYTES_MIN) {
+    if (call(SYS_RT_SIGPROCMASK, -1, at, 0, sizeof(u64), 0, 0) == -ERR_FAULT) return 0;
+  }
+  return 1;
+}
+
+#define MINCORE_PAGES 1024
+
+/* As mr_resident_nowait, through a map that is never touched. Only a map reaches the file below overlayfs. */
+EXPORT double mr_resident_mapped(double fd, double position, double length) {
+  u8 pages[MINCORE_PAGES];
+  i64 start = (i64)position & -PAGE_BYTES_MAX, size = (i64)position + (i64)length - start;
+  i64 map = call(SYS_MMAP, 0, size, PROT_READ, MAP_SHARED, (i32)fd, start);
+  i64 page = PAGE_BYTES_MIN, result = 1, at, i;
+  if (map < 0) return (double)map;
+#if defined(__aarch64__)
+  /* mincore takes only the address of a page. */
+  while (page < PAGE_BYTES_MAX && call(SYS_MINCORE, map + page, 0, (i64)pages, 0, 0, 0) == -ERR_INVAL) page *= 2;
+#endif
+  for (at = ((i64)position - start) & -page; at < size && result == 1; at += MINCORE_PAGES * page) {
+    i64 part = min_i64(size - at, MINCORE_PAGES * page);
+    i64 error = call(SYS_MINCORE, map + at, part, (i64)pages, 0, 0, 0);
+    if (error < 0) result = error;
+    for (i = 0; i * page < part && result == 1; i++) result = pages[i] & 1;
+  }
+  call(SYS_MUNMAP, map, size, 0, 0, 0, 0);
+  return (double)result;
+}
+
 #define F_DUPFD_CLOEXEC 1030
 #define F_OFD_SETLK 37
 #define F_WRLCK 1

@@ -9,6 +9,11 @@ export interface MappedFile {
   readonly isMapped: boolean;
   /** The mapped bytes; the same array each time. Never write to it. */
   bytes(): Uint8Array;
+  /**
+   * Brings a range into memory; call it right before each read of the range. False: the disk cannot deliver
+   * it, or the file has shrunk, and a read would end the process with SIGBUS.
+   */
+  load(at: number, length: number): boolean;
   /** Idempotent. */
   unmap(): void;
 }

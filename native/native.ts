@@ -104,7 +104,7 @@ export interface Native {
   residentNowait(fd: number, position: number, length: number): number;
   /**
    * Whether the whole range, which lies within the file, would be read without waiting for the disk:
-   * cachestat, else residentNowait; undefined when neither can tell.
+   * cachestat, else residentNowait, else mincore; undefined when none can tell.
    */
   isResident(fd: number, position: number, length: number): boolean | undefined;
   /**

@@ -297,6 +297,10 @@ export class PortableMappedFile {
     return this.#bytes;
   }
 
+  load(): boolean {
+    return true;
+  }
+
   unmap(): void {
     this.#bytes?.buffer.transfer(0);
     this.#bytes = null;

@@ -12,7 +12,7 @@
 #include "node_api.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 18
+#define ABI_VERSION 19
 
 /* The handshake, and the one-time preparation of tables: the first call after loading. */
 EXPORT double mr_open(void) {

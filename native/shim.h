@@ -24,8 +24,10 @@ typedef long i64;
 #error "the shim speaks to the Linux kernel directly; elsewhere the TypeScript path serves"
 #endif
 
+#define ERR_PERM 1
 #define ERR_INTR 4
 #define ERR_AGAIN 11
+#define ERR_FAULT 14
 #define ERR_INVAL 22
 #define ERR_NOSYS 38
 #define ERR_OPNOTSUPP 95
@@ -49,7 +51,7 @@ enum {
   SYS_PWRITEV = 296, SYS_SYNCFS = 306, SYS_GETCPU = 309, SYS_SCHED_SETATTR = 314,
   SYS_PREADV2 = 327, SYS_STATX = 332,
   SYS_OPENAT = 257, SYS_MKDIRAT = 258, SYS_UNLINKAT = 263, SYS_RENAMEAT = 264, SYS_STATFS = 137,
-  SYS_CACHESTAT = 451
+  SYS_MINCORE = 27, SYS_CACHESTAT = 451
 };
 
 static i64 raw_call(i64 number, i64 a, i64 b, i64 c, i64 d, i64 e, i64 f) {
@@ -80,7 +82,7 @@ enum {
   SYS_PWRITEV = 70, SYS_SYNCFS = 267, SYS_GETCPU = 168, SYS_SCHED_SETATTR = 274,
   SYS_PREADV2 = 286, SYS_STATX = 291,
   SYS_OPENAT = 56, SYS_MKDIRAT = 34, SYS_UNLINKAT = 35, SYS_RENAMEAT = 38, SYS_STATFS = 43,
-  SYS_CACHESTAT = 451
+  SYS_MINCORE = 232, SYS_CACHESTAT = 451
 };
 
 static i64 raw_call(i64 number, i64 a, i64 b, i64 c, i64 d, i64 e, i64 f) {

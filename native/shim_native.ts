@@ -2,7 +2,7 @@ import { assert } from "../engine/core/base/assert.ts";
 import { CODEC_MASK } from "../engine/core/model/record_batch.ts";
 import { clearScan } from "./batch_scan.ts";
 import { addressForCall, copyBytes, memoryAt } from "./builtins.ts";
-import { EACCES, EAGAIN, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, NativeError } from "./errno.ts";
+import { EACCES, EAGAIN, ENOSYS, EOPNOTSUPP, EPERM, NativeError, errnoName } from "./errno.ts";
 import { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
 import { type BatchScan, type RunScan, SCAN_OK, SCAN_PRODUCE, SCAN_RECORDS } from "./scan.ts";
@@ -12,6 +12,7 @@ import type { DirectWrite } from "./io_threads.ts";
 import { PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
+import { isUnavailable, noteRefusal } from "./refusals.ts";
 
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -36,6 +37,8 @@ const PAGE_BYTES = 4096;
 /** Shorter ranges are not worth a second question: the disk has them before their sender notices. */
 const BEING_READ_BYTES_MIN = 128 * 1024;
 const PAGE_BYTES_KNOWN = process.arch === "x64";
+
+const COLD_READS_BLOCK = "reads that miss the page cache can block the event loop";
 
 const CRC_KINDS = ["", "table", "instruction", "mixed", "folding"];
 const CRC_FOLDING = 4;
@@ -113,8 +116,10 @@ export class ShimNative {
     assertRange(target, targetAt, length);
     assertCount(position);
     const result = this.#c.mr_pread_cached(fd, target, targetAt, length, position);
-    const isKnown = result !== -EOPNOTSUPP && result !== -ENOSYS && result !== -EINVAL;
-    return isKnown ? result : this.pread(fd, target, targetAt, length, position);
+    if (result >= 0 || !isUnavailable(result)) return result;
+    // EOPNOTSUPP is the normal response of tmpfs and overlayfs.
+    if (result !== -EOPNOTSUPP) noteRefusal("preadv2", errnoName(result), COLD_READS_BLOCK);
+    return this.pread(fd, target, targetAt, length, position);
   }
 
   pwrite(
@@ -233,14 +238,19 @@ export class ShimNative {
     if (length === 0) return true;
     if (this.capabilities.cachestat && PAGE_BYTES_KNOWN) {
       const pages = this.cachestat(fd, position, length);
-      if (pages >= 0) {
+      // On overlayfs it counts the pages of the overlay's own inode, which has none.
+      if (pages === 0) return this.#c.mr_resident_mapped(fd, position, length) === 1;
+      if (pages > 0) {
         // It counts pages that are still being read: with a long range the last one tells.
         return pages >= pagesOf(position, length) &&
           (length < BEING_READ_BYTES_MIN || this.residentNowait(fd, position + length - 1, 1) !== 0);
       }
     }
-    const answer = this.residentNowait(fd, position, length);
-    return answer < 0 ? undefined : answer === 1;
+    let answer = this.residentNowait(fd, position, length);
+    if (answer < 0) answer = this.#c.mr_resident_mapped(fd, position, length);
+    if (answer >= 0) return answer === 1;
+    if (isUnavailable(answer)) noteRefusal("mincore", errnoName(answer), COLD_READS_BLOCK);
+    return undefined;
   }
 
   mapFile(fd: number, length: number): ShimMappedFile {
@@ -469,6 +479,11 @@ export class ShimMappedFile {
   bytes(): Uint8Array {
     assert(this.#bytes !== null, "used after unmap");
     return this.#bytes;
+  }
+
+  load(at: number, length: number): boolean {
+    assertRange(this.bytes(), at, length);
+    return this.#c.mr_touch(this.#address + at, length) === 1;
   }
 
   unmap(): void {

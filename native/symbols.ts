@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 18;
+export const ABI_VERSION = 19;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -26,6 +26,8 @@ export const SHIM_SYMBOLS = {
   mr_cachestat: { args: ["f64", "f64", "f64"], returns: "f64" },
   mr_mount_id: { args: ["f64"], returns: "f64" },
   mr_resident_nowait: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_resident_mapped: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_touch: { args: ["f64", "f64"], returns: "f64" },
   mr_mmap: { args: ["f64", "f64"], returns: "f64" },
   mr_munmap: { args: ["f64", "f64"], returns: "f64" },
   mr_lock: { args: ["f64", "f64"], returns: "f64" },

@@ -345,6 +345,10 @@ class SimulatedMap implements MappedFile {
     return this.#bytes ?? UNMAPPED;
   }
 
+  load(): boolean {
+    return true;
+  }
+
   unmap(): void {
     this.#bytes = null;
   }

@@ -1,12 +1,16 @@
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
+import { DiskFault } from "../../core/model/errors.ts";
 
 /**
  * Maps held at once. Linux allows 65,530 per process (vm.max_map_count), and the runtime wants some;
  * a node with 10,000 partitions would hold 20,000 if every last sealed segment were looked up.
  */
 export const INDEX_MAPS_MAX = 4096;
+
+/** To halve a shorter run would load no fewer pages. */
+const RUN_BYTES_MAX = 8192;
 
 const NOTHING = new Uint8Array(0);
 
@@ -40,8 +44,41 @@ export class IndexCache {
     return this.#maps.size;
   }
 
-  bytes(index: SealedIndexFile): Uint8Array {
+  /**
+   * A run of entries that includes the last one that `isBefore` accepts and the one after it, where they
+   * exist. Only the pages that this search needs are loaded. Throws DiskFault.
+   */
+  entriesAround(
+    index: SealedIndexFile,
+    entryBytes: number,
+    isBefore: (bytes: Uint8Array, entry: number) => boolean,
+  ): Uint8Array {
     if (index.sizeBytes === 0) return NOTHING;
+    const map = this.#mapOf(index);
+    const bytes = map.bytes();
+    let first = 0;
+    let last = index.sizeBytes / entryBytes - 1;
+    while ((last - first) * entryBytes > RUN_BYTES_MAX) {
+      const middle = (first + last) >>> 1;
+      load(index.file, map, middle * entryBytes, entryBytes);
+      if (isBefore(bytes, middle)) first = middle;
+      else last = middle;
+    }
+    const start = first * entryBytes;
+    const length = (last + 1) * entryBytes - start;
+    load(index.file, map, start, length);
+    return length === bytes.length ? bytes : bytes.subarray(start, start + length);
+  }
+
+  /** Empty if there is none. Throws DiskFault. */
+  lastEntry(index: SealedIndexFile, entryBytes: number): Uint8Array {
+    if (index.sizeBytes === 0) return NOTHING;
+    const map = this.#mapOf(index);
+    load(index.file, map, index.sizeBytes - entryBytes, entryBytes);
+    return map.bytes().subarray(index.sizeBytes - entryBytes);
+  }
+
+  #mapOf(index: SealedIndexFile): MappedFile {
     let map = this.#maps.get(index);
     if (map === undefined) {
       map = index.file.map(index.sizeBytes);
@@ -50,7 +87,7 @@ export class IndexCache {
       this.#maps.delete(index);
     }
     this.#maps.set(index, map);
-    return map.bytes();
+    return map;
   }
 
   /** Unmaps it, if mapped. */
@@ -66,4 +103,11 @@ export class IndexCache {
     assert(oldest.done === false, "an index cache that is full and empty");
     this.drop(oldest.value);
   }
+}
+
+function load(file: DiskFile, map: MappedFile, at: number, length: number): void {
+  if (map.load(at, length)) return;
+  // A failed page has no error code. A read gets the device's, and latches the disk like any other.
+  const count = file.read(new Uint8Array(length), 0, length, at);
+  if (!map.load(at, length)) throw new DiskFault("read", file.path, count < length ? "ENODATA" : "EIO");
 }

@@ -9,6 +9,7 @@ import { firstTimestampOf } from "./first_timestamp.ts";
 import type { IndexCache, SealedIndexFile } from "./index_cache.ts";
 import {
   OFFSET_ENTRY_BYTES,
+  entryOffset,
   entryPosition,
   findOffsetEntry,
   likelyPosition,
@@ -123,7 +124,7 @@ export class SealedSegment implements ReadableSegment {
   }
 
   positionBefore(offset: Offset): number {
-    const bytes = this.#offsetBytes();
+    const bytes = this.#entriesAroundOffset(offset);
     const count = bytes.length / OFFSET_ENTRY_BYTES;
     const entry = findOffsetEntry(bytes, count, this.baseOffset, offset);
     if (entry < 0) return 0;
@@ -132,31 +133,35 @@ export class SealedSegment implements ReadableSegment {
   }
 
   likelyPosition(offset: Offset): number {
-    const bytes = this.#offsetBytes();
+    const bytes = this.#entriesAroundOffset(offset - 1);
     const position = likelyPosition(bytes, bytes.length / OFFSET_ENTRY_BYTES, this.baseOffset, offset);
     return position < this.readableBytes ? position : -1;
   }
 
   offsetBeyond(position: number): Offset {
-    const bytes = this.#offsetBytes();
+    const bytes = this.#offsetEntries((all, entry) => entryPosition(all, entry) < position);
     const offset = offsetAtPosition(bytes, bytes.length / OFFSET_ENTRY_BYTES, this.baseOffset, position);
     return offset < 0 ? this.readableEnd : offset;
   }
 
-  #offsetBytes(): Uint8Array {
+  #entriesAroundOffset(offset: number): Uint8Array {
+    return this.#offsetEntries((all, entry) => entryOffset(all, entry, this.baseOffset) <= offset);
+  }
+
+  #offsetEntries(isBefore: (bytes: Uint8Array, entry: number) => boolean): Uint8Array {
     this.#offsetIndex ??= wholeEntries(this.files.offsetIndex, this.offsetIndexBytes, OFFSET_ENTRY_BYTES);
-    return this.#cache.bytes(this.#offsetIndex);
+    return this.#cache.entriesAround(this.#offsetIndex, OFFSET_ENTRY_BYTES, isBefore);
   }
 
   offsetBefore(timestamp: TimestampMs): Offset {
-    const bytes = this.#timeBytes();
+    const bytes = this.#entriesAroundTime(timestamp);
     const entry = findTimeEntry(bytes, bytes.length / TIME_ENTRY_BYTES, timestamp);
     return entry < 0 ? this.baseOffset : timeEntryOffset(bytes, entry, this.baseOffset);
   }
 
   largestTimestamp(): TimestampOffset {
     if (this.#largest === null) {
-      const bytes = this.#timeBytes();
+      const bytes = this.#cache.lastEntry(this.#timeIndexFile(), TIME_ENTRY_BYTES);
       const last = bytes.length / TIME_ENTRY_BYTES - 1;
       this.#largest = last < 0
         ? { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
@@ -240,9 +245,13 @@ export class SealedSegment implements ReadableSegment {
     this.files.close();
   }
 
-  #timeBytes(): Uint8Array {
-    this.#timeIndex ??= wholeEntries(this.files.timeIndex, this.timeIndexBytes, TIME_ENTRY_BYTES);
-    return this.#cache.bytes(this.#timeIndex);
+  #timeIndexFile(): SealedIndexFile {
+    return (this.#timeIndex ??= wholeEntries(this.files.timeIndex, this.timeIndexBytes, TIME_ENTRY_BYTES));
+  }
+
+  #entriesAroundTime(timestamp: TimestampMs): Uint8Array {
+    const isBefore = (all: Uint8Array, entry: number): boolean => entryTimestamp(all, entry) <= timestamp;
+    return this.#cache.entriesAround(this.#timeIndexFile(), TIME_ENTRY_BYTES, isBefore);
   }
 }
 

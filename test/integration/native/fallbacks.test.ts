@@ -93,7 +93,7 @@ for (const { name, native: loaded, missing } of BUILDS) {
 
     test("residency that nobody can tell is undefined", () => {
       const mute = { ...symbols, mr_cachestat: () => -ENOSYS, mr_resident_nowait: () => -EOPNOTSUPP };
-      expect(new ShimNative(mute, name).isResident(fd, 0, SIZE)).toBeUndefined();
+      expect(new ShimNative({ ...mute, mr_resident_mapped: () => -ENOSYS }, name).isResident(fd, 0, SIZE)).toBeUndefined();
     });
 
     test("every way to compute the CRC that this processor has", () => {

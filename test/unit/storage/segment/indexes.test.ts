@@ -97,26 +97,40 @@ describe("index cache", () => {
   test("maps on first use and gives up the least recently used", () => {
     const cache = new IndexCache(2);
     const [a, b, c] = files(3) as [never, never, never];
-    cache.bytes(a);
-    cache.bytes(b);
-    expect([...cache.bytes(a)]).toEqual([0, 0]);
-    cache.bytes(c); // b goes
+    cache.entriesAround(a, 2, () => true);
+    cache.entriesAround(b, 2, () => true);
+    expect([...cache.entriesAround(a, 2, () => true)]).toEqual([0, 0]);
+    cache.entriesAround(c, 2, () => true); // b goes
     expect(cache.size).toBe(2);
-    const before = cache.bytes(a);
-    expect(cache.bytes(a)).toBe(before); // still the same map
-    expect([...cache.bytes(b)]).toEqual([1, 1]);
+    const before = cache.entriesAround(a, 2, () => true);
+    expect(cache.entriesAround(a, 2, () => true)).toBe(before); // still the same map
+    expect([...cache.entriesAround(b, 2, () => true)]).toEqual([1, 1]);
     expect(cache.size).toBe(2);
+  });
+
+  test("a search in a long index yields the entries on both sides of its target", () => {
+    const [COUNT, ENTRY_BYTES] = [250, 1_000];
+    const file = simulatedDisk().file("/data/long");
+    file.create();
+    file.write(Array.from({ length: COUNT }, (_, entry) => new Uint8Array(ENTRY_BYTES).fill(entry)), 0);
+    const [cache, index] = [new IndexCache(), { file, sizeBytes: COUNT * ENTRY_BYTES }];
+    for (let target = -1; target < COUNT; target++) {
+      const run = cache.entriesAround(index, ENTRY_BYTES, (bytes, entry) => bytes[entry * ENTRY_BYTES]! <= target);
+      expect(run[0]).toBeLessThanOrEqual(Math.max(target, 0));
+      expect(run.at(-1)).toBeGreaterThanOrEqual(Math.min(target + 1, COUNT - 1));
+      expect(run.length).toBeLessThan(10 * ENTRY_BYTES);
+    }
   });
 
   test("a dropped file may be renamed or removed; an empty one is never mapped", () => {
     const cache = new IndexCache(4);
     const [a] = files(1) as [ReturnType<typeof files>[number]];
-    cache.bytes(a);
+    cache.entriesAround(a, 2, () => true);
     cache.drop(a);
     cache.drop(a);
     a.file.renameTo("/data/other");
     a.file.remove();
-    expect(cache.bytes({ file: a.file, sizeBytes: 0 }).length).toBe(0);
+    expect(cache.entriesAround({ file: a.file, sizeBytes: 0 }, 2, () => true).length).toBe(0);
     expect(cache.size).toBe(0);
   });
 });
