@@ -138,6 +138,7 @@ static ALWAYS_INLINE double varlong(struct reader *r, i32 spans) {
 #define CRC_AHEAD_BYTES 256
 
 struct crc_walk {
+  const struct crc_tables *tables;
   const struct piece *pieces;
   i32 piece;
   i64 at;   /* within the piece */
@@ -149,7 +150,7 @@ static void crc_advance(struct crc_walk *walk, i64 target) {
   while (walk->done < target) {
     const struct piece *piece = &walk->pieces[walk->piece];
     i64 part = min_i64(target - walk->done, piece->size - walk->at);
-    walk->state = crc_update(walk->state, piece->bytes + walk->at, part);
+    walk->state = crc_update(walk->tables, walk->state, piece->bytes + walk->at, part);
     walk->at += part;
     walk->done += part;
     if (walk->at == piece->size) {
@@ -292,7 +293,7 @@ static i32 count_reason(const u8 *header, i32 flags) {
  * outranks whatever the walk found, since it explains it.
  */
 static i32 check_batch(const struct piece *pieces, const u8 *header, i64 total, i32 flags,
-                       struct walk_result *result) {
+                       struct walk_result *result, const struct crc_tables *tables) {
   struct crc_walk crc;
   i32 reason;
   i32 piece = 0;
@@ -304,6 +305,7 @@ static i32 check_batch(const struct piece *pieces, const u8 *header, i64 total, 
   crc.pieces = pieces;
   crc.piece = piece;
   crc.at = at;
+  crc.tables = tables;
   crc.done = ATTRIBUTES_AT;
   crc.state = 0xffffffffu;
   reason = count_reason(header, flags);
@@ -347,7 +349,8 @@ enum {
   OUT_RECORDS_COUNT, OUT_WALKED_MAX, OUT_WALKED_MIN, OUT_MAX_DELTA, OUT_FIRST_NULL_KEY, OUT_BAD_RECORD
 };
 
-static double scan_batch(double *out, i32 flags, const struct piece *pieces, i32 count) {
+static double scan_batch(double *out, i32 flags, const struct piece *pieces, i32 count,
+                         const struct crc_tables *tables) {
   u8 copy[HEADER_BYTES];
   const u8 *header;
   struct walk_result result;
@@ -360,7 +363,7 @@ static double scan_batch(double *out, i32 flags, const struct piece *pieces, i32
   header = header_of(pieces, copy);
   if (read_i32(header + BATCH_LENGTH_AT) < BATCH_LENGTH_MIN) return SCAN_LENGTH_TOO_SMALL;
   if (read_i32(header + BATCH_LENGTH_AT) + (i64)OVERHEAD_BYTES != total) return SCAN_LENGTH_MISMATCH;
-  reason = check_batch(pieces, header, total, flags, &result);
+  reason = check_batch(pieces, header, total, flags, &result, tables);
   out[OUT_LEADER_EPOCH] = read_i32(header + LEADER_EPOCH_AT);
   out[OUT_ATTRIBUTES] = read_i16(header + ATTRIBUTES_AT);
   out[OUT_BASE_OFFSET] = (double)read_i64(header);
@@ -379,15 +382,16 @@ static double scan_batch(double *out, i32 flags, const struct piece *pieces, i32
   return reason;
 }
 
-EXPORT double mr_scan_batch(double *out, double flags, const u8 *bytes, double size) {
+EXPORT double mr_scan_batch(double *out, double flags, const u8 *bytes, double size, double tables) {
   struct piece piece;
   piece.bytes = bytes;
   piece.size = (i64)size;
-  return scan_batch(out, (i32)flags, &piece, 1);
+  return scan_batch(out, (i32)flags, &piece, 1, TABLES_AT(tables));
 }
 
-EXPORT double mr_scan_batch_pieces(double *out, double flags, union piece_slot *table, double count) {
-  return scan_batch(out, (i32)flags, take_pieces(table, (i32)count), (i32)count);
+EXPORT double mr_scan_batch_pieces(double *out, double flags, union piece_slot *table, double count,
+                                   double tables) {
+  return scan_batch(out, (i32)flags, take_pieces(table, (i32)count), (i32)count, TABLES_AT(tables));
 }
 
 /* The columns of RunScan (scan.ts) within its one allocation. */
@@ -438,7 +442,7 @@ static void run_row(const struct run_columns *run, i64 row, const u8 *header, i6
 
 /* The batch at `header` with `available` bytes to the end of the run; its size in *size when valid. */
 static i32 run_batch(const u8 *header, i64 available, i32 flags, i64 *size, i64 *needed,
-                     i32 *bad_record) {
+                     i32 *bad_record, const struct crc_tables *tables) {
   struct piece piece;
   struct walk_result result;
   i32 length, reason;
@@ -456,13 +460,13 @@ static i32 run_batch(const u8 *header, i64 available, i32 flags, i64 *size, i64 
   }
   piece.bytes = header;
   piece.size = *size;
-  reason = check_batch(&piece, header, *size, flags, &result);
+  reason = check_batch(&piece, header, *size, flags, &result, tables);
   *bad_record = result.bad_record;
   return reason;
 }
 
 EXPORT double mr_scan_run(const u8 *bytes, double start, double end, void *memory, double capacity,
-                          double flags) {
+                          double flags, double tables) {
   struct run_columns run;
   i64 position = (i64)start;
   i64 stop = (i64)end;
@@ -477,7 +481,8 @@ EXPORT double mr_scan_run(const u8 *bytes, double start, double end, void *memor
       reason = SCAN_FULL;
       break;
     }
-    reason = run_batch(bytes + position, stop - position, (i32)flags, &size, &needed, &bad_record);
+    reason = run_batch(bytes + position, stop - position, (i32)flags, &size, &needed, &bad_record,
+                       TABLES_AT(tables));
     if (reason != SCAN_OK) break;
     run_row(&run, row, bytes + position, position);
     row++;

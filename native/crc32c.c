@@ -16,9 +16,19 @@
 
 enum { CRC_TABLE = 1, CRC_INSTRUCTION = 2, CRC_MIXED = 3, CRC_FOLD = 4 };
 
-static i32 crc_kind; /* in use */
-static i32 crc_best; /* of this processor and build; 0 before the first look */
-static u32 crc_table[8][256];
+struct power_table {
+  u32 of[4][256];
+};
+
+/* The caller's memory: written by mr_crc_prepare, then only read. CRC_TABLES_BYTES in shim_native.ts. */
+struct crc_tables {
+  u64 fold_step_256[2], fold_step_64[2];
+  i32 kind;
+  u32 slices[8][256];
+  struct power_table power_long, power_short, power_mixed;
+};
+
+#define TABLES_AT(address) ((struct crc_tables *)(i64)(address))
 
 /* a * b modulo the polynomial; bit 31 is the coefficient of x^0, as in the CRC register itself. */
 static u32 multiply(u32 a, u32 b) {
@@ -41,31 +51,33 @@ static u32 x_power(u64 exponent) {
   return result;
 }
 
-static u32 crc_by_table(u32 state, const u8 *bytes, i64 length) {
+static u32 crc_by_table(const struct crc_tables *tables, u32 state, const u8 *bytes, i64 length) {
+  const u32 (*slices)[256] = tables->slices;
   const u8 *end = bytes + length;
   while (end - bytes >= 8) {
     u32 low = state ^ ((u32)bytes[0] | (u32)bytes[1] << 8 | (u32)bytes[2] << 16 | (u32)bytes[3] << 24);
-    state = crc_table[7][low & 0xff] ^ crc_table[6][(low >> 8) & 0xff] ^
-            crc_table[5][(low >> 16) & 0xff] ^ crc_table[4][low >> 24] ^ crc_table[3][bytes[4]] ^
-            crc_table[2][bytes[5]] ^ crc_table[1][bytes[6]] ^ crc_table[0][bytes[7]];
+    state = slices[7][low & 0xff] ^ slices[6][(low >> 8) & 0xff] ^
+            slices[5][(low >> 16) & 0xff] ^ slices[4][low >> 24] ^ slices[3][bytes[4]] ^
+            slices[2][bytes[5]] ^ slices[1][bytes[6]] ^ slices[0][bytes[7]];
     bytes += 8;
   }
-  while (bytes < end) state = crc_table[0][(state ^ *bytes++) & 0xff] ^ (state >> 8);
+  while (bytes < end) state = slices[0][(state ^ *bytes++) & 0xff] ^ (state >> 8);
   return state;
 }
 
-static void make_table(void) {
+static void make_table(struct crc_tables *tables) {
+  u32 (*slices)[256] = tables->slices;
   i32 i, slice;
   for (i = 0; i < 256; i++) {
     u32 state = (u32)i;
     i32 bit;
     for (bit = 0; bit < 8; bit++) state = (state >> 1) ^ ((state & 1) ? POLYNOMIAL : 0);
-    crc_table[0][i] = state;
+    slices[0][i] = state;
   }
   for (slice = 1; slice < 8; slice++) {
     for (i = 0; i < 256; i++) {
-      u32 state = crc_table[slice - 1][i];
-      crc_table[slice][i] = crc_table[0][state & 0xff] ^ (state >> 8);
+      u32 state = slices[slice - 1][i];
+      slices[slice][i] = slices[0][state & 0xff] ^ (state >> 8);
     }
   }
 }
@@ -88,11 +100,6 @@ static void make_table(void) {
  */
 #define STREAM_LONG 4096
 #define STREAM_SHORT 256
-
-struct power_table {
-  u32 of[4][256];
-};
-static struct power_table power_long, power_short;
 
 static void make_power_table(struct power_table *table, u64 bytes) {
   u32 power = x_power(8 * bytes);
@@ -119,12 +126,12 @@ static u32 crc_block(u32 state, const u8 *bytes, i64 stream, const struct power_
   return times_power(power, times_power(power, states[0]) ^ states[1]) ^ states[2];
 }
 
-static u32 crc_by_instruction(u32 state, const u8 *bytes, i64 length) {
+static u32 crc_by_instruction(const struct crc_tables *tables, u32 state, const u8 *bytes, i64 length) {
   for (; length >= 3 * STREAM_LONG; length -= 3 * STREAM_LONG, bytes += 3 * STREAM_LONG) {
-    state = crc_block(state, bytes, STREAM_LONG, &power_long);
+    state = crc_block(state, bytes, STREAM_LONG, &tables->power_long);
   }
   for (; length >= 3 * STREAM_SHORT; length -= 3 * STREAM_SHORT, bytes += 3 * STREAM_SHORT) {
-    state = crc_block(state, bytes, STREAM_SHORT, &power_short);
+    state = crc_block(state, bytes, STREAM_SHORT, &tables->power_short);
   }
   return crc_serial(state, bytes, length);
 }
@@ -134,55 +141,54 @@ static u32 crc_by_instruction(u32 state, const u8 *bytes, i64 length) {
 #define STREAM_MIXED 1024
 #define MIXED_BYTES (5 * STREAM_MIXED)
 
-static struct power_table power_mixed;
-
-static u32 crc_by_both(u32 state, const u8 *bytes, i64 length) {
+static u32 crc_by_both(const struct crc_tables *tables, u32 state, const u8 *bytes, i64 length) {
   for (; length >= MIXED_BYTES; length -= MIXED_BYTES, bytes += MIXED_BYTES) {
     u32 states[3];
     i32 i;
-    state = fold_beside_streams(state, states, bytes, STREAM_MIXED);
-    for (i = 0; i < 3; i++) state = times_power(&power_mixed, state) ^ states[i];
+    state = fold_beside_streams(tables, state, states, bytes, STREAM_MIXED);
+    for (i = 0; i < 3; i++) state = times_power(&tables->power_mixed, state) ^ states[i];
   }
-  return crc_by_instruction(state, bytes, length);
+  return crc_by_instruction(tables, state, bytes, length);
 }
 #endif
 
-/* Which way is taken from now on: the best one, or a humbler one (tests and benchmarks compare). */
-EXPORT double mr_crc_kind(double at_most) {
-  if (crc_best == 0) {
-    i32 best = crc_detect();
-    make_table();
-    if (best >= CRC_INSTRUCTION) {
-      make_power_table(&power_long, STREAM_LONG);
-      make_power_table(&power_short, STREAM_SHORT);
-    }
+/* Returns the way that these tables take: the best one for 0, or a slower one, which tests compare. */
+EXPORT double mr_crc_prepare(double address, double at_most) {
+  struct crc_tables *tables = TABLES_AT(address);
+  i32 best = crc_detect();
+  make_table(tables);
+  make_power_table(&tables->power_long, STREAM_LONG);
+  make_power_table(&tables->power_short, STREAM_SHORT);
 #if defined(CRC_CAN_FOLD)
-    if (best >= CRC_MIXED) make_power_table(&power_mixed, STREAM_MIXED);
+  make_power_table(&tables->power_mixed, STREAM_MIXED);
+  fold_prepare(tables);
 #endif
-    crc_best = best;
+  tables->kind = at_most > 0 && at_most < best ? (i32)at_most : best;
+  return tables->kind;
+}
+
+static u32 crc_update(const struct crc_tables *tables, u32 state, const u8 *bytes, i64 length) {
+#if defined(CRC_CAN_FOLD)
+  if (tables->kind == CRC_FOLD && length >= FOLD_BYTES_MIN) {
+    return crc_by_folding(tables, state, bytes, length);
   }
-  crc_kind = at_most > 0 && at_most < crc_best ? (i32)at_most : crc_best;
-  return crc_kind;
-}
-
-static u32 crc_update(u32 state, const u8 *bytes, i64 length) {
-#if defined(CRC_CAN_FOLD)
-  if (crc_kind == CRC_FOLD && length >= FOLD_BYTES_MIN) return crc_by_folding(state, bytes, length);
-  if (crc_kind == CRC_MIXED) return crc_by_both(state, bytes, length);
+  if (tables->kind == CRC_MIXED) return crc_by_both(tables, state, bytes, length);
 #endif
-  if (crc_kind >= CRC_INSTRUCTION) return crc_by_instruction(state, bytes, length);
-  return crc_by_table(state, bytes, length);
+  if (tables->kind >= CRC_INSTRUCTION) return crc_by_instruction(tables, state, bytes, length);
+  return crc_by_table(tables, state, bytes, length);
 }
 
-EXPORT double mr_crc32c(const u8 *bytes, double start, double end, double seed) {
+EXPORT double mr_crc32c(const u8 *bytes, double start, double end, double seed, double address) {
+  const struct crc_tables *tables = TABLES_AT(address);
   u32 state = ~(u32)(i64)seed;
-  return (double)(i64)(u32)~crc_update(state, bytes + (i64)start, (i64)end - (i64)start);
+  return (double)(i64)(u32)~crc_update(tables, state, bytes + (i64)start, (i64)end - (i64)start);
 }
 
-EXPORT double mr_crc32c_pieces(union piece_slot *table, double count, double seed) {
+EXPORT double mr_crc32c_pieces(union piece_slot *table, double count, double seed, double address) {
+  const struct crc_tables *tables = TABLES_AT(address);
   const struct piece *pieces = take_pieces(table, (i32)count);
   u32 state = ~(u32)(i64)seed;
   i32 i;
-  for (i = 0; i < count; i++) state = crc_update(state, pieces[i].bytes, pieces[i].size);
+  for (i = 0; i < count; i++) state = crc_update(tables, state, pieces[i].bytes, pieces[i].size);
   return (double)(i64)(u32)~state;
 }

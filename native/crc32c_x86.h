@@ -103,16 +103,14 @@ static u32 crc_serial(u32 state, const u8 *bytes, i64 length) {
  * bit short, hence D - 1; 32-bit remainders sit in the high half of a 64-bit operand.
  * What is left in the end is a short message with the same remainder: crc32q finishes it.
  */
-static u64 fold_step_256[2], fold_step_64[2];
-
 static void fold_constant(u64 *pair, u64 bits) {
   pair[0] = (u64)x_power(bits + 63) << 32;
   pair[1] = (u64)x_power(bits - 1) << 32;
 }
 
-static void fold_prepare(void) {
-  fold_constant(fold_step_256, 2048);
-  fold_constant(fold_step_64, 512);
+static void fold_prepare(struct crc_tables *tables) {
+  fold_constant(tables->fold_step_256, 2048);
+  fold_constant(tables->fold_step_64, 512);
 }
 
 #define FOLD_BYTES_MIN 256
@@ -122,7 +120,7 @@ static void fold_prepare(void) {
   "vpclmulqdq $0x11, %%zmm4, %%" acc ", %%" acc "\n\t"         \
   "vpternlogq $0x96, " from ", %%" spare ", %%" acc "\n\t"
 
-static u32 crc_by_folding(u32 state, const u8 *bytes, i64 length) {
+static u32 crc_by_folding(const struct crc_tables *tables, u32 state, const u8 *bytes, i64 length) {
   u8 rest[64];
   i64 rounds = length / 256;
   i64 short_rounds = length % 256 / 64;
@@ -157,7 +155,8 @@ static u32 crc_by_folding(u32 state, const u8 *bytes, i64 length) {
       "vmovdqu64 %%zmm0, (%[rest])\n\t"
       "vzeroupper"
       : [p] "+r"(bytes), [n] "+r"(rounds), [m] "+r"(short_rounds)
-      : [k256] "r"(fold_step_256), [k64] "r"(fold_step_64), [state] "r"(state), [rest] "r"(rest)
+      : [k256] "r"(tables->fold_step_256), [k64] "r"(tables->fold_step_64), [state] "r"(state),
+        [rest] "r"(rest)
       : "xmm0", "xmm1", "xmm2", "xmm3", "xmm4", "xmm5", "xmm6", "xmm7", "xmm8", "memory", "cc");
   return crc_serial(crc_serial(0, rest, sizeof rest), bytes, length % 64);
 }
@@ -175,7 +174,8 @@ static u32 crc_by_folding(u32 state, const u8 *bytes, i64 length) {
  *
  * Returns the state behind the folded part; `states` are those of the streams, each from 0.
  */
-static u32 fold_beside_streams(u32 state, u32 *states, const u8 *bytes, i64 stream) {
+static u32 fold_beside_streams(const struct crc_tables *tables, u32 state, u32 *states, const u8 *bytes,
+                               i64 stream) {
   u8 rest[64];
   const u8 *streams = bytes + 2 * stream;
   i64 rounds = stream / 32 - 1;
@@ -204,7 +204,7 @@ static u32 fold_beside_streams(u32 state, u32 *states, const u8 *bytes, i64 stre
       "vmovdqu %%xmm2, 32(%[rest])\n\t"
       "vmovdqu %%xmm3, 48(%[rest])"
       : [p] "+&r"(bytes), [n] "+&r"(rounds), "+&S"(streams), "+&a"(a), "+&r"(b), "+&r"(c)
-      : [k64] "r"(fold_step_64), [state] "r"(state), [rest] "r"(rest), "d"(stream)
+      : [k64] "r"(tables->fold_step_64), [state] "r"(state), [rest] "r"(rest), "d"(stream)
       : "xmm0", "xmm1", "xmm2", "xmm3", "xmm4", "xmm5", "memory", "cc");
   states[0] = (u32)a;
   states[1] = (u32)b;
@@ -220,7 +220,6 @@ static i32 crc_detect(void) {
   if (!(c & LEAF1_C_SSE42)) return CRC_TABLE;
 #if defined(CRC_CAN_FOLD)
   if (leaf_max >= 7 && (c & LEAF1_C_OSXSAVE) && (c & LEAF1_C_PCLMUL)) {
-    fold_prepare();
     cpu_id(7, &a, &b, &c, &d);
     if ((b & LEAF7_B_AVX512F) && (c & LEAF7_C_VPCLMUL) &&
         (saved_registers() & SAVED_FOR_AVX512) == SAVED_FOR_AVX512) {

@@ -4,7 +4,7 @@
  *   JavaScript -- a ring of jobs for each thread --> the thread -- its number on a channel --> JavaScript
  *
  * A job, with its descriptor and its pieces, is the thread's from `mr_io_submit` until `mr_io_collect` has
- * counted it. A thread starts with its first job and stays: it sleeps in between.
+ * counted it. A thread starts with its first job and stays until `mr_io_stop`: it sleeps in between.
  *
  * To wake a thread on a processor that sleeps takes ten times as long as on the one at hand, on a virtual
  * machine above all (3 and 35 us). So while the event loop has time to sleep, threads that fsync follow it to
@@ -46,18 +46,21 @@ struct io_thread {
   struct io_job jobs[JOBS_A_THREAD];
   /* Counts since the start; a job's place is its count modulo JOBS_A_THREAD. */
   u32 given, done;
-  i32 is_asleep, has_rung;
+  i32 is_asleep, has_rung, is_quitting;
   i32 number, is_for_syncs;
   i32 channel; /* the end that threads write to */
   i32 id;      /* the thread's, once it runs */
   i32 place;   /* the processor that it is bound to, or ANYWHERE */
   thread_id thread;
+  const struct io_threads *shared;
 };
 
 struct io_threads {
   i32 ends[2];
   i64 time, worked; /* when the last sync began, and what the event loop had worked until then, in ns */
   struct processors all;
+  struct crc_tables tables;
+  u8 zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
 };
 
 static i64 read_clock(i32 clock) {
@@ -97,11 +100,9 @@ static void move_to(struct io_threads *threads, struct io_thread *thread, i32 pl
 #define AT_FDCWD -100
 #define ERR_NOSPC 28
 
-static u8 direct_zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
-
 /* 0, or the errno. Where the file system refuses O_DIRECT, the page cache takes the bytes. */
-static i64 write_directly(i32 fd, struct piece pages, i64 zeros, i64 position) {
-  struct piece pieces[2] = {pages, {direct_zeros, zeros}};
+static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 zeros, i64 position) {
+  struct piece pieces[2] = {pages, {zero_bytes, zeros}};
   i32 count = zeros > 0 ? 2 : 1;
   i64 result, flags = call(SYS_FCNTL, fd, F_GETFL, 0, 0, 0, 0); /* O_NOATIME must stay */
   if (flags < 0) return -flags;
@@ -150,7 +151,7 @@ static i64 free_bytes(const u8 *path) {
 }
 
 /* IoJob in io_threads.ts says what each kind takes and gives. */
-static i64 run_io_job(struct io_job *job) {
+static i64 run_io_job(const struct io_threads *shared, struct io_job *job) {
   i32 fd = (i32)job->fd, count = (i32)job->piece_count, flags = (i32)job->flags;
   i64 position = (i64)job->position, length = (i64)job->length, result;
   const struct piece *pieces = take_pieces(job->pieces, count);
@@ -158,9 +159,9 @@ static i64 run_io_job(struct io_job *job) {
   switch ((i32)job->kind) {
   case IO_WRITE: return write_timed(job, pieces);
   case IO_SYNC:
-    result = count > 0 ? write_directly(fd, pieces[0], length, position) : 0;
+    result = count > 0 ? write_directly(fd, pieces[0], shared->zeros, length, position) : 0;
     return result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0);
-  case IO_SCAN: return (i64)scan_batch(job->out, flags, pieces, count);
+  case IO_SCAN: return (i64)scan_batch(job->out, flags, pieces, count, &shared->tables);
   case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, 0644, 0, 0);
   case IO_CLOSE: return (i64)mr_close(fd);
   case IO_MAKE_DIRECTORY: return call(SYS_MKDIRAT, AT_FDCWD, path, 0777, 0, 0, 0);
@@ -187,7 +188,8 @@ static void *run_io_thread(void *given) {
       raw_call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAIT_PRIVATE, done, 0, 0, 0);
       STORE(thread->is_asleep, 0);
     }
-    job->result = (double)run_io_job(job);
+    if (LOAD(thread->is_quitting)) break;
+    job->result = (double)run_io_job(thread->shared, job);
     STORE(thread->done, done + 1);
     if (EXCHANGE(thread->has_rung, 1)) continue;
     call(SYS_SENDTO, thread->channel, (i64)words, sizeof words, MSG_NOSIGNAL, 0, 0);
@@ -206,6 +208,7 @@ EXPORT double mr_io_open(void) {
   result = open_channel(threads->ends);
   if (result == 0) {
     call(SYS_SCHED_GETAFFINITY, 0, sizeof threads->all, (i64)&threads->all, 0, 0, 0);
+    mr_crc_prepare((double)(i64)&threads->tables, 0);
     return (double)(i64)threads;
   }
   call(SYS_MUNMAP, (i64)threads, sizeof *threads, 0, 0, 0, 0);
@@ -232,7 +235,8 @@ EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
   if (result < 0) return (double)result;
   thread->number = (i32)number;
   thread->is_for_syncs = is_for_syncs != 0;
-  thread->channel = ((struct io_threads *)(i64)address)->ends[1];
+  thread->shared = (struct io_threads *)(i64)address;
+  thread->channel = thread->shared->ends[1];
   thread->place = ANYWHERE;
   result = start_thread(&thread->thread, run_io_thread, thread);
   if (result == 0) return (double)(i64)thread;
@@ -264,4 +268,26 @@ EXPORT double mr_io_collect(double thread_address) {
 #else
   return 0;
 #endif
+}
+
+/* Ends and frees a thread that has no job. */
+EXPORT double mr_io_stop(double thread_address) {
+#if HAS_THREADS
+  struct io_thread *thread = (struct io_thread *)(i64)thread_address;
+  STORE(thread->is_quitting, 1);
+  STORE(thread->given, LOAD(thread->given) + 1);
+  call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
+  join_thread(thread->thread);
+  mr_munmap(thread_address, sizeof *thread);
+#endif
+  return 0;
+}
+
+/* After the last `mr_io_stop`. JavaScript closes the end of the channel that it reads. */
+EXPORT double mr_io_close(double address) {
+#if HAS_THREADS
+  mr_close(((struct io_threads *)(i64)address)->ends[1]);
+  mr_munmap(address, sizeof(struct io_threads));
+#endif
+  return 0;
 }

@@ -2,6 +2,8 @@ import { assert } from "../engine/core/base/assert.ts";
 import { addressOfView, memoryAt } from "./builtins.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { ThreadChannel } from "./runtime.ts";
+import { FEWER_THREADS, noteRefusal } from "./refusals.ts";
+import { EAGAIN, errnoName } from "./errno.ts";
 
 /** As in io_threads.c. */
 const JOBS_A_THREAD = 64;
@@ -101,12 +103,12 @@ const NO_PIECES: readonly Uint8Array[] = [];
  * IoThreads: gives jobs to the threads of io_threads.c. Jobs may end in any order, so whoever needs an order
  * gives one at a time.
  *
- * Owner: the shim, for as long as the process lives. Errors: results.
+ * Owner: the shim. Errors: results.
  */
 export class IoThreads {
   readonly #c: ShimSymbols;
-  readonly #address: number;
-  readonly #channel: ThreadChannel;
+  #address = 0;
+  #channel: ThreadChannel | null = null;
   readonly #all: IoThread[] = [];
   /** The one that worked last has the next turn: it is most likely still awake. */
   readonly #idle: IoThread[] = [];
@@ -114,21 +116,26 @@ export class IoThreads {
   readonly #syncCrew: Crew = { threads: [] };
   readonly #out = new Float64Array(PIECES_AT - OUT_AT);
   #busyCount = 0;
+  #isReleasing = false;
 
-  private constructor(symbols: ShimSymbols, address: number) {
+  constructor(symbols: ShimSymbols) {
     this.#c = symbols;
-    this.#address = address;
-    this.#channel = new ThreadChannel(symbols.mr_io_channel(address), this.#collect);
   }
 
-  /** Null: the system refuses. */
-  static open(symbols: ShimSymbols): IoThreads | null {
-    const address = symbols.mr_io_open();
-    return address < 0 ? null : new IoThreads(symbols, address);
+  /** Ends the threads and closes their channel as soon as no job runs. A later job starts them again. */
+  release(): void {
+    this.#isReleasing = this.#busyCount > 0;
+    if (this.#isReleasing || this.#channel === null) return;
+    for (const { address } of this.#all.splice(0)) this.#c.mr_io_stop(address);
+    this.#idle.length = this.#idleForSyncs.length = 0;
+    this.#channel.close();
+    this.#channel = null;
+    this.#c.mr_io_close(this.#address);
   }
 
-  /** Starts a thread unless there is one. False: the system refuses, and `run` must not be called. */
+  /** Starts a thread unless there is one. False: the system refuses. */
   prepare(): boolean {
+    this.#isReleasing = false;
     if (this.#all.some(({ home }) => home === this.#idle)) return true;
     const thread = this.#start(this.#idle);
     if (thread !== null) this.#idle.push(thread);
@@ -142,8 +149,9 @@ export class IoThreads {
     for (const thread of threads) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
     const wantsMore = idlest === undefined || idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax;
     const thread = (wantsMore ? this.#hire(this.#idle, crew) : null) ?? idlest ??
-      this.#all.find(({ home }) => home === this.#idle)!;
-    this.#give(thread, job, done, crew.watch);
+      this.#all.find(({ home }) => home === this.#idle);
+    if (thread === undefined) queueMicrotask(() => done(-EAGAIN, this.#out));
+    else this.#give(thread, job, done, crew.watch);
   }
 
   /** See Native.fdatasyncBeside. */
@@ -162,13 +170,18 @@ export class IoThreads {
     if (thread === null) return null;
     thread.crew = crew;
     crew.threads.push(thread);
-    if (this.#busyCount++ === 0) this.#channel.hold();
+    if (this.#busyCount++ === 0) this.#channel!.hold();
     return thread;
   }
 
   #start(home: IoThread[]): IoThread | null {
+    if (this.#channel === null) {
+      this.#address = this.#c.mr_io_open();
+      if (this.#address < 0) return refused(this.#address);
+      this.#channel = new ThreadChannel(this.#c.mr_io_channel(this.#address), this.#collect);
+    }
     const address = this.#c.mr_io_start(this.#address, this.#all.length, home === this.#idle ? 0 : 1);
-    if (address < 0) return null;
+    if (address < 0) return refused(address);
     const words = new Float64Array(memoryAt(address, JOBS_A_THREAD * JOB_WORDS * 8));
     const crew = { threads: [] };
     const thread = { address, words, home, jobs: [], crew, bytes: 0, submitted: 0, collected: 0 };
@@ -208,7 +221,8 @@ export class IoThreads {
   }
 
   readonly #collect = (number: number): void => {
-    const thread = this.#all[number]!;
+    const thread = this.#all[number];
+    if (thread === undefined) return; // it rang once more before `release`
     const { jobs, words } = thread;
     const end = this.#c.mr_io_collect(thread.address) | 0;
     while (thread.collected !== end) {
@@ -223,12 +237,18 @@ export class IoThreads {
       else if (jobs.length === 0) this.#dismiss(thread);
       done(result, this.#out);
     }
+    if (this.#isReleasing) this.release();
   };
 
   #dismiss(thread: IoThread): void {
     const { threads } = thread.crew;
     threads.splice(threads.indexOf(thread), 1);
     thread.home.push(thread);
-    if (--this.#busyCount === 0) this.#channel.release();
+    if (--this.#busyCount === 0) this.#channel!.release();
   }
+}
+
+function refused(result: number): null {
+  noteRefusal("an I/O thread", errnoName(result), FEWER_THREADS);
+  return null;
 }

@@ -68,8 +68,11 @@ export interface Native {
    * are until `done`; if it fails, the result is its errno as a positive number.
    */
   fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean;
-  /** Null: this build has no threads, or the system has no descriptors for their channel now. */
+  /** Null: this build has no threads, or this is a Worker. */
   ioThreads(): IoThreads | null;
+  /** Counts open data directories. The last `release` frees threads and buffers until their next use. */
+  retain(): void;
+  release(): void;
   fsync(fd: number): number;
   /** Writes back the whole file system that `fd` lives on. */
   syncfs(fd: number): number;

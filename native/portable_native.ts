@@ -96,6 +96,10 @@ export class PortableNative {
     return null;
   }
 
+  retain(): void {}
+
+  release(): void {}
+
   fsync(fd: number): number {
     return attempt(() => fsyncSync(fd));
   }

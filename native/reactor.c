@@ -28,6 +28,7 @@
 /* One step makes no more events than this. */
 #define EVENT_ROOM_MIN 8
 #define WRITERS_READY_MAX 32
+#define HALT_SECONDS_MAX 3
 /* A yield costs a thread the rest of its slice, so the slice is as long as a job then (bench/load, beside-ten). */
 #define YIELDING_SLICE_NS 400000
 
@@ -183,14 +184,20 @@ static i64 send_part(struct shard *shard, struct slot *slot, const struct segmen
     i64 flags = MSG_DONTWAIT | MSG_NOSIGNAL | (is_last ? 0 : MSG_MORE);
     return slot->tls ? tls_send(slot, bytes, left) : call(SYS_SENDTO, slot->fd, (i64)bytes, left, flags, 0, 0);
   }
-  if (slot->tls) {
+  if (slot->tls || slot->copies_files) {
     result = call(SYS_PREAD, segment->file, (i64)shard->scratch, min_i64(left, SCRATCH_BYTES), position, 0, 0);
-    if (result > 0) return tls_send(slot, shard->scratch, result);
+    if (result > 0 && slot->tls) return tls_send(slot, shard->scratch, result);
+    if (result > 0) return (i64)mr_send(slot->fd, shard->scratch, 0, (double)result);
   } else {
     /* Else the few bytes behind the range are a packet of their own, for which the reader wakes once more. */
     if (!is_last) set_cork(slot, 1);
     if (shard->loop_bell >= 0) left = min_i64(left, THREAD_STEP_BYTES);
     result = call(SYS_SENDFILE, slot->fd, segment->file, (i64)&position, left, 0, 0);
+    if (result == -ERR_INVAL || result == -ERR_NOSYS || result == -ERR_PERM || result == -ERR_OPNOTSUPP) {
+      slot->copies_files = 1;
+      post(shard, IS_COPYING, 0, (i32)result);
+      return 0;
+    }
   }
   return result == 0 ? -ERR_NODATA : result;
 }
@@ -300,6 +307,7 @@ static void run_ready(struct shard *shard) {
   while (shard->ready_at < shard->ready_count && has_event_room(shard) && has_slab(shard)) {
     u64 ready = shard->ready[shard->ready_at++].data;
     struct slot *slot = (struct slot *)ready;
+    if (LOAD(shard->must_halt)) return;
     if (ready == READY_NOTHING) continue;
     if (ready == READY_WRITERS) run_writers(shard);
     else if (slot->is_listener) post(shard, IS_ACCEPTABLE, slot->id, 0);
@@ -316,6 +324,11 @@ static void *run_shard(void *given) {
   give_way(WORK_SLICE_NS);
   for (;;) {
     i32 is_stalled, is_idle;
+    while (LOAD(shard->must_halt)) {
+      STORE(shard->has_halted, 1);
+      call(SYS_FUTEX, (i64)&shard->has_halted, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
+      call(SYS_FUTEX, (i64)&shard->must_halt, FUTEX_WAIT_PRIVATE, 1, 0, 0, 0);
+    }
     run_commands(shard);
     if (shard->is_quitting) return 0;
     run_ready(shard);
@@ -372,10 +385,25 @@ EXPORT double mr_shard_open(double loop) {
   return (double)(result < 0 ? result : (i64)shard);
 }
 
+/*
+ * For the end of the process, at which OpenSSL frees its state: the thread does nothing more, unless the shard is
+ * closed. The wait is bounded because the thread may be reading from a disk that hangs.
+ */
+EXPORT double mr_shard_halt(double address) {
+  struct shard *shard = (struct shard *)(i64)address;
+  i64 timeout[2];
+  timeout[0] = HALT_SECONDS_MAX;
+  timeout[1] = 0;
+  STORE(shard->must_halt, 1);
+  ring(shard->bell);
+  return (double)call(SYS_FUTEX, (i64)&shard->has_halted, FUTEX_WAIT_PRIVATE, 0, (i64)timeout, 0, 0);
+}
+
 /* A thread must have been given DO_QUIT. */
 EXPORT double mr_shard_close(double address) {
   struct shard *shard = (struct shard *)(i64)address;
 #if HAS_THREADS
+  if (EXCHANGE(shard->must_halt, 0)) call(SYS_FUTEX, (i64)&shard->must_halt, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
   if (shard->loop_bell >= 0) join_thread(shard->thread);
 #endif
   free_shard(shard);

@@ -17,7 +17,8 @@
 
 enum { DO_READ, DO_STOP, DO_STOP_AND_TELL, DO_SEND, DO_CANCEL, DO_TAKE_SLAB, DO_QUIT };
 enum {
-  IS_DATA, IS_SLAB_FULL, IS_ENDED, IS_FAILED, IS_SENT, IS_STOPPED, IS_ACCEPTABLE, IS_SECURED, IS_REFUSED, IS_FILLED
+  IS_DATA, IS_SLAB_FULL, IS_ENDED, IS_FAILED, IS_SENT, IS_STOPPED, IS_ACCEPTABLE, IS_SECURED, IS_REFUSED, IS_FILLED,
+  IS_COPYING
 };
 enum { SEND_IDLE, SEND_RUNNING, SEND_WATCHED };
 /* After a job of the third kind, a thread leaves its processor to clients that wait for small responses. */
@@ -59,7 +60,9 @@ struct slot {
   i32 target_left, read_max;
   /* Bytes read so far, and the count at which the shard stops until the next DO_READ (0: none). Both wrap. */
   u32 read_total, read_until;
-  u8 unused[24];
+  const struct openssl *ssl;
+  i32 copies_files; /* sendfile was refused; of the shard that runs the job */
+  u8 unused[12];
 };
 
 struct slab {
@@ -72,7 +75,7 @@ struct shard {
   struct event events[RING_ENTRIES];
   /* Counts since the start; an entry's place is its count modulo RING_ENTRIES. */
   u32 commands_done, commands_given, events_given, events_done;
-  i32 sleep, has_rung;
+  i32 sleep, has_rung, must_halt, has_halted;
   /* The rest belongs to whoever runs the shard. */
   u32 events_made;
   i32 readers, writers; /* epoll sets; the second, and `bell`, stand in the first */

@@ -4,7 +4,10 @@
  */
 import { EINVAL, ENOSYS, EOPNOTSUPP, EPERM } from "./errno.ts";
 
-const messages = new Map<string, string>();
+export const FEWER_THREADS = "other threads do its work; raise the limits of processes and open files";
+
+const noted = new Set<string>();
+const unreported: string[] = [];
 const listeners = new Set<(message: string) => void>();
 
 /** Whether `result` says that the call is not available, rather than that it failed. */
@@ -13,15 +16,20 @@ export function isUnavailable(result: number): boolean {
 }
 
 export function noteRefusal(call: string, code: string, consequence: string): void {
-  if (messages.has(call)) return;
-  const message = `the system refuses ${call} (${code}): ${consequence}`;
-  messages.set(call, message);
-  for (const listener of listeners) listener(message);
+  if (noted.has(call)) return;
+  noted.add(call);
+  unreported.push(`the system refuses ${call} (${code}): ${consequence}`);
+  report();
 }
 
-/** `listener` also gets the earlier refusals. The result unsubscribes it. */
+/** Each refusal, also an earlier one, goes to the oldest listener only. The result unsubscribes. */
 export function onRefusal(listener: (message: string) => void): () => void {
-  for (const message of messages.values()) listener(message);
   listeners.add(listener);
+  report();
   return () => void listeners.delete(listener);
+}
+
+function report(): void {
+  const [oldest] = listeners;
+  if (oldest !== undefined) for (const message of unreported.splice(0)) oldest(message);
 }

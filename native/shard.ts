@@ -8,11 +8,11 @@ export type Command = (typeof Command)[keyof typeof Command];
 
 export const ShardEvent = {
   DATA: 0, SLAB_FULL: 1, ENDED: 2, FAILED: 3, SENT: 4, STOPPED: 5, ACCEPTABLE: 6, SECURED: 7, REFUSED: 8,
-  FILLED: 9,
+  FILLED: 9, COPYING: 10,
 } as const;
 export type ShardEvent = (typeof ShardEvent)[keyof typeof ShardEvent];
 
-/** DATA: `value` bytes at `at` of the slab. FAILED: `value` is -errno. */
+/** DATA: `value` bytes at `at` of the slab. FAILED, COPYING: `value` is -errno. */
 export type OnEvent = (kind: ShardEvent, slotId: number, slabId: number, at: number, value: number) => void;
 
 const RING_ENTRIES = 4096;
@@ -80,6 +80,11 @@ export class Shard {
     }
     // The shard may be waiting for room. Events that it adds meanwhile ring the bell, or have rung it.
     if (count > RING_ENTRIES / 2) this.#c.mr_shard_collect(this.address, end);
+  }
+
+  /** For a thread, when the process exits: it does nothing more. */
+  halt(): void {
+    this.#c.mr_shard_halt(this.address);
   }
 
   /** No socket may be left with it. */

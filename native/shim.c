@@ -1,6 +1,8 @@
 /*
  * The shim as one translation unit, for both compilers: cc -O3 -shared, or TinyCC in memory. One unit
  * inlines across files and leaves nothing to link.
+ *
+ * It has no writable statics: the loader gives all Workers of a process the same copy.
  */
 #include "files.c"
 #include "sockets.c"
@@ -14,8 +16,5 @@
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
 #define ABI_VERSION 19
 
-/* The handshake, and the one-time preparation of tables: the first call after loading. */
-EXPORT double mr_open(void) {
-  mr_crc_kind(0);
-  return ABI_VERSION;
-}
+/* The handshake: the first call after loading. */
+EXPORT double mr_open(void) { return ABI_VERSION; }

@@ -1,7 +1,7 @@
 import { assert } from "../engine/core/base/assert.ts";
 import { CODEC_MASK } from "../engine/core/model/record_batch.ts";
 import { clearScan } from "./batch_scan.ts";
-import { addressForCall, copyBytes, memoryAt } from "./builtins.ts";
+import { addressForCall, addressOf, copyBytes, isMainThread, memoryAt } from "./builtins.ts";
 import { EACCES, EAGAIN, ENOSYS, EOPNOTSUPP, EPERM, NativeError, errnoName } from "./errno.ts";
 import { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
@@ -13,6 +13,7 @@ import { PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
 import { isUnavailable, noteRefusal } from "./refusals.ts";
+import type { Mapping } from "./reactor.ts";
 
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -26,8 +27,12 @@ const TCP_CONGESTION = 13;
 /** A name of four letters, as the number that lies in memory like them. */
 const RENO = new Uint32Array(new TextEncoder().encode("reno").buffer)[0]!;
 
-/** As in syncs.c. */
+/** Syncs of a file system at one time: each has a thread. */
 const SYNCS_MAX = 8;
+/** Room for struct crc_tables of crc32c.c. */
+const CRC_TABLES_BYTES = 24 * 1024;
+/** ROOM in unpack.c. */
+const UNPACK_ROOM_BYTES = 4 * 1024 * 1024 + 32;
 /** The most pieces that the kernel takes in one pwritev (IOV_MAX). */
 const PIECES_MAX = 1024;
 /** What one scan writes: OUT_* in batch_scan.c. */
@@ -47,10 +52,10 @@ const CRC_FOLDING = 4;
  * ShimNative: the native surface over the C shim, whichever compiler built it. Asserts every argument,
  * because C checks none; see native.ts for the contract of each call.
  *
- * Memory handed to C: views that the caller passes, for the length of the call; and two long-lived
+ * Memory handed to C: views that the caller passes, for the length of the call; and long-lived
  * tables allocated here in one piece of more than 4 KiB, which never moves.
  *
- * Concurrency: one per thread; the library's only state is tables written once by mr_open.
+ * Concurrency: one per thread; the library itself has no state.
  */
 export class ShimNative {
   readonly build: "cc" | "tcc";
@@ -68,6 +73,11 @@ export class ShimNative {
   readonly #c: ShimSymbols;
   /** Address and size of each piece, two doubles each; filled right before a call. */
   readonly #table = new Float64Array(PIECES_MAX * 2);
+  readonly #crcMemory = new ArrayBuffer(CRC_TABLES_BYTES);
+  readonly #crcTables = addressOf(this.#crcMemory);
+  readonly #syncs = new Set<number>();
+  #unpackRoom: Mapping | null = null;
+  #userCount = 0;
   #ioThreads: IoThreads | null = null;
   /** Undefined until one is asked for; null: the system refused. */
   #unpackers: UnpackThreads | null | undefined;
@@ -77,11 +87,12 @@ export class ShimNative {
   constructor(symbols: ShimSymbols, build: "cc" | "tcc") {
     this.#c = symbols;
     this.build = build;
-    const kind = symbols.mr_crc_kind(0);
+    const kind = symbols.mr_crc_prepare(this.#crcTables, 0);
     const cachestat = symbols.mr_cachestat(-1, 0, 1); // EBADF where the call exists
     this.capabilities = {
       sendfile: true,
-      threads: symbols.mr_has_threads() === 1,
+      // A Worker can be terminated at any time: its threads would stay, and use memory that was freed.
+      threads: isMainThread && symbols.mr_has_threads() === 1,
       unpacks: build === "cc",
       cachestat: cachestat !== -ENOSYS && cachestat !== -EPERM,
       mmap: true,
@@ -164,7 +175,19 @@ export class ShimNative {
 
   ioThreads(): IoThreads | null {
     if (!this.capabilities.threads) return null;
-    return (this.#ioThreads ??= IoThreads.open(this.#c));
+    return (this.#ioThreads ??= new IoThreads(this.#c));
+  }
+
+  retain(): void {
+    this.#userCount++;
+  }
+
+  release(): void {
+    if (--this.#userCount > 0) return;
+    this.#ioThreads?.release();
+    this.#unpackers?.close();
+    this.#unpackers = undefined;
+    this.#unpackRoom = null;
   }
 
   fsync(fd: number): number {
@@ -179,12 +202,17 @@ export class ShimNative {
 
   beginSyncfs(fd: number): number {
     assertFd(fd);
-    return this.#c.mr_syncfs_begin(fd);
+    if (!this.capabilities.threads) return -ENOSYS;
+    const sync = this.#syncs.size < SYNCS_MAX ? this.#c.mr_syncfs_begin(fd) : -EAGAIN;
+    if (sync >= 0) this.#syncs.add(sync);
+    return sync;
   }
 
   endSyncfs(sync: number): number {
-    assert(sync >= 0 && sync < SYNCS_MAX, "not a sync that was begun", sync);
-    return this.#c.mr_syncfs_end(sync);
+    assert(this.#syncs.has(sync), "not a sync that was begun", sync);
+    const result = this.#c.mr_syncfs_end(sync);
+    if (result !== -EAGAIN) this.#syncs.delete(sync);
+    return result;
   }
 
   ftruncate(fd: number, size: number): number {
@@ -378,14 +406,14 @@ export class ShimNative {
 
   readonly crc32c = (bytes: Uint8Array, start: number, end: number, seed = 0): number => {
     assertRange(bytes, start, end - start);
-    return this.#c.mr_crc32c(bytes, start, end, seed);
+    return this.#c.mr_crc32c(bytes, start, end, seed, this.#crcTables);
   };
 
   crc32cPieces(pieces: readonly Uint8Array[], seed = 0): number {
     if (pieces.length === 1) return this.crc32c(pieces[0]!, 0, pieces[0]!.length, seed);
     let crc = seed;
     for (let from = 0; from < pieces.length; from += PIECES_MAX) {
-      crc = this.#c.mr_crc32c_pieces(this.#table, this.#fillTable(pieces, from), crc);
+      crc = this.#c.mr_crc32c_pieces(this.#table, this.#fillTable(pieces, from), crc, this.#crcTables);
     }
     return crc;
   }
@@ -394,11 +422,11 @@ export class ShimNative {
     const words = this.#scanOut;
     let reason: number;
     if (pieces.length === 1) {
-      reason = this.#c.mr_scan_batch(words, flags, pieces[0]!, pieces[0]!.length);
+      reason = this.#c.mr_scan_batch(words, flags, pieces[0]!, pieces[0]!.length, this.#crcTables);
     } else {
       const list = pieces.length > PIECES_MAX ? [Buffer.concat(pieces)] : pieces;
       const count = this.#fillTable(list, 0);
-      reason = this.#c.mr_scan_batch_pieces(words, flags, this.#table, count);
+      reason = this.#c.mr_scan_batch_pieces(words, flags, this.#table, count, this.#crcTables);
     }
     takeScan(words, out, reason, flags);
     return reason;
@@ -406,7 +434,7 @@ export class ShimNative {
 
   scanRun(bytes: Uint8Array, start: number, end: number, out: RunScan, flags = 0): number {
     assertRange(bytes, start, end - start);
-    return this.#c.mr_scan_run(bytes, start, end, out.memory, out.capacity, flags);
+    return this.#c.mr_scan_run(bytes, start, end, out.memory, out.capacity, flags, this.#crcTables);
   }
 
   walkRecords(walk: RecordWalk, bytes: Uint8Array, start: number, end: number): number {
@@ -419,7 +447,8 @@ export class ShimNative {
     blocks.clear();
     findBlocks(bytes, blocks);
     if (blocks.isBeyond) return UNPACKS_TO_MORE;
-    return this.#c.mr_unpack_and_walk(walk.memory, bytes, blocks.memory, blocks.count, bytesMax);
+    const { address } = (this.#unpackRoom ??= newUnpackRoom());
+    return this.#c.mr_unpack_and_walk(walk.memory, bytes, blocks.memory, blocks.count, bytesMax, address);
   }
 
   unpackBeside(job: UnpackJob): boolean {
@@ -518,6 +547,11 @@ export function takeScan(words: Float64Array, out: BatchScan, reason: number, fl
   out.maxTimestampOffsetDelta = words[13]!;
   out.firstNullKey = words[14]!;
   out.hasNullKey = out.firstNullKey >= 0;
+}
+
+function newUnpackRoom(): Mapping {
+  const memory = new ArrayBuffer(UNPACK_ROOM_BYTES);
+  return { memory, address: addressOf(memory) };
 }
 
 function pagesOf(position: number, length: number): number {

@@ -5,11 +5,8 @@
  */
 #include "threads.c"
 
-#define SYNCS_MAX 8
-
 #if HAS_THREADS
 
-#define SYNC_FREE 0
 #define SYNC_RUNS 1
 #define SYNC_OVER 2
 
@@ -20,8 +17,6 @@ struct file_system_sync {
   thread_id thread;
 };
 
-static struct file_system_sync syncs[SYNCS_MAX];
-
 static void *run_sync(void *given) {
   struct file_system_sync *sync = given;
   sync->result = call(SYS_SYNCFS, sync->file, 0, 0, 0, 0, 0);
@@ -31,35 +26,33 @@ static void *run_sync(void *given) {
 
 #endif
 
-/* The number of the sync that was begun, or -errno: -EAGAIN when too many run. */
+/* The address of the sync that was begun, or -errno. */
 EXPORT double mr_syncfs_begin(double fd) {
 #if HAS_THREADS
-  i32 slot;
-  for (slot = 0; slot < SYNCS_MAX; slot++) {
-    struct file_system_sync *sync = &syncs[slot];
-    i64 result;
-    if (sync->state != SYNC_FREE) continue;
-    sync->file = (i32)fd;
-    sync->state = SYNC_RUNS;
-    result = start_thread(&sync->thread, run_sync, sync);
-    if (result == 0) return slot;
-    sync->state = SYNC_FREE;
-    return (double)result;
-  }
-  return -ERR_AGAIN;
+  i64 result = (i64)mr_map_memory(sizeof(struct file_system_sync));
+  struct file_system_sync *sync = (struct file_system_sync *)result;
+  if (result < 0) return (double)result;
+  sync->file = (i32)fd;
+  sync->state = SYNC_RUNS;
+  result = start_thread(&sync->thread, run_sync, sync);
+  if (result == 0) return (double)(i64)sync;
+  call(SYS_MUNMAP, (i64)sync, sizeof *sync, 0, 0, 0, 0);
+  return (double)result;
 #else
   return -ERR_NOSYS;
 #endif
 }
 
-/* -EAGAIN while it runs; then, once, what syncfs said: the number is free again. */
-EXPORT double mr_syncfs_end(double slot) {
+/* -EAGAIN while it runs; then, once, what syncfs said: its memory is gone. */
+EXPORT double mr_syncfs_end(double address) {
 #if HAS_THREADS
-  struct file_system_sync *sync = &syncs[(i32)slot];
+  struct file_system_sync *sync = (struct file_system_sync *)(i64)address;
+  i64 result;
   if (__atomic_load_n(&sync->state, __ATOMIC_ACQUIRE) != SYNC_OVER) return -ERR_AGAIN;
   join_thread(sync->thread);
-  sync->state = SYNC_FREE;
-  return (double)sync->result;
+  result = sync->result;
+  mr_munmap(address, sizeof *sync);
+  return (double)(result == -ERR_AGAIN ? -ERR_CANCELED : result); /* nobody may ask again */
 #else
   return -ERR_NOSYS;
 #endif

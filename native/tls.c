@@ -31,12 +31,14 @@
   F(i32, SSL_has_pending, void *) F(i32, SSL_shutdown, void *) F(i32, SSL_get_error, void *, i32)          \
   F(void *, SSL_get0_peer_certificate, void *) F(i64, SSL_get_verify_result, void *)                       \
   F(const char *, SSL_get_servername, void *, i32) F(u64, ERR_peek_error, void)                            \
+  F(void *, SSL_get0_verified_chain, void *) F(void *, OPENSSL_sk_value, void *, i32)                      \
   F(void, ERR_clear_error, void) F(const char *, ERR_reason_error_string, u64)
 
 #define DECLARE(result, name, ...) result (*name)(__VA_ARGS__);
-static struct {
+/* FUNCTIONS_BYTES in tls.ts. */
+struct openssl {
   TLS_FUNCTIONS(DECLARE)
-} ssl;
+};
 
 /* OpenSSL's macros, which belong to its ABI. */
 enum { SSL_FAILED = 1, SSL_WANTS_READ = 2, SSL_WANTS_WRITE = 3, SSL_PEER_ENDED = 6 };
@@ -58,14 +60,16 @@ enum {
 #define TLS_IDLE_WRITE_BYTES 4097
 
 /*
- * 1: the library is there. Node.js exports its own OpenSSL, and the loader would bind the system's library to
+ * Fills the table of functions, which must outlive every connection. 1: the library is there.
+ * Node.js exports its own OpenSSL, and the loader would bind the system's library to
  * parts of that one: so a process that has one keeps to it.
  */
-EXPORT double mr_tls_load(void) {
+EXPORT double mr_tls_load(double functions) {
+  struct openssl *ssl = (struct openssl *)(i64)functions;
   void *library = dlopen && dlsym ? dlopen(0, RTLD_NOW) : 0;
   if (library && !dlsym(library, "SSL_CTX_new")) library = dlopen("libssl.so.3", RTLD_NOW);
   if (!library) return 0;
-#define FIND(result, name, ...) if (!(ssl.name = dlsym(library, #name))) return 0;
+#define FIND(result, name, ...) if (!(ssl->name = dlsym(library, #name))) return 0;
   TLS_FUNCTIONS(FIND)
   return 1;
 }
@@ -73,140 +77,158 @@ EXPORT double mr_tls_load(void) {
 /* Without this acknowledgement, a resumed TLS 1.2 session would forget the name. */
 static i32 accept_any_name(void) { return 0; }
 
-static i32 use_key(void *context, const char *pem, const char *passphrase) {
-  void *text = ssl.BIO_new_mem_buf(pem, -1);
-  void *key = text ? ssl.PEM_read_bio_PrivateKey(text, 0, 0, passphrase) : 0;
-  i32 is_used = key && ssl.SSL_CTX_use_PrivateKey(context, key) == 1;
-  ssl.EVP_PKEY_free(key);
-  ssl.BIO_free(text);
-  return is_used && ssl.SSL_CTX_check_private_key(context) == 1;
+static i32 use_key(const struct openssl *ssl, void *context, const char *pem, const char *passphrase) {
+  void *text = ssl->BIO_new_mem_buf(pem, -1);
+  void *key = text ? ssl->PEM_read_bio_PrivateKey(text, 0, 0, passphrase) : 0;
+  i32 is_used = key && ssl->SSL_CTX_use_PrivateKey(context, key) == 1;
+  ssl->EVP_PKEY_free(key);
+  ssl->BIO_free(text);
+  return is_used && ssl->SSL_CTX_check_private_key(context) == 1;
 }
 
 enum { AS_CHAIN, AS_ANCHORS, AS_NAMED_ANCHORS };
 
-static i32 use_certificates(void *context, const char *pem, i32 how) {
-  void *text = ssl.BIO_new_mem_buf(pem, -1);
+static i32 use_certificates(const struct openssl *ssl, void *context, const char *pem, i32 how) {
+  void *text = ssl->BIO_new_mem_buf(pem, -1);
   void *one;
   i32 count, is_used = text != 0;
-  for (count = 0; is_used && (one = ssl.PEM_read_bio_X509(text, 0, 0, "")); count++) {
-    if (how != AS_CHAIN) is_used = ssl.X509_STORE_add_cert(ssl.SSL_CTX_get_cert_store(context), one) == 1;
-    else if (count == 0) is_used = ssl.SSL_CTX_use_certificate(context, one) == 1;
-    else is_used = ssl.SSL_CTX_ctrl(context, CTRL_CHAIN_CERT, 1, one) == 1;
-    if (how == AS_NAMED_ANCHORS) ssl.SSL_CTX_add_client_CA(context, one);
-    ssl.X509_free(one);
+  for (count = 0; is_used && (one = ssl->PEM_read_bio_X509(text, 0, 0, "")); count++) {
+    if (how != AS_CHAIN) is_used = ssl->X509_STORE_add_cert(ssl->SSL_CTX_get_cert_store(context), one) == 1;
+    else if (count == 0) is_used = ssl->SSL_CTX_use_certificate(context, one) == 1;
+    else is_used = ssl->SSL_CTX_ctrl(context, CTRL_CHAIN_CERT, 1, one) == 1;
+    if (how == AS_NAMED_ANCHORS) ssl->SSL_CTX_add_client_CA(context, one);
+    ssl->X509_free(one);
   }
-  ssl.BIO_free(text);
+  ssl->BIO_free(text);
   return is_used;
 }
 
-/* The context's address, or 0. Texts end with a zero byte. `names_anchors`: clients are told whom we trust. */
-EXPORT double mr_tls_context(double version_min, double version_max, const char *ciphers, const char *key,
+/*
+ * The context's address, or 0. `versions`: the lowest << 16 | the highest. Texts end with a zero byte.
+ * `names_anchors`: clients are told whom we trust.
+ */
+EXPORT double mr_tls_context(double versions, const char *ciphers, const char *key,
                              const char *passphrase, const char *chain, const char *anchors,
-                             double names_anchors) {
-  void *context = ssl.SSL_CTX_new(ssl.TLS_server_method());
+                             double names_anchors, double functions) {
+  const struct openssl *ssl = (struct openssl *)(i64)functions;
+  void *context = ssl->SSL_CTX_new(ssl->TLS_server_method());
   i32 is_whole;
   if (!context) return 0;
-  /* The listener's settings decide, as with the runtime's TLS, and not a policy of the distribution. */
-  ssl.SSL_CTX_set_security_level(context, 0);
-  ssl.SSL_CTX_set_options(context, OPTIONS);
-  ssl.SSL_CTX_ctrl(context, CTRL_MODE, MODES, 0);
-  ssl.SSL_CTX_ctrl(context, CTRL_READ_AHEAD, 1, 0);
-  ssl.SSL_CTX_ctrl(context, CTRL_SESSION_CACHE, 0, 0); /* tickets need no memory here */
-  ssl.SSL_CTX_set_default_read_buffer_len(context, TLS_READ_BYTES);
-  ssl.SSL_CTX_callback_ctrl(context, CTRL_SERVERNAME_CALLBACK, accept_any_name);
-  is_whole = ssl.SSL_CTX_ctrl(context, CTRL_MIN_VERSION, (i64)version_min, 0) &&
-             ssl.SSL_CTX_ctrl(context, CTRL_MAX_VERSION, (i64)version_max, 0) &&
-             ssl.SSL_CTX_set_cipher_list(context, ciphers) &&
-             ssl.SSL_CTX_set_ciphersuites(context, TLS13_SUITES) &&
-             ssl.SSL_CTX_set_session_id_context(context, "millrace", 8) &&
-             ssl.X509_STORE_set_flags(ssl.SSL_CTX_get_cert_store(context), PARTIAL_CHAIN) &&
-             use_certificates(context, chain, AS_CHAIN) && use_key(context, key, passphrase) &&
-             use_certificates(context, anchors, names_anchors ? AS_NAMED_ANCHORS : AS_ANCHORS);
-  ssl.ERR_clear_error();
-  if (!is_whole) ssl.SSL_CTX_free(context);
+  /* The listener's settings and certificate_policy.ts decide, and not a policy of the distribution. */
+  ssl->SSL_CTX_set_security_level(context, 0);
+  ssl->SSL_CTX_set_options(context, OPTIONS);
+  ssl->SSL_CTX_ctrl(context, CTRL_MODE, MODES, 0);
+  ssl->SSL_CTX_ctrl(context, CTRL_READ_AHEAD, 1, 0);
+  ssl->SSL_CTX_ctrl(context, CTRL_SESSION_CACHE, 0, 0); /* tickets need no memory here */
+  ssl->SSL_CTX_set_default_read_buffer_len(context, TLS_READ_BYTES);
+  ssl->SSL_CTX_callback_ctrl(context, CTRL_SERVERNAME_CALLBACK, accept_any_name);
+  is_whole = ssl->SSL_CTX_ctrl(context, CTRL_MIN_VERSION, (i64)versions >> 16, 0) &&
+             ssl->SSL_CTX_ctrl(context, CTRL_MAX_VERSION, (i64)versions & 0xffff, 0) &&
+             ssl->SSL_CTX_set_cipher_list(context, ciphers) &&
+             ssl->SSL_CTX_set_ciphersuites(context, TLS13_SUITES) &&
+             ssl->SSL_CTX_set_session_id_context(context, "millrace", 8) &&
+             ssl->X509_STORE_set_flags(ssl->SSL_CTX_get_cert_store(context), PARTIAL_CHAIN) &&
+             use_certificates(ssl, context, chain, AS_CHAIN) && use_key(ssl, context, key, passphrase) &&
+             use_certificates(ssl, context, anchors, names_anchors ? AS_NAMED_ANCHORS : AS_ANCHORS);
+  ssl->ERR_clear_error();
+  if (!is_whole) ssl->SSL_CTX_free(context);
   return is_whole ? (double)(i64)context : 0;
 }
 
 /* Connections that use it keep it. */
-EXPORT double mr_tls_context_free(double context) {
-  ssl.SSL_CTX_free((void *)(i64)context);
+EXPORT double mr_tls_context_free(double context, double functions) {
+  ((struct openssl *)(i64)functions)->SSL_CTX_free((void *)(i64)context);
   return 0;
 }
 
 /* `verify`: OpenSSL's SSL_VERIFY_* bits. 0: out of memory. */
-EXPORT double mr_tls_begin(double address, double context, double verify) {
+EXPORT double mr_tls_begin(double address, double context, double verify, double functions) {
+  const struct openssl *ssl = (struct openssl *)(i64)functions;
   struct slot *slot = (struct slot *)(i64)address;
-  void *tls = ssl.SSL_new((void *)(i64)context), *buffer = ssl.BIO_new(ssl.BIO_f_buffer());
-  void *in = ssl.BIO_new_socket(slot->fd, 0), *out = ssl.BIO_new_socket(slot->fd, 0);
+  void *tls = ssl->SSL_new((void *)(i64)context), *buffer = ssl->BIO_new(ssl->BIO_f_buffer());
+  void *in = ssl->BIO_new_socket(slot->fd, 0), *out = ssl->BIO_new_socket(slot->fd, 0);
   if (!tls || !buffer || !in || !out) {
-    ssl.SSL_free(tls);
-    ssl.BIO_free(buffer);
-    ssl.BIO_free(in);
-    ssl.BIO_free(out);
-    ssl.ERR_clear_error();
+    ssl->SSL_free(tls);
+    ssl->BIO_free(buffer);
+    ssl->BIO_free(in);
+    ssl->BIO_free(out);
+    ssl->ERR_clear_error();
     return 0;
   }
-  ssl.SSL_set_bio(tls, in, ssl.BIO_push(buffer, out));
-  ssl.SSL_set_verify(tls, (i32)verify, 0);
+  ssl->SSL_set_bio(tls, in, ssl->BIO_push(buffer, out));
+  ssl->SSL_set_verify(tls, (i32)verify, 0);
   slot->tls = tls;
+  slot->ssl = ssl;
   return 1;
 }
 
 EXPORT double mr_tls_end(double address) {
-  ssl.SSL_free(((struct slot *)(i64)address)->tls);
+  struct slot *slot = (struct slot *)(i64)address;
+  slot->ssl->SSL_free(slot->tls);
   return 0;
 }
 
-enum { TELL_CERTIFICATE, TELL_SERVER_NAME, TELL_VERIFY_ERROR, TELL_ERROR };
+/* TELL_CERTIFICATE + n: the nth issuer in the verified chain, which a resumed session does not have. */
+enum { TELL_SERVER_NAME, TELL_VERIFY_ERROR, TELL_ERROR, TELL_CERTIFICATE };
 
 /* While no shard has the socket. Returns the length of the answer, and writes it if it fits; 0: there is none. */
 EXPORT double mr_tls_tell(double address, double what, u8 *out, double room) {
   struct slot *slot = (struct slot *)(i64)address;
-  i64 verified = ssl.SSL_get_verify_result(slot->tls), length = 0;
+  i64 verified = slot->ssl->SSL_get_verify_result(slot->tls), length = 0;
   const char *text = 0;
-  if (what == TELL_CERTIFICATE) {
-    void *certificate = ssl.SSL_get0_peer_certificate(slot->tls);
-    if (certificate) length = ssl.i2d_X509(certificate, 0);
-    if (length > 0 && length <= room) ssl.i2d_X509(certificate, &out);
+  if (what >= TELL_CERTIFICATE) {
+    i32 depth = (i32)what - TELL_CERTIFICATE;
+    void *certificate = depth == 0 ? slot->ssl->SSL_get0_peer_certificate(slot->tls)
+                                   : slot->ssl->OPENSSL_sk_value(slot->ssl->SSL_get0_verified_chain(slot->tls), depth);
+    if (certificate) length = slot->ssl->i2d_X509(certificate, 0);
+    if (length > 0 && length <= room) slot->ssl->i2d_X509(certificate, &out);
     return (double)length;
   }
-  if (what == TELL_SERVER_NAME) text = ssl.SSL_get_servername(slot->tls, 0);
-  if (what == TELL_VERIFY_ERROR && verified != 0) text = ssl.X509_verify_cert_error_string(verified);
-  if (what == TELL_ERROR && slot->tls_error != 0) text = ssl.ERR_reason_error_string(slot->tls_error);
+  if (what == TELL_SERVER_NAME) text = slot->ssl->SSL_get_servername(slot->tls, 0);
+  if (what == TELL_VERIFY_ERROR && verified != 0) text = slot->ssl->X509_verify_cert_error_string(verified);
+  if (what == TELL_ERROR && slot->tls_error != 0) text = slot->ssl->ERR_reason_error_string(slot->tls_error);
   for (; text && text[length]; length++) {
     if (length < room) out[length] = (u8)text[length];
   }
   return (double)length;
 }
 
+/* SSL_get_error blames the connection for any error in the thread's queue, which the host's crypto shares. */
+static void tls_forget_errors(struct slot *slot) {
+  if (slot->ssl->ERR_peek_error() != 0) slot->ssl->ERR_clear_error();
+}
+
 /* For a call that returned `result` <= 0: -EAGAIN, 0 when the peer has ended, or -ECONNRESET. */
 static i64 tls_outcome(struct slot *slot, i32 result, i32 *wants_write) {
-  i32 error = ssl.SSL_get_error(slot->tls, result);
+  i32 error = slot->ssl->SSL_get_error(slot->tls, result);
   *wants_write = error == SSL_WANTS_WRITE;
   if (error == SSL_WANTS_READ || error == SSL_WANTS_WRITE) return -ERR_AGAIN;
-  if (error == SSL_FAILED && slot->tls_error == 0) slot->tls_error = ssl.ERR_peek_error();
-  ssl.ERR_clear_error(); /* the queue is the thread's: the next connection must find it empty */
+  if (error == SSL_FAILED && slot->tls_error == 0) slot->tls_error = slot->ssl->ERR_peek_error();
+  slot->ssl->ERR_clear_error(); /* the queue is the thread's: the next connection must find it empty */
   return error == SSL_PEER_ENDED ? 0 : -ERR_CONNRESET;
 }
 
 /* 1 when it is complete, else as `tls_outcome`. */
 static i64 tls_handshake(struct slot *slot) {
-  i32 result = ssl.SSL_accept(slot->tls);
+  i32 result;
+  tls_forget_errors(slot);
+  result = slot->ssl->SSL_accept(slot->tls);
   return result == 1 ? 1 : tls_outcome(slot, result, &slot->tls_has_more);
 }
 
 /* As recv. Sets `tls_has_more` when it must be called again although the socket may not be readable. */
 static i64 tls_receive(struct slot *slot, u8 *target, i64 room) {
   i64 count = 0;
+  tls_forget_errors(slot);
   do {
-    i32 result = ssl.SSL_read(slot->tls, target + count, (i32)(room - count));
+    i32 result = slot->ssl->SSL_read(slot->tls, target + count, (i32)(room - count));
     if (result <= 0) {
       i64 outcome = tls_outcome(slot, result, &slot->tls_has_more);
       if (outcome != -ERR_AGAIN) slot->tls_has_more = 1;
       return count > 0 ? count : outcome;
     }
     count += result;
-    slot->tls_has_more = ssl.SSL_has_pending(slot->tls);
+    slot->tls_has_more = slot->ssl->SSL_has_pending(slot->tls);
   } while (count < room && (slot->tls_has_more || count >= TLS_READ_BYTES / 2));
   return count;
 }
@@ -214,8 +236,9 @@ static i64 tls_receive(struct slot *slot, u8 *target, i64 room) {
 /* As send. After -EAGAIN the same bytes must be offered again. */
 static i64 tls_send(struct slot *slot, const u8 *bytes, i64 length) {
   i64 sent = 0;
+  tls_forget_errors(slot);
   while (sent < length) {
-    i32 wants_write, result = ssl.SSL_write(slot->tls, bytes + sent, (i32)(length - sent));
+    i32 wants_write, result = slot->ssl->SSL_write(slot->tls, bytes + sent, (i32)(length - sent));
     if (result <= 0) {
       if (tls_outcome(slot, result, &wants_write) != -ERR_AGAIN) return -ERR_CONNRESET;
       return sent > 0 ? sent : -ERR_AGAIN;
@@ -228,14 +251,15 @@ static i64 tls_send(struct slot *slot, const u8 *bytes, i64 length) {
 /* While nothing is buffered. */
 static void tls_size_buffer(struct slot *slot, i32 is_large) {
   i64 size = is_large ? TLS_WRITE_BYTES : TLS_IDLE_WRITE_BYTES;
-  if (ssl.BIO_int_ctrl(ssl.SSL_get_wbio(slot->tls), BIO_BUFFER_SIZE, size, 1) != 1) ssl.ERR_clear_error();
+  void *out = slot->ssl->SSL_get_wbio(slot->tls);
+  if (slot->ssl->BIO_int_ctrl(out, BIO_BUFFER_SIZE, size, 1) != 1) slot->ssl->ERR_clear_error();
 }
 
 /* 0 when all records have gone to the socket. */
 static i64 tls_flush(struct slot *slot) {
-  void *out = ssl.SSL_get_wbio(slot->tls);
-  if (ssl.BIO_ctrl(out, BIO_FLUSH, 0, 0) > 0) return 0;
-  return ssl.BIO_test_flags(out, BIO_SHOULD_RETRY) ? -ERR_AGAIN : -ERR_CONNRESET;
+  void *out = slot->ssl->SSL_get_wbio(slot->tls);
+  if (slot->ssl->BIO_ctrl(out, BIO_FLUSH, 0, 0) > 0) return 0;
+  return slot->ssl->BIO_test_flags(out, BIO_SHOULD_RETRY) ? -ERR_AGAIN : -ERR_CONNRESET;
 }
 
 /* Sends close_notify. It may be called again after -EAGAIN. */
@@ -243,8 +267,8 @@ static i64 tls_send_end(struct slot *slot) {
   i64 result = tls_flush(slot);
   if (result < 0 || slot->segment_done) return result;
   slot->segment_done = 1;
-  ssl.SSL_shutdown(slot->tls); /* the empty buffer always takes the alert */
-  ssl.ERR_clear_error();
+  slot->ssl->SSL_shutdown(slot->tls); /* the empty buffer always takes the alert */
+  slot->ssl->ERR_clear_error();
   return tls_flush(slot);
 }
 

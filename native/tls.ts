@@ -16,19 +16,27 @@ export interface TlsMaterial {
 
 const VERSIONS = { "TLSv1.2": 0x303, "TLSv1.3": 0x304 } as const;
 const VERIFY = { none: 0, requested: 1, required: 3 } as const;
-const TELL = { certificate: 0, serverName: 1, verifyError: 2, error: 3 } as const;
+const TELL = { serverName: 0, verifyError: 1, error: 2, certificate: 3 } as const;
 const USUAL_BYTES = 512;
+/** Room for struct openssl. */
+const FUNCTIONS_BYTES = 4096;
 
 /** NativeTls: the server side of TLS by the system's OpenSSL. See tls.c. Contexts and slots go by address. */
 export class NativeTls {
   readonly #c: ShimSymbols;
+  readonly #functions: number;
 
-  private constructor(c: ShimSymbols) {
+  private constructor(c: ShimSymbols, functions: number) {
     this.#c = c;
+    this.#functions = functions;
   }
 
   static load(c: ShimSymbols): NativeTls | null {
-    return c.mr_tls_load() === 1 ? new NativeTls(c) : null;
+    const functions = c.mr_map_memory(FUNCTIONS_BYTES);
+    if (functions < 0) return null;
+    if (c.mr_tls_load(functions) === 1) return new NativeTls(c, functions);
+    c.mr_munmap(functions, FUNCTIONS_BYTES);
+    return null;
   }
 
   /** Null: OpenSSL does not take the material. */
@@ -36,19 +44,20 @@ export class NativeTls {
     const { anchors, chain, ciphers, key, passphrase } = material;
     const text = (value: string) => Buffer.from(`${value}\0`);
     return this.#c.mr_tls_context(
-      VERSIONS[material.versionMin], VERSIONS[material.versionMax], text(ciphers), text(key),
+      (VERSIONS[material.versionMin] << 16) | VERSIONS[material.versionMax], text(ciphers), text(key),
       text(passphrase), text(chain.join("\n")), text(anchors.join("\n")), Number(material.namesAnchors),
+      this.#functions,
     ) || null;
   }
 
   /** Connections that use it keep it until they end. */
   freeContext(context: number): void {
-    this.#c.mr_tls_context_free(context);
+    this.#c.mr_tls_context_free(context, this.#functions);
   }
 
   /** False: out of memory. */
   begin(slot: number, context: number, clientAuth: keyof typeof VERIFY): boolean {
-    return this.#c.mr_tls_begin(slot, context, VERIFY[clientAuth]) === 1;
+    return this.#c.mr_tls_begin(slot, context, VERIFY[clientAuth], this.#functions) === 1;
   }
 
   /** This and `tell` only while no shard has the slot. */
@@ -57,10 +66,24 @@ export class NativeTls {
   }
 
   /** The peer's certificate as DER, or a text. Null: there is none. */
-  tell(slot: number, what: keyof typeof TELL, room = USUAL_BYTES): Buffer | null {
+  tell(slot: number, what: keyof typeof TELL): Buffer | null {
+    return this.#read(slot, TELL[what]);
+  }
+
+  /** The verified chain above the peer's certificate, as DER. Empty for a resumed session. */
+  issuers(slot: number): Buffer[] {
+    const issuers: Buffer[] = [];
+    for (;;) {
+      const next = this.#read(slot, TELL.certificate + issuers.length + 1);
+      if (next === null) return issuers;
+      issuers.push(next);
+    }
+  }
+
+  #read(slot: number, what: number, room = USUAL_BYTES): Buffer | null {
     const bytes = Buffer.alloc(room);
-    const length = this.#c.mr_tls_tell(slot, TELL[what], bytes, room);
-    if (length > room) return this.tell(slot, what, length);
+    const length = this.#c.mr_tls_tell(slot, what, bytes, room);
+    if (length > room) return this.#read(slot, what, length);
     return length <= 0 ? null : bytes.subarray(0, length);
   }
 }

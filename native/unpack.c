@@ -174,17 +174,10 @@ static i32 unpack_and_walk(struct record_walk *walk, const u8 *bytes, const stru
 /* Read and written, private, of no file: what was touched of it stays in memory. -errno when there is none. */
 static i64 take_memory(i64 size) { return call(SYS_MMAP, 0, size, 3, 0x22, -1, 0); }
 
-/* Of the event loop's own thread. */
-static u8 *loop_room;
-
+/* `room` is the address of ROOM bytes of the caller's. */
 EXPORT double mr_unpack_and_walk(struct record_walk *walk, const u8 *bytes, const struct packed_block *blocks,
-                                 double count, double most) {
-  if (!loop_room) {
-    i64 result = take_memory(ROOM);
-    if (result < 0) return (double)result;
-    loop_room = (u8 *)result;
-  }
-  return unpack_and_walk(walk, bytes, blocks, (i32)count, loop_room, (i64)most);
+                                 double count, double most, double room) {
+  return unpack_and_walk(walk, bytes, blocks, (i32)count, (u8 *)(i64)room, (i64)most);
 }
 
 /*
@@ -194,9 +187,11 @@ EXPORT double mr_unpack_and_walk(struct record_walk *walk, const u8 *bytes, cons
  *   -- two words on a channel --> JavaScript reads the walk
  *
  * The memory is the shim's own, and JavaScript's while it is its turn. The threads come with the first job that
- * needs them and stay.
+ * needs them and stay until `mr_unpackers_close`.
  */
 #define UNPACKERS_MAX 8
+/* In place of a count of blocks. */
+#define QUIT -1
 #define NO_LIMIT (1L << 62)
 
 #if HAS_THREADS
@@ -211,7 +206,8 @@ struct unpack_job {
 struct unpacker {
   i32 turn, slot, channel, count;
   struct unpack_job *job;
-  u8 *room;
+  u8 *room; /* behind the job, in the same mapping */
+  i64 mapped_bytes;
   thread_id thread;
 };
 
@@ -229,6 +225,7 @@ static void *run_unpacker(void *given) {
     while (__atomic_load_n(&own->turn, __ATOMIC_ACQUIRE) == 0) {
       raw_call(SYS_FUTEX, (i64)&own->turn, FUTEX_WAIT_PRIVATE, 0, 0, 0, 0);
     }
+    if (own->count == QUIT) break;
     words[0] = own->slot;
     words[1] = unpack_and_walk(&own->job->walk, (u8 *)(own->job + 1), own->job->blocks, own->count, own->room, NO_LIMIT);
     __atomic_store_n(&own->turn, 0, __ATOMIC_RELEASE);
@@ -246,6 +243,7 @@ EXPORT double mr_unpackers_open(void) {
   struct unpackers *all = (struct unpackers *)result;
   if (result < 0) return (double)result;
   result = open_channel(all->ends);
+  if (result < 0) call(SYS_MUNMAP, (i64)all, sizeof *all, 0, 0, 0, 0);
   return result < 0 ? (double)result : (double)(i64)all;
 #else
   return -ERR_NOSYS;
@@ -266,16 +264,17 @@ EXPORT double mr_unpackers_start(double address, double slot, double packed_most
 #if HAS_THREADS
   struct unpackers *all = (struct unpackers *)(i64)address;
   struct unpacker *own = &all->slots[(i32)slot];
-  i64 job = take_memory((i64)sizeof(struct unpack_job) + (i64)packed_most);
-  i64 room = take_memory(ROOM);
+  i64 job_bytes = (i64)sizeof(struct unpack_job) + (i64)packed_most;
+  i64 job = take_memory(job_bytes + ROOM);
   i64 result;
   if (job < 0) return (double)job;
-  if (room < 0) return (double)room;
   own->slot = (i32)slot;
   own->channel = all->ends[1];
   own->job = (struct unpack_job *)job;
-  own->room = (u8 *)room;
+  own->room = (u8 *)job + job_bytes;
+  own->mapped_bytes = job_bytes + ROOM;
   result = start_thread(&own->thread, run_unpacker, own);
+  if (result < 0) call(SYS_MUNMAP, job, own->mapped_bytes, 0, 0, 0, 0);
   return result < 0 ? (double)result : (double)job;
 #else
   return -ERR_NOSYS;
@@ -293,6 +292,24 @@ EXPORT double mr_unpackers_begin(double address, double slot, double count) {
 #else
   return -ERR_NOSYS;
 #endif
+}
+
+/* No job may run. Ends the threads and frees all but the end of the channel that JavaScript reads. */
+EXPORT double mr_unpackers_close(double address) {
+#if HAS_THREADS
+  struct unpackers *all = (struct unpackers *)(i64)address;
+  i32 slot;
+  for (slot = 0; slot < UNPACKERS_MAX; slot++) {
+    struct unpacker *own = &all->slots[slot];
+    if (!own->thread) continue;
+    mr_unpackers_begin(address, slot, QUIT);
+    join_thread(own->thread);
+    call(SYS_MUNMAP, (i64)own->job, own->mapped_bytes, 0, 0, 0, 0);
+  }
+  mr_close(all->ends[1]);
+  mr_munmap(address, sizeof *all);
+#endif
+  return 0;
 }
 
 /* from[start, start + size) to the beginning of `to`: small sizes, for which a call of the runtime's costs more. */

@@ -5,6 +5,8 @@ import type { ShimSymbols } from "./symbols.ts";
 import { ThreadChannel } from "./runtime.ts";
 import { BLOCKS_MAX, PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
 import type { UnpackJob } from "./unpack.ts";
+import { FEWER_THREADS, noteRefusal } from "./refusals.ts";
+import { errnoName } from "./errno.ts";
 
 /** Batches that are unpacked at one time; others wait. Up to 8 (unpack.c). */
 const THREADS = 2;
@@ -25,7 +27,7 @@ interface Slot {
 /**
  * UnpackThreads: unpacks and walks batches beside the event loop, in the order in which they came: unpack.c.
  *
- * Owner: the shim, for as long as the process lives. Errors: results. What is unpacked at one time is bounded
+ * Owner: the shim, until `close`. Errors: results. What is unpacked at one time is bounded
  * by the number of threads; whoever comes later waits, with nothing but the bytes that arrived.
  */
 export class UnpackThreads {
@@ -37,6 +39,7 @@ export class UnpackThreads {
   readonly #free: Slot[] = [];
   readonly #waiting: UnpackJob[] = [];
   #running = 0;
+  #isClosing = false;
 
   private constructor(symbols: ShimSymbols, address: number) {
     this.#c = symbols;
@@ -49,7 +52,17 @@ export class UnpackThreads {
     const address = symbols.mr_unpackers_open();
     if (address < 0) return null;
     const threads = new UnpackThreads(symbols, address);
-    return threads.#addSlot() ? threads : null;
+    if (threads.#addSlot()) return threads;
+    threads.close();
+    return null;
+  }
+
+  /** Ends the threads once the jobs that it has taken are done. It must get no more. */
+  close(): void {
+    this.#isClosing = true;
+    if (this.#running > 0) return;
+    this.#channel.close();
+    this.#c.mr_unpackers_close(this.#address);
   }
 
   /** False: it is larger than a slot. */
@@ -65,7 +78,10 @@ export class UnpackThreads {
   #addSlot(): boolean {
     const number = this.#slots.length;
     const address = this.#c.mr_unpackers_start(this.#address, number, PACKED_BYTES_MAX);
-    if (address < 0) return false;
+    if (address < 0) {
+      noteRefusal("a decompression thread", errnoName(address), FEWER_THREADS);
+      return false;
+    }
     const memory = memoryAt(address, BLOCKS_AT + BLOCKS_BYTES + PACKED_BYTES_MAX);
     const slot = {
       number,
@@ -110,8 +126,9 @@ export class UnpackThreads {
     assert(job !== null, "the result of no batch", number);
     job.walk.memory.set(slot.walk);
     slot.job = null;
-    if (--this.#running === 0) this.#channel.release();
     this.#goOn(slot);
+    if (--this.#running === 0) this.#channel.release();
+    if (this.#isClosing) this.close();
     job.done(reason);
   };
 

@@ -11,12 +11,9 @@ const symbols = loadCompiledShim();
 const bytes = new Uint8Array(16 * 1024).map((_, index) => index * 31);
 
 summary(() => {
-  for (let kind = symbols.mr_crc_kind(0); kind > 0; kind--) {
-    const native = new ShimNative({ ...symbols, mr_crc_kind: () => kind }, "cc");
-    bench(`16 KiB, ${native.capabilities.crc}`, () => {
-      symbols.mr_crc_kind(kind);
-      return native.crc32c(bytes, 0, bytes.length);
-    });
+  for (let kind = Infinity; kind > 0; kind--) {
+    const native = new ShimNative({ ...symbols, mr_crc_prepare: (tables) => (kind = symbols.mr_crc_prepare(tables, kind)) }, "cc");
+    bench(`16 KiB, ${native.capabilities.crc}`, () => native.crc32c(bytes, 0, bytes.length));
   }
 });
 

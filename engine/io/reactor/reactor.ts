@@ -1,5 +1,5 @@
 import type { Doorbell } from "../../../native/runtime.ts";
-import { NativeError } from "../../../native/errno.ts";
+import { NativeError, errnoName } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import type { ReactorCalls, Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
@@ -10,6 +10,7 @@ import { JobResources } from "./send_job.ts";
 import { SendRoom } from "./send_room.ts";
 import { SlabPool } from "./slabs.ts";
 import type { Slab } from "./slabs.ts";
+import { FEWER_THREADS, noteRefusal } from "../../../native/refusals.ts";
 
 /** What a shard can receive before the loop has looked at any of it. Up to SLABS_MAX of reactor.h. */
 const SLABS_A_SHARD = 6;
@@ -19,6 +20,8 @@ const SENDERS_A_FLUSH = 32;
 const BYTES_A_FLUSH = 96 * 1024;
 /** After so long, memory that load has left behind and threads without a socket are given back. */
 const TIDY_MS = 1_000;
+
+const COPIED_INSTEAD = "fetched records are copied instead, which takes more CPU time";
 
 /** A socket or a listener. */
 export interface Member {
@@ -178,6 +181,7 @@ export class Reactor {
       while (this.#lanes.length <= index + 1) this.#addLane(this.calls.openShard(this.loop.shard));
     } catch (error) {
       if (!(error instanceof NativeError)) throw error;
+      noteRefusal("a network thread", error.code, FEWER_THREADS);
     }
     return this.#lanes[index + 1] ?? this.#lanes.at(-1)!;
   }
@@ -185,6 +189,7 @@ export class Reactor {
   #addLane(shard: Shard): Lane {
     const onEvent: OnEvent = (kind, slotId, slabId, at, value) => {
       if (kind === ShardEvent.SLAB_FULL) return this.#replaceSlab(lane, this.slabs.byId(slabId));
+      if (kind === ShardEvent.COPYING) return noteRefusal("sendfile", errnoName(value), COPIED_INSTEAD);
       const member = this.#members[slotId]!;
       if (kind !== ShardEvent.DATA) return member.onEvent(kind, value);
       this.servedInRow = this.served === member ? this.servedInRow + 1 : 1;
@@ -192,7 +197,7 @@ export class Reactor {
       member.onData(lane.current = this.slabs.byId(slabId), at, value);
     };
     const lane: Lane = { shard, onEvent, slabs: new Set(), current: null, largeJobs: 0 };
-    this.#lanes.push(lane);
+    if (this.#lanes.push(lane) === 2) process.on("exit", this.#haltThreads);
     while (lane.slabs.size < SLABS_A_SHARD) this.#giveSlab(lane);
     shard.submit();
     return lane;
@@ -278,8 +283,13 @@ export class Reactor {
     while (this.slabs.trim());
   }
 
+  readonly #haltThreads = (): void => {
+    for (const { shard } of this.#lanes.slice(1)) shard.halt();
+  };
+
   /** Threads first: they ring the loop's bell. */
-  #closeLanes(from: number): void {
+  #closeLanes(from: 0 | 1): void {
+    process.off("exit", this.#haltThreads);
     for (const { shard, slabs } of this.#lanes.splice(from).reverse()) {
       shard.close();
       for (const slab of slabs) this.slabs.filled(slab);

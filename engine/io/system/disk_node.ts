@@ -1,7 +1,6 @@
 import * as fs from "node:fs";
 import { release as kernelRelease } from "node:os";
 import { dirname, join } from "node:path";
-import { isMainThread } from "../../../native/builtins.ts";
 import { EAGAIN, ENOSYS, errnoName } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
@@ -76,8 +75,7 @@ export class NodeDisk implements Disk {
   }
 
   useThreads(configured: () => number | null): void {
-    // A Worker can be terminated while a thread writes from its memory.
-    const threads = this.hasThreads || !isMainThread ? null : this.#native.ioThreads();
+    const threads = this.hasThreads ? null : this.#native.ioThreads();
     if (threads?.prepare() !== true) return;
     const mode = ioModeOf(process.env["MILLRACE_IO"]);
     const processors = navigator.hardwareConcurrency;
@@ -510,6 +508,7 @@ class NodeDiskLock implements DiskLock {
     this.#native = native;
     this.#fd = fd;
     this.path = path;
+    native.retain();
   }
 
   get isHeld(): boolean {
@@ -551,6 +550,7 @@ class NodeDiskLock implements DiskLock {
     if (this.#fd < 0) return;
     fs.closeSync(this.#fd); // the lock belongs to the open file: it goes with its only descriptor
     this.#fd = -1;
+    this.#native.release();
   }
 }
 

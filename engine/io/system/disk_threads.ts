@@ -1,5 +1,5 @@
 import * as fs from "node:fs";
-import { NativeError } from "../../../native/errno.ts";
+import { NativeError, errnoName } from "../../../native/errno.ts";
 import { JobKind, PIECES_A_JOB } from "../../../native/io_threads.ts";
 import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads.ts";
 import { SHARES_DESCRIPTORS } from "../../../native/runtime.ts";
@@ -9,6 +9,7 @@ import type { PathFacts, ScannedBatch } from "../disk.ts";
 import { codeOf } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
 import type { WritePlacement } from "../placement.ts";
+import { isUnavailable, noteRefusal } from "../../../native/refusals.ts";
 
 /** To check a smaller batch takes the loop less time than to hand it over. */
 const SCAN_BYTES_MIN = 64 * 1024;
@@ -79,10 +80,17 @@ export class DiskThreads {
   stat(path: string): Promise<PathFacts | null> {
     return new Promise<PathFacts>((resolve, reject) => {
       this.#run({ kind: JobKind.STAT, pieces: [terminated(path)] }, (result, out) => {
-        if (result < 0) reject(new NativeError("statx", result));
+        if (isUnavailable(result)) resolve(this.#statWithoutStatx(path, result));
+        else if (result < 0) reject(new NativeError("statx", result));
         else resolve({ sizeBytes: out[0]!, isDirectory: out[1] === 1, modifiedMs: out[2]! });
       });
     }).catch(nullIfMissing);
+  }
+
+  async #statWithoutStatx(path: string, result: number): Promise<PathFacts> {
+    const stats = await this.#onRuntimeThread<fs.Stats>((done) => fs.stat(path, done));
+    noteRefusal("statx", errnoName(result), "the runtime's threads examine files instead");
+    return { sizeBytes: stats.size, isDirectory: stats.isDirectory(), modifiedMs: Math.floor(stats.mtimeMs) };
   }
 
   freeBytes(dir: string): Promise<number> {

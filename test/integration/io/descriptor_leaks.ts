@@ -50,8 +50,6 @@ test("opening and closing a log leaves no descriptor behind", async () => {
     await using reader = await openLog({ dir, topic: "t", readOnly: true });
     expect(await values(reader.read({ from: reader.highWatermark - 1 }))).toEqual(["x"]);
   };
-  // The process opens this channel at its first fsync off the event loop, which can be in any round.
-  loadNative().ioThreads();
   // Deno opens a socket pair for the first signal listener, and the test runner adds its own while tests run.
   const listener = () => {};
   process.on("SIGWINCH", listener).off("SIGWINCH", listener);

@@ -14,6 +14,7 @@ import { crc32cBitwise } from "../../support/crc32c_bitwise.ts";
 import { BUILDS } from "../../support/native/builds.ts";
 import { FADVISE_DONTNEED } from "../../../native/native.ts";
 import { dropFromCache, isSeenMissing } from "./contract_files.ts";
+import { onRefusal } from "../../../native/refusals.ts";
 
 const SIZE = 40 * 4096 + 17;
 
@@ -34,6 +35,7 @@ for (const { name, native: loaded, missing } of BUILDS) {
       fd = openSync(join(directory, "file"), "r+");
     });
     afterAll(() => {
+      onRefusal(() => {})(); // or the next broker of this process would log the pretended ones
       closeSync(fd);
       rmSync(directory, { recursive: true, force: true });
     });
@@ -98,21 +100,17 @@ for (const { name, native: loaded, missing } of BUILDS) {
 
     test("every way to compute the CRC that this processor has", () => {
       const bytes = Uint8Array.from({ length: 30_000 }, (_, i) => (i * 131 + (i >> 7)) & 0xff);
-      const best = symbols.mr_crc_kind(0);
-      try {
-        for (let kind = 1; kind <= best; kind++) {
-          expect(symbols.mr_crc_kind(kind)).toBe(kind);
-          const native = new ShimNative({ ...symbols, mr_crc_kind: () => kind }, name);
-          for (let length = 0; length < 30_000; length += length < 1400 ? 1 : 997) {
-            const start = length % 23;
-            const end = Math.min(start + length, bytes.length);
-            if (native.crc32c(bytes, start, end) !== crc32cBitwise(bytes, start, end)) {
-              throw new Error(`kind ${kind}, length ${length}`);
-            }
+      const KINDS = ["table", "instruction", "mixed", "folding"];
+      for (let kind = 1; kind <= KINDS.indexOf(loaded.capabilities.crc) + 1; kind++) {
+        const native = new ShimNative({ ...symbols, mr_crc_prepare: (tables) => symbols.mr_crc_prepare(tables, kind) }, name);
+        expect(native.capabilities.crc).toBe(KINDS[kind - 1]!);
+        for (let length = 0; length < 30_000; length += length < 1400 ? 1 : 997) {
+          const start = length % 23;
+          const end = Math.min(start + length, bytes.length);
+          if (native.crc32c(bytes, start, end) !== crc32cBitwise(bytes, start, end)) {
+            throw new Error(`kind ${kind}, length ${length}`);
           }
         }
-      } finally {
-        symbols.mr_crc_kind(0);
       }
     });
   });

@@ -68,6 +68,8 @@ int main(void) {
       if (given[number] < JOBS) give(all, number, file);
     }
   }
+  for (number = 0; number < THREADS; number++) mr_io_stop((double)(i64)threads[number]);
+  mr_io_close(all);
   printf("ok\n");
   return 0;
 }

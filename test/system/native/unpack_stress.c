@@ -106,6 +106,7 @@ int main(void) {
     begin(all, slot, jobs[slot], &expected[slot]);
     begun++;
   }
+  mr_unpackers_close(all);
 #endif
   printf("ok\n");
   return 0;
