@@ -1,5 +1,6 @@
 import type { TlsMaterial } from "../../native/tls.ts";
 import type { DiskFile } from "./disk.ts";
+import type { Logger } from "./logger.ts";
 
 /**
  * Net: what a broker serves its clients through: stream connections that others open.
@@ -33,6 +34,8 @@ export interface ListenOptions {
   readonly tls?: TlsListening;
   /** num.network.threads now. Absent or null: as the processors allow. */
   readonly networkThreads?: () => number | null;
+  /** Hears of connections that fail for a local reason, and of system calls that the machine refuses. */
+  readonly logger?: Logger | undefined;
   /** For each connection, before any of its bytes; null turns it away. */
   accept(socket: Socket): SocketHandler | null;
 }
@@ -45,16 +48,51 @@ export interface TlsListening {
     readonly material: TlsMaterial | null;
     /** True: no certificate of a peer may be accepted. */
     readonly trustsNobody: boolean;
+    /** The names of the trusted certificates do not fit into a handshake. */
+    readonly hasTooManyNames: boolean;
+    /** Why a certificate that the TLS library has accepted is refused all the same, or null. */
+    problemOf(peer: PeerChain): string | null;
   };
   readonly clientAuth: "none" | "requested" | "required";
   /** Somebody could not be let in: his address, and why. */
   readonly onRefused?: (peer: string, reason: string) => void;
 }
 
+/** A client's certificates, as DER. */
+export interface PeerChain {
+  readonly certificate: Uint8Array;
+  /** Each is the issuer of the one before. */
+  issuers(): Uint8Array[];
+  /** False: `issuers` were linked by name, and need not be the ones that the library has verified. */
+  readonly isVerified: boolean;
+}
+
+/** The runtimes' TLS always sends the names, so only OpenSSL can serve such a listener. */
+export function hasLargeTrustStore({ clientAuth, identity }: TlsListening): boolean {
+  return clientAuth !== "none" && identity.hasTooManyNames;
+}
+
 /** Reasons for `onRefused`. */
 export const NOT_TRUSTED = "its certificate is not trusted";
 export const NO_HANDSHAKE =
   "it does not use TLS, shares no protocol or cipher, or does not trust this certificate";
+const LARGE_TRUST_STORE =
+  "so large a truststore needs OpenSSL 3: restart the node with libssl.so.3 installed, or remove entries";
+export const SLOW_HANDSHAKE = "it did not complete the handshake in time";
+
+/** For the runtimes' TLS. */
+export function whyNoHandshake(listening: TlsListening): string {
+  return hasLargeTrustStore(listening) ? LARGE_TRUST_STORE : NO_HANDSHAKE;
+}
+
+/** `reason`: a text, or what was thrown. */
+export function logReset(logger: Logger | undefined, peer: string, reason: unknown): void {
+  logger?.warn(`resetting a connection: ${String(reason)}`, { peer });
+}
+
+export function logFailedAccept(logger: Logger | undefined, code: string): void {
+  logger?.warn(`cannot accept connections: ${code}; check the limits of open files and memory`);
+}
 
 /** Who is at the other end of an encrypted connection. */
 export interface PeerIdentity {

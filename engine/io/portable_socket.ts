@@ -4,14 +4,20 @@ import { subjectOf } from "../core/model/distinguished_name.ts";
 import type { DiskFile } from "./disk.ts";
 import { HANDSHAKE_MS_MAX, LEAVING_BYTES_MAX, LEAVING_MS_MAX } from "./leaving.ts";
 import type { LeavingCount } from "./leaving.ts";
-import { NOT_TRUSTED, NO_HANDSHAKE, SOCKET_CLOSED } from "./net.ts";
-import type { PeerIdentity, Socket, SocketAddresses, SocketHandler } from "./net.ts";
+import { NOT_TRUSTED, SLOW_HANDSHAKE, SOCKET_CLOSED, logReset, whyNoHandshake } from "./net.ts";
+import type { ListenOptions, PeerIdentity, Socket, SocketAddresses, SocketHandler } from "./net.ts";
 import { sendCopied } from "./send_copied.ts";
 
 /** Bytes of a file that are read and written in one step. */
 const COPY_BYTES = 256 * 1024;
 /** Filled and written within one call, by all connections. */
 let copyBuffer: Uint8Array | null = null;
+
+export interface RawCertificate {
+  readonly raw?: Uint8Array;
+  /** Absent if it is abbreviated. A root is its own issuer. */
+  readonly issuerCertificate?: RawCertificate;
+}
 
 /** A socket of the runtime, in the shape of Bun's. */
 export interface RawSocket {
@@ -28,7 +34,7 @@ export interface RawSocket {
   end(): void;
   /** Closes at once: `PortableSocket.closed` is called before this returns. */
   terminate(): void;
-  getPeerCertificate(): { readonly raw?: Uint8Array } | null;
+  getPeerCertificate(isAbbreviated: boolean): RawCertificate | null;
   getServername(): string | undefined;
 }
 
@@ -44,6 +50,7 @@ export interface RawListener {
 export class PortableSocket implements Socket {
   readonly #leaving: LeavingCount;
   readonly #raw: RawSocket;
+  readonly #options: ListenOptions;
   readonly localAddress: string;
   readonly localPort: number;
   readonly remoteAddress: string;
@@ -61,29 +68,47 @@ export class PortableSocket implements Socket {
     raw: RawSocket,
     addresses: SocketAddresses,
     leaving: LeavingCount,
-    isEncrypted: boolean,
+    options: ListenOptions,
   ) {
     this.#leaving = leaving;
     this.#raw = raw;
+    this.#options = options;
     this.localAddress = addresses.localAddress;
     this.localPort = addresses.localPort;
     this.remoteAddress = addresses.remoteAddress;
     this.remotePort = addresses.remotePort;
-    if (!isEncrypted) return;
+    if (options.tls === undefined) return;
     this.identity = null;
-    this.#timer = setTimeout(() => this.cut(), HANDSHAKE_MS_MAX);
+    this.#timer = setTimeout(() => this.fail(SLOW_HANDSHAKE), HANDSHAKE_MS_MAX);
     this.#timer.unref();
+  }
+
+  /** Before any handshake, so that limits of connections hold for clients that never finish one. */
+  accept(): void {
+    try {
+      this.handler = this.#options.accept(this);
+    } catch (error) {
+      return this.fail(error);
+    }
+    if (this.handler === null) this.close();
   }
 
   /** Returns why the peer is not let in, or null. */
   secured(isDone: boolean, needsCertificate: boolean, trustsNobody: boolean): string | null {
     this.#stopTimer();
-    const certificate = isDone ? this.#raw.getPeerCertificate()?.raw ?? null : null;
+    const certificate = isDone ? this.#raw.getPeerCertificate(true)?.raw ?? null : null;
     // Whoever shows a certificate shows a good one, also where none is needed.
     const isWelcome = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
     if (!isDone || !isWelcome) {
       this.cut();
-      return isDone ? NOT_TRUSTED : NO_HANDSHAKE;
+      return isDone ? NOT_TRUSTED : whyNoHandshake(this.#options.tls!);
+    }
+    const issuers = (): Uint8Array[] => issuersOf(this.#raw.getPeerCertificate(false));
+    const { identity } = this.#options.tls!;
+    const problem = certificate && identity.problemOf({ certificate, issuers, isVerified: false });
+    if (problem !== null) {
+      this.cut();
+      return `${NOT_TRUSTED} (${problem})`;
     }
     const subject = certificate === null ? null : subjectOf(certificate);
     this.identity = { subject, serverName: this.#raw.getServername() || null };
@@ -150,6 +175,12 @@ export class PortableSocket implements Socket {
     this.#detach();
   }
 
+  /** Logs the reason, and resets the connection. */
+  fail(reason: unknown): void {
+    logReset(this.#options.logger, this.remoteAddress, reason);
+    this.cut();
+  }
+
   /** At once, whatever the peer sees of it. */
   cut(): void {
     this.#raw.terminate();
@@ -171,6 +202,18 @@ export class PortableSocket implements Socket {
     this.#isOpen = false;
     const { handler } = this;
     this.handler = null;
-    handler?.onClose();
+    try {
+      handler?.onClose();
+    } catch (error) {
+      logReset(this.#options.logger, this.remoteAddress, error);
+    }
   }
+}
+
+function issuersOf(certificate: RawCertificate | null): Uint8Array[] {
+  const issuers = new Set<RawCertificate>();
+  for (let next = certificate?.issuerCertificate; next && !issuers.has(next); next = next.issuerCertificate) {
+    issuers.add(next);
+  }
+  return [...issuers].flatMap(({ raw }) => (raw === undefined ? [] : [raw]));
 }

@@ -56,8 +56,6 @@ export type MechanismName = (typeof MECHANISMS)[number];
 const OAUTHBEARER = "OAUTHBEARER";
 const OFFERED = [...MECHANISMS, OAUTHBEARER] as const;
 
-/** A stranger's request has to be small whatever else is allowed: with TLS he then holds under 64 KiB. */
-const REQUEST_BYTES_MAX = 32 * 1024;
 const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule";
 const PRINCIPAL_BUILDER = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
@@ -134,7 +132,7 @@ function readSasl(prefix: string, textOf: SettingText, problems: string[]): List
   return {
     mechanisms,
     failureDelayMs: Number(textOf("connection.failed.authentication.delay.ms") ?? 0),
-    requestBytesMax: Math.min(Number(own("sasl.server.max.receive.size") ?? Infinity), REQUEST_BYTES_MAX),
+    requestBytesMax: Number(own("sasl.server.max.receive.size")!),
   };
 }
 

@@ -31,11 +31,16 @@ export function isCertificate(block: string): boolean {
 /** Throws RangeError for a block that holds no certificate. */
 export function expiryOf(certificate: string): CertificateExpiry {
   const [, notAfter] = partsOf(fieldsOf(certificate).validity);
-  const written = Buffer.from(contentOf(notAfter)).toString("latin1");
+  return { subject: subjectOf(derOf(certificate)), expiresAtMs: timeOf(notAfter) };
+}
+
+/** Milliseconds since 1970. */
+export function timeOf(time: Element | undefined): number {
+  const written = Buffer.from(contentOf(time)).toString("latin1");
   // RFC 5280: two digits stand for the years 1950 to 2049.
-  const century = notAfter!.tag !== TAG_UTC_TIME ? "" : written < "50" ? "20" : "19";
+  const century = time!.tag !== TAG_UTC_TIME ? "" : written < "50" ? "20" : "19";
   const iso = (century + written).replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)/, "$1-$2-$3T$4:$5:$6");
-  return { subject: subjectOf(derOf(certificate)), expiresAtMs: Date.parse(iso) };
+  return Date.parse(iso);
 }
 
 /** `leaf`, followed by those of `others` that lead from it towards a root. Throws RangeError. */
@@ -56,6 +61,6 @@ function fieldsOf(certificate: string): Record<"issuer" | "validity" | "subject"
   return { issuer, validity, subject };
 }
 
-function derOf(block: string): Uint8Array {
+export function derOf(block: string): Uint8Array {
   return Buffer.from(block.replace(/-----[^-]+-----/g, ""), "base64");
 }

@@ -26,6 +26,9 @@ export interface TokenHolder {
   readonly expiresAtMs: number;
 }
 
+/** What Java's trim leaves. JavaScript's also removes Unicode spaces, which would merge distinct users. */
+const TRIMMED = /[^\0- ](?:.*[^\0- ])?/s;
+
 /** Some providers pad the parts, or use plain base64; Kafka takes both. */
 const PART = /^[\w+/-]*={0,2}$/;
 
@@ -81,8 +84,9 @@ export function judgeClaims(
     return `its ${scopeClaim} is not a list of strings`;
   }
   const subject = claims[subjectClaim];
-  if (typeof subject !== "string" || subject.trim() === "") return `its ${subjectClaim} names nobody`;
-  return { subject, issuedAtMs: iat * 1000, expiresAtMs: exp * 1000 };
+  const trimmed = typeof subject === "string" ? TRIMMED.exec(subject)?.[0] ?? "" : "";
+  if (trimmed.trim() === "") return `its ${subjectClaim} names nobody`;
+  return { subject: trimmed, issuedAtMs: iat * 1000, expiresAtMs: exp * 1000 };
 }
 
 function isTime(value: unknown): value is number {

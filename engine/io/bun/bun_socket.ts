@@ -42,11 +42,9 @@ export function handlersFor(
         remoteAddress: plainAddress(bun.remoteAddress), remotePort: bun.remotePort,
       };
       const own = tls === undefined ? bun : upgraded(bun, tls, () => socket);
-      const socket: PortableSocket = new PortableSocket(own, addresses, leaving, tls !== undefined);
+      const socket: PortableSocket = new PortableSocket(own, addresses, leaving, options);
       if (tls === undefined) sockets.set(bun, socket);
-      // Before any handshake, so that limits of connections hold for clients that never finish one.
-      socket.handler = options.accept(socket);
-      if (socket.handler === null) socket.close();
+      socket.accept();
     },
   };
 }
@@ -60,7 +58,7 @@ function eventsOf(socketOf: SocketOf): BunHandlers<undefined> {
     end: (bun) => socketOf(bun)?.peerEnded(),
     close: (bun) => socketOf(bun)?.closed(),
     // Bun closes the socket itself after a system error; an exception of ours must not leave it open.
-    error: (bun) => socketOf(bun)?.cut(),
+    error: (bun, error) => socketOf(bun)?.fail(error),
   };
 }
 
@@ -86,10 +84,10 @@ function upgraded(
         const socket = socketOf();
         const problem = socket.secured(isDone, clientAuth === "required", trustsNobody);
         if (problem === null) return;
-        const code = (error as { code?: string } | null)?.code ?? "no code";
+        const code = (error as { code?: string } | null)?.code;
         // Load balancers and controllers connect and hang up, to see whether the port is open.
         if (code === "ECONNRESET") return;
-        onRefused?.(socket.remoteAddress, `${problem} (${code})`);
+        onRefused?.(socket.remoteAddress, code === undefined ? problem : `${problem} (${code})`);
       },
     },
   };

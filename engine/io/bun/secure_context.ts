@@ -2,12 +2,15 @@ import type * as Tls from "node:tls";
 import { contextOptions } from "../tls_side.ts";
 import type { TlsSide } from "../tls_side.ts";
 
+/** Bun's own groups, and P-521, which OpenSSL and Kafka have. */
+const ecdhCurve = "X25519MLKEM768:X25519:P-256:P-384:P-521";
+
 /** For Bun's `tls` option. Throws what TLS says against the key. */
 export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
   const showing = checksPeers ? null : showingContext(side);
   if (showing !== null) return showing;
   const { createSecureContext } = require("node:tls") as typeof Tls;
-  return { secureContext: createSecureContext(contextOptions(side)).context as unknown };
+  return { secureContext: createSecureContext({ ...contextOptions(side), ecdhCurve }).context as unknown };
 }
 
 /**
@@ -19,7 +22,7 @@ function showingContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | n
   if (!isUsual || own === null || own.passphrase !== undefined) return null;
   const cert = own.chain.join("\n");
   // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
-  const tls = { key: own.key, cert, ca: cert };
+  const tls = { key: own.key, cert, ca: cert, ecdhCurve };
   try {
     // Bun has no other way to try a key.
     Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);

@@ -7,7 +7,7 @@ import { IS_DENO, hasAddon } from "../../../native/nodejs/addon.ts";
 import { resolveNow } from "../../../native/nodejs/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { LeavingCount } from "../leaving.ts";
-import { NO_HANDSHAKE, plainAddress } from "../net.ts";
+import { logFailedAccept, plainAddress, whyNoHandshake } from "../net.ts";
 import type { ListenOptions, TlsListening } from "../net.ts";
 import { PortableSocket } from "../portable_socket.ts";
 import type { RawListener } from "../portable_socket.ts";
@@ -45,7 +45,7 @@ export function openListener(
     serve(plain, options, leaving);
   });
   // A failed accept costs one client its connection.
-  server.on("error", () => {}).listen(handle, backlog);
+  server.on("error", ({ message }) => logFailedAccept(options.logger, message)).listen(handle, backlog);
   return { port, fd: handle.fd ?? -1, stop: () => void server.close() };
 }
 
@@ -78,7 +78,8 @@ function setBuffers(native: Native, socket: net.Socket, { buffers }: ListenOptio
   if (fd >= 0 && buffers.receiveBytes > 0) native.setReceiveBuffer(fd, buffers.receiveBytes);
 }
 
-function serve(plain: net.Socket, { accept, tls }: ListenOptions, leaving: LeavingCount): void {
+function serve(plain: net.Socket, options: ListenOptions, leaving: LeavingCount): void {
+  const { tls } = options;
   // It was reset before it was accepted.
   if (plain.remoteAddress === undefined) return void plain.destroy();
   const addresses = {
@@ -87,11 +88,9 @@ function serve(plain: net.Socket, { accept, tls }: ListenOptions, leaving: Leavi
   };
   const own = tls === undefined ? plain : encrypted(plain, tls, () => socket);
   const raw = new NodeRawSocket(own);
-  const socket: PortableSocket = new PortableSocket(raw, addresses, leaving, tls !== undefined);
+  const socket: PortableSocket = new PortableSocket(raw, addresses, leaving, options);
   raw.attach(socket);
-  // Before any handshake, so that limits of connections hold for clients that never finish one.
-  socket.handler = accept(socket);
-  if (socket.handler === null) socket.close();
+  socket.accept();
 }
 
 function encrypted(plain: net.Socket, listening: TlsListening, socketOf: () => PortableSocket): net.Socket {
@@ -100,12 +99,16 @@ function encrypted(plain: net.Socket, listening: TlsListening, socketOf: () => P
   const requestCert = clientAuth !== "none";
   return new TLSSocket(plain, { ...context, isServer: true, requestCert, rejectUnauthorized: false })
     .once("secure", () => {
-      const problem = socketOf().secured(true, clientAuth === "required", trustsNobody);
-      if (problem !== null) onRefused?.(socketOf().remoteAddress, problem);
+      try {
+        const problem = socketOf().secured(true, clientAuth === "required", trustsNobody);
+        if (problem !== null) onRefused?.(socketOf().remoteAddress, problem);
+      } catch (error) {
+        socketOf().fail(error);
+      }
     })
     .once("error", ({ code = "no code" }: NodeJS.ErrnoException) => {
       // Load balancers and controllers connect and hang up, to see whether the port is open.
       if (socketOf().identity !== null || code === "ECONNRESET") return;
-      onRefused?.(socketOf().remoteAddress, `${NO_HANDSHAKE} (${code})`);
+      onRefused?.(socketOf().remoteAddress, `${whyNoHandshake(listening)} (${code})`);
     });
 }

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { PortableSocket, RawSocket } from "../portable_socket.ts";
+import type { PortableSocket, RawCertificate, RawSocket } from "../portable_socket.ts";
 
 /** node:net takes every write whole, and keeps the array: so much is copied for it at a time. */
 const QUEUED_BYTES_MAX = 256 * 1024;
@@ -66,8 +66,8 @@ export class NodeRawSocket implements RawSocket {
     this.#closed();
   }
 
-  getPeerCertificate(): { readonly raw?: Uint8Array } | null {
-    return (this.#socket as TLSSocket).getPeerCertificate();
+  getPeerCertificate(isAbbreviated: boolean): RawCertificate | null {
+    return (this.#socket as TLSSocket).getPeerCertificate(!isAbbreviated);
   }
 
   getServername(): string | undefined {
@@ -84,8 +84,8 @@ export class NodeRawSocket implements RawSocket {
   #tell(event: () => void): void {
     try {
       event();
-    } catch {
-      this.terminate();
+    } catch (error) {
+      this.#owner?.fail(error);
     }
   }
 

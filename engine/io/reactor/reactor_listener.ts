@@ -1,4 +1,4 @@
-import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
+import { EAGAIN, errnoName } from "../../../native/errno.ts";
 import type { Endpoint, Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
 import { addressOfBytes } from "../../core/base/ip_address.ts";
@@ -9,13 +9,14 @@ import type { Member, Reactor } from "./reactor.ts";
 import { ReactorSocket } from "./reactor_socket.ts";
 import type { SocketHome } from "./reactor_socket.ts";
 import type { TlsAcceptor } from "./tls_acceptor.ts";
+import { logFailedAccept, logReset } from "../net.ts";
+import type { Logger } from "../logger.ts";
 
 const ACCEPTS_A_TURN = 64;
-/** Without a descriptor or memory for a connection, the listener stays readable: the loop would spin. */
+/** After most errors of accept the listener stays readable: the loop would spin. */
 const RETRY_MS = 100;
-const EXHAUSTED: ReadonlySet<string> = new Set(["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"]);
 
-export interface ListenerHome extends Omit<SocketHome, "hasFixedReceiveBuffer" | "threads"> {
+export interface ListenerHome extends Omit<SocketHome, "hasFixedReceiveBuffer" | "logger" | "threads"> {
   /** Asked whenever a client connects. */
   readonly threadsNow: () => ThreadCounts;
 }
@@ -25,18 +26,22 @@ export class ReactorListener implements Member, SocketHome {
   readonly reactor: Reactor;
   readonly leaving: LeavingCount;
   readonly tls: TlsAcceptor | null;
+  readonly logger: Logger | undefined;
   threads: ThreadCounts;
   readonly #threadsNow: () => ThreadCounts;
   readonly #options: ListenOptions;
   readonly #fd: number;
   readonly #slot: Slot;
   #isStopped = false;
+  /** An error of accept was logged, and clients have been waiting ever since. */
+  #isFailing = false;
 
   /** Takes over the listening socket `fd`, unless it throws NativeError. */
   constructor(home: ListenerHome, options: ListenOptions, fd: number) {
     const reactor = this.reactor = home.reactor;
     this.leaving = home.leaving;
     this.tls = home.tls;
+    this.logger = options.logger;
     this.#options = options;
     this.#fd = fd;
     this.#threadsNow = home.threadsNow;
@@ -68,9 +73,9 @@ export class ReactorListener implements Member, SocketHome {
     this.reactor.socketThreads = this.threads.forSockets;
     for (let count = 0; count < ACCEPTS_A_TURN && !this.#isStopped; count++) {
       const accepted = this.reactor.calls.accept(this.#fd);
-      if (accepted === -EAGAIN) return;
+      if (accepted === -EAGAIN) return void (this.#isFailing = false);
       if (typeof accepted !== "number") this.#serve(accepted.fd, accepted.local, accepted.remote);
-      else if (EXHAUSTED.has(errnoName(accepted))) return this.#rest();
+      else if (errnoName(accepted) !== "ECONNABORTED") return this.#rest(errnoName(accepted));
     }
   }
 
@@ -80,7 +85,9 @@ export class ReactorListener implements Member, SocketHome {
 
   flushed(): void {}
 
-  #rest(): void {
+  #rest(code: string): void {
+    if (!this.#isFailing) logFailedAccept(this.logger, code);
+    this.#isFailing = true;
     const { reactor } = this;
     reactor.command(reactor.loop, Command.STOP, this.#slot);
     setTimeout(() => {
@@ -105,9 +112,9 @@ export class ReactorListener implements Member, SocketHome {
       socket = new ReactorSocket(this, addresses, fd, room);
       socket.attach(this.#options.accept(socket));
     } catch (error) {
-      if (socket !== null) return socket.cut();
+      if (socket !== null) return socket.fail(error);
       native.close(fd);
-      if (!(error instanceof NativeError)) throw error;
+      logReset(this.logger, addresses.remoteAddress, error);
     }
   }
 }

@@ -5,7 +5,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import type { DiskFile } from "../disk.ts";
 import { LEAVING_BYTES_MAX, LEAVING_MS_MAX, HANDSHAKE_MS_MAX } from "../leaving.ts";
 import type { LeavingCount } from "../leaving.ts";
-import { FileTooShort, SOCKET_CLOSED } from "../net.ts";
+import { FileTooShort, SLOW_HANDSHAKE, SOCKET_CLOSED, logReset } from "../net.ts";
 import type { PeerIdentity, Socket, SocketAddresses, SocketHandler } from "../net.ts";
 import { Inbox } from "./inbox.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
@@ -15,6 +15,7 @@ import { ROOM_BYTES } from "./send_room.ts";
 import type { RoomUser } from "./send_room.ts";
 import type { Slab } from "./slabs.ts";
 import type { TlsAcceptor } from "./tls_acceptor.ts";
+import type { Logger } from "../logger.ts";
 
 /**
  * A socket counts as the only one that is served after so many reads in a row. To send 1 MiB takes the loop
@@ -28,6 +29,8 @@ const ALONE_MIN = 32;
 const HELPED_TURN_BYTES_MIN = 192 * 1024;
 const HELPED_BYTES_MIN = 4096;
 
+const PEER_IS_GONE: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "ENOTCONN"]);
+
 /** What the sockets of one listener share. */
 export interface SocketHome {
   readonly reactor: Reactor;
@@ -35,6 +38,7 @@ export interface SocketHome {
   readonly tls: TlsAcceptor | null;
   readonly threads: ThreadCounts;
   readonly hasFixedReceiveBuffer: boolean;
+  readonly logger: Logger | undefined;
 }
 
 /**
@@ -111,7 +115,7 @@ export class ReactorSocket implements Socket, Member {
     if (this.#home.tls !== null) {
       this.#hasTls = this.#home.tls.begin(this.#slot, this.remoteAddress);
       if (!this.#hasTls) return this.cut();
-      this.#timer = setTimeout(() => this.cut(), HANDSHAKE_MS_MAX).unref();
+      this.#timer = setTimeout(() => this.fail(SLOW_HANDSHAKE), HANDSHAKE_MS_MAX).unref();
     }
     this.#syncReading();
   }
@@ -126,8 +130,8 @@ export class ReactorSocket implements Socket, Member {
     if (this.#lane.shard.isThread !== this.#belongsOnThread) this.#move();
     try {
       this.#inbox.deliver(this.#handler!, slab, at, count);
-    } catch {
-      this.cut();
+    } catch (error) {
+      this.fail(error);
     }
   }
 
@@ -305,6 +309,14 @@ export class ReactorSocket implements Socket, Member {
   }
 
   onEvent(kind: ShardEvent, value: number): void {
+    try {
+      this.#handle(kind, value);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  #handle(kind: ShardEvent, value: number): void {
     if (kind === ShardEvent.SENT) return this.#sent();
     if (kind === ShardEvent.STOPPED) return --this.#stops === 0 ? this.#stopped() : undefined;
     if (this.#phase === "closing") return;
@@ -319,6 +331,8 @@ export class ReactorSocket implements Socket, Member {
     const fault = code === "EIO" ? new DiskFault("sendfile", path, code) : null;
     if (code === "ENODATA" || fault !== null) {
       this.#guarded(() => this.#handler?.onSendFailed?.(fault ?? new FileTooShort()));
+    } else if (!this.#isRefused && !PEER_IS_GONE.has(code)) {
+      return this.fail(path === "" ? code : `${code} while sending ${path}`);
     }
     this.cut();
   }
@@ -346,6 +360,12 @@ export class ReactorSocket implements Socket, Member {
     this.#timer = setTimeout(() => this.#release(), wasTold ? 0 : LEAVING_MS_MAX).unref();
     this.#detach();
     this.#closeIfDone();
+  }
+
+  /** Logs the reason, and resets the connection. */
+  fail(reason: unknown): void {
+    logReset(this.#home.logger, this.remoteAddress, reason);
+    this.cut();
   }
 
   /** At once, whatever the peer sees of it. */
@@ -389,6 +409,8 @@ export class ReactorSocket implements Socket, Member {
     const reactor = this.#reactor;
     this.#outbox.ended();
     if (this.#isRefused) this.#home.tls!.tellRefusal(this.#slot, this.remoteAddress);
+    const tlsError = this.identity == null ? null : this.#home.tls!.errorOf(this.#slot);
+    if (tlsError !== null) logReset(this.#home.logger, this.remoteAddress, `TLS failed (${tlsError})`);
     if (this.#hasTls) this.#home.tls!.end(this.#slot);
     if (this.#room !== null) reactor.sendRoom.leave(this.#room);
     reactor.native.close(this.#fd);
@@ -403,8 +425,8 @@ export class ReactorSocket implements Socket, Member {
   #guarded(tell: () => void): void {
     try {
       tell();
-    } catch {
-      this.cut();
+    } catch (error) {
+      this.fail(error);
     }
   }
 }

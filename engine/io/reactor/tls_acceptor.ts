@@ -30,8 +30,9 @@ export class TlsAcceptor {
   /** False: the connection cannot be served. */
   begin(slot: Slot, peer: string): boolean {
     const context = this.#currentContext();
-    if (context !== null) return this.#tls.begin(slot.address, context, this.#listening.clientAuth);
-    this.#listening.onRefused?.(peer, "OpenSSL cannot use the new key store: restart this node");
+    if (context !== null && this.#tls.begin(slot.address, context, this.#listening.clientAuth)) return true;
+    const reason = context === null ? "cannot use the new key store: restart this node" : "is out of memory";
+    this.#listening.onRefused?.(peer, `OpenSSL ${reason}`);
     return false;
   }
 
@@ -44,6 +45,12 @@ export class TlsAcceptor {
       onRefused?.(peer, NOT_TRUSTED);
       return null;
     }
+    const issuers = (): Uint8Array[] => this.#tls.issuers(slot.address);
+    const problem = certificate && identity.problemOf({ certificate, issuers, isVerified: true });
+    if (problem !== null) {
+      onRefused?.(peer, `${NOT_TRUSTED} (${problem})`);
+      return null;
+    }
     const serverName = this.#tls.tell(slot.address, "serverName")?.toString() ?? null;
     return { subject: certificate === null ? null : subjectOf(certificate), serverName };
   }
@@ -53,11 +60,17 @@ export class TlsAcceptor {
    */
   tellRefusal(slot: Slot, peer: string): void {
     const distrust = this.#tls.tell(slot.address, "verifyError");
-    const error = this.#tls.tell(slot.address, "error");
-    if (error === null || error.includes("unexpected eof")) return;
+    const error = this.errorOf(slot);
+    if (error === null) return;
     const isAboutCertificate = distrust !== null || error.includes("did not return a certificate");
     const reason = `${isAboutCertificate ? NOT_TRUSTED : NO_HANDSHAKE} (${(distrust ?? error).toString()})`;
     this.#listening.onRefused?.(peer, reason);
+  }
+
+  /** Null also for a peer that just hung up. */
+  errorOf(slot: Slot): string | null {
+    const error = this.#tls.tell(slot.address, "error")?.toString();
+    return error === undefined || error.includes("unexpected eof") ? null : error;
   }
 
   end(slot: Slot): void {

@@ -5,7 +5,7 @@ import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { HAS_FASTER_TLS, listenForReactor, listenPortably } from "../bun/listen.ts";
 import { LeavingCount } from "../leaving.ts";
-import { NetError } from "../net.ts";
+import { NetError, hasLargeTrustStore } from "../net.ts";
 import type { ListenOptions, Listener, Net, TlsListening } from "../net.ts";
 import { ioModeOf, threadCounts } from "../placement.ts";
 import type { IoMode } from "../placement.ts";
@@ -17,6 +17,7 @@ import type * as TlsAcceptors from "../reactor/tls_acceptor.ts";
 import { descriptorBudget, processDescriptorLimit } from "../system/disk_descriptors.ts";
 import type { Dialer } from "../tcp_stream.ts";
 import type * as Dials from "./dial.ts";
+import { onRefusal } from "../../../native/refusals.ts";
 
 /** One in so many of the descriptors for connections is for the files of responses that are on their way. */
 const FILES_SHARE = 8;
@@ -59,9 +60,22 @@ export class SystemNet implements Net {
   }
 
   listen(options: ListenOptions): Listener {
+    const listener = this.#listen(options);
+    const { logger } = options;
+    if (logger === undefined) return listener;
+    const unsubscribe = onRefusal((message) => logger.warn(message));
+    const stop = (): void => {
+      unsubscribe();
+      listener.stop();
+    };
+    return { ...listener, stop };
+  }
+
+  #listen(options: ListenOptions): Listener {
     const reactor = this.#reactor();
     const threadsNow = () => threadCounts(this.#mode, options.networkThreads?.() ?? null, this.#processors);
-    const wantsOpenSsl = options.tls !== undefined && (!HAS_FASTER_TLS || threadsNow().forSockets > 0);
+    const wantsOpenSsl = options.tls !== undefined &&
+      (!HAS_FASTER_TLS || threadsNow().forSockets > 0 || hasLargeTrustStore(options.tls));
     const tls = reactor !== null && wantsOpenSsl ? openTls(reactor, options.tls!) : null;
     if (reactor === null || (options.tls !== undefined && tls === null)) {
       const { server, ...bound } = this.#bind(options, (host) =>

@@ -7,8 +7,11 @@ import type { CertificateExpiry } from "../../core/model/certificate.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { TlsSettings, TlsStore } from "../../core/config/tls_settings.ts";
 import { secureContextOf } from "../bun/secure_context.ts";
+import type * as Verifiers from "../crypto/client_verifier.ts";
 import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "../crypto/tls_stores.ts";
 import type { OwnKey } from "../crypto/tls_stores.ts";
+import { readCertificates } from "../crypto/x509.ts";
+import type { PeerChain } from "../net.ts";
 
 export interface TlsIdentityOptions {
   /** False for a listener that asks for no certificates. */
@@ -26,6 +29,8 @@ interface Loaded {
   readonly context: object;
   /** Made when a listener first asks for it. */
   readonly material: () => TlsMaterial | null;
+  /** Made when the first client shows a certificate. */
+  verifier?: Verifiers.ClientVerifier;
   /** Why a store of the settings is not the one in use. */
   readonly problem: string | null;
 }
@@ -79,6 +84,17 @@ export class TlsIdentity {
   /** True: no certificate of a peer may be accepted, whatever TLS says of it. */
   get trustsNobody(): boolean {
     return this.#loaded.trust === "nobody";
+  }
+
+  get hasTooManyNames(): boolean {
+    const { material, trust } = this.#loaded;
+    return this.#checksPeers && typeof trust !== "string" && material()?.namesAnchors === false;
+  }
+
+  problemOf(peer: PeerChain): string | null {
+    const loaded = this.#loaded;
+    const { ClientVerifier } = require("../crypto/client_verifier.ts") as typeof Verifiers;
+    return (loaded.verifier ??= new ClientVerifier(loaded.material()?.anchors ?? [])).problemOf(peer);
   }
 
   get problem(): string | null {
@@ -201,8 +217,18 @@ function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trus
     passphrase: own.passphrase ?? "",
     chain: own.chain,
     anchors: trust === "nobody" ? [] : trust === "system" ? wellKnown() : trust,
-    namesAnchors: typeof trust !== "string",
+    namesAnchors: typeof trust !== "string" && namesFit(trust),
   };
+}
+
+/** A certificate request has 64 KiB, for the signature algorithms too. Like Kafka, we then send no names. */
+const NAMES_BYTES_MAX = 65_000;
+/** The length in the list, and the header in DER. */
+const NAME_OVERHEAD_BYTES = 6;
+
+function namesFit(anchors: readonly string[]): boolean {
+  const sizes = readCertificates(anchors).map(({ subject }) => subject.length + NAME_OVERHEAD_BYTES);
+  return sizes.reduce((sum, size) => sum + size, 0) <= NAMES_BYTES_MAX;
 }
 
 function ownKeyFor({ keyPassword, keystore }: TlsSettings): OwnKey | null {

@@ -33,6 +33,9 @@ const SESSION_MS_TOLD_MAX = 100 * 365 * 24 * 3_600_000;
 /** A credential that was made so far in the future shows a wrong clock, by which none would end in time. */
 const CLOCK_OFF_MS_MAX = 10 * 60_000;
 
+/** Only an OAuth token needs a larger request. With TLS, any other client holds under 64 KiB. */
+const SMALL_REQUEST_BYTES_MAX = 32 * 1024;
+
 const API_VERSIONS = 18;
 const SASL_HANDSHAKE = 17;
 const SASL_AUTHENTICATE = 36;
@@ -100,7 +103,8 @@ export class Guard implements Dispatcher, Login {
   watch(connection: KafkaConnection): void {
     this.#connection = connection;
     connection.login = this;
-    connection.restrict(this.#gate.sasl?.requestBytesMax ?? null);
+    const { sasl } = this.#gate;
+    connection.restrict(sasl && Math.min(sasl.requestBytesMax, SMALL_REQUEST_BYTES_MAX));
   }
 
   dispatch(connection: Caller, frame: Frame): NodeCall | null {
@@ -123,7 +127,7 @@ export class Guard implements Dispatcher, Login {
 
   async handshake(name: string, version: number): Promise<AnswerOf<typeof saslHandshakeResponse>> {
     if (this.#gate.sasl === null) return ILLEGAL_HANDSHAKE;
-    const { mechanisms } = this.#gate.sasl;
+    const { mechanisms, requestBytesMax } = this.#gate.sasl;
     if (this.#state === "open") {
       const isDue = this.#sessionEndsAt < Infinity && this.#now - this.#startedAt >= LOGIN_AGAIN_MS_MIN;
       if (!isDue) return ILLEGAL_HANDSHAKE;
@@ -136,6 +140,7 @@ export class Guard implements Dispatcher, Login {
       this.#connection!.end();
       return { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: [...mechanisms.keys()] };
     }
+    if (name === "OAUTHBEARER" && !this.#hasLoggedIn) this.#connection!.restrict(requestBytesMax);
     this.#startedAt = this.#now;
     this.#mechanism = mechanism;
     this.#exchange = mechanism.begin();
@@ -169,7 +174,7 @@ export class Guard implements Dispatcher, Login {
     void this.#take(bytes.subarray(start, end)).then(async (step) => {
       if (step.kind === "failed") await this.#failLate();
       call.answer(step.kind === "failed" ? NO_ANSWER : new BareReply(step.token));
-    });
+    }).catch((error: unknown) => this.#refuse(`its login failed: ${String(error)}`));
     return call;
   }
 
