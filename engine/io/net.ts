@@ -61,9 +61,8 @@ export interface TlsListening {
 /** A client's certificates, as DER. */
 export interface PeerChain {
   readonly certificate: Uint8Array;
-  /** Each is the issuer of the one before. */
   issuers(): Uint8Array[];
-  /** False: `issuers` were linked by name, and need not be the ones that the library has verified. */
+  /** True: `issuers` is the chain the library verified. False: what the client sent, in any order. */
   readonly isVerified: boolean;
 }
 

@@ -8,6 +8,8 @@ import type { Certificate } from "./x509.ts";
 
 /** About 10 MB. A client that was forgotten cannot resume its session with OpenSSL. */
 const REMEMBERED_MAX = 100_000;
+/** Bounds the signatures that one client makes us verify. The JVM takes chains of 10. */
+const ISSUERS_MAX = 16;
 
 /**
  * ClientVerifier: finds a client's chain to a trust anchor, and remembers the certificates that passed.
@@ -24,7 +26,7 @@ export class ClientVerifier {
   readonly #passed = new Map<string, number>();
 
   constructor(anchors: readonly string[]) {
-    const sorted = readCertificates(anchors).sort((one, other) => other.expiresAtMs - one.expiresAtMs);
+    const sorted = readCertificates(anchors).sort(latestExpiryFirst);
     this.#anchors = Map.groupBy(sorted, ({ subject }) => subject);
   }
 
@@ -51,19 +53,35 @@ export class ClientVerifier {
   }
 
   #chainOf(peer: PeerChain): Certificate[] | null {
-    const chain = [readCertificate(peer.certificate)];
-    const issuers = peer.issuers();
-    for (;;) {
-      const last = chain.at(-1)!;
-      if (this.#anchors.get(last.subject)?.some(({ der }) => der.equals(last.der)) === true) return chain;
-      const offered = readCertificates(issuers.splice(0, 1));
-      const next = peer.isVerified
-        ? offered[0]
-        : [...(this.#anchors.get(last.issuer) ?? []), ...offered].find((issuer) => hasSigned(issuer, last));
-      if (next === undefined) return null;
-      chain.push(next);
-    }
+    const own = readCertificate(peer.certificate);
+    const issuers = peer.issuers().slice(0, ISSUERS_MAX);
+    if (!peer.isVerified) return this.#search(own, new Set(readCertificates(issuers).sort(latestExpiryFirst)));
+    const chain = [own, ...issuers.map(readCertificate)];
+    const end = chain.findIndex((certificate) => this.#isAnchor(certificate));
+    return end < 0 ? null : chain.slice(0, end + 1);
   }
+
+  /** By signature, since a client could add a strong certificate that has the name of its weak issuer. */
+  #search(certificate: Certificate, unused: Set<Certificate>): Certificate[] | null {
+    if (this.#isAnchor(certificate)) return [certificate];
+    const anchor = this.#anchors.get(certificate.issuer)?.find((issuer) => hasSigned(issuer, certificate));
+    if (anchor !== undefined) return [certificate, anchor];
+    for (const issuer of unused) {
+      if (!hasSigned(issuer, certificate)) continue;
+      unused.delete(issuer);
+      const rest = this.#search(issuer, unused);
+      if (rest !== null) return [certificate, ...rest];
+    }
+    return null;
+  }
+
+  #isAnchor({ der, subject }: Certificate): boolean {
+    return this.#anchors.get(subject)?.some((anchor) => anchor.der.equals(der)) ?? false;
+  }
+}
+
+function latestExpiryFirst(one: Certificate, other: Certificate): number {
+  return other.expiresAtMs - one.expiresAtMs;
 }
 
 function hasSigned(issuer: Certificate, certificate: Certificate): boolean {

@@ -174,7 +174,10 @@ export class Guard implements Dispatcher, Login {
     void this.#take(bytes.subarray(start, end)).then(async (step) => {
       if (step.kind === "failed") await this.#failLate();
       call.answer(step.kind === "failed" ? NO_ANSWER : new BareReply(step.token));
-    }).catch((error: unknown) => this.#refuse(`its login failed: ${String(error)}`));
+    }).catch((error: unknown) => {
+      this.#tellFailure(String(error));
+      this.#refuse("its login failed");
+    });
     return call;
   }
 

@@ -45,8 +45,8 @@ export class LoopFileSystem {
   readonly mountPoint: string;
   readonly #root: string;
 
-  static make(size: string, mountOptions = ""): LoopFileSystem {
-    const root = mkdtempSync(join(tmpdir(), "millrace-loop-"));
+  static make(size: string, mountOptions = "", parent = tmpdir()): LoopFileSystem {
+    const root = mkdtempSync(join(parent, "millrace-loop-"));
     const image = join(root, "image");
     const mountPoint = join(root, "mount");
     mkdirSync(mountPoint);
@@ -64,6 +64,12 @@ export class LoopFileSystem {
   /** From now on everything answers EIO, as a disk that died: needs xfs_io. */
   fail(): void {
     mustRunNow("xfs_io", "-x", "-c", "shutdown", this.mountPoint);
+  }
+
+  /** Writes to it wait, and so the device of a file system whose image it holds hangs. */
+  freeze(): Disposable {
+    mustRunNow("fsfreeze", "--freeze", this.mountPoint);
+    return { [Symbol.dispose]: () => mustRunNow("fsfreeze", "--unfreeze", this.mountPoint) };
   }
 
   /** With all that had reached the device. Nothing may run on it. */

@@ -81,6 +81,7 @@ async function logIn(value: string, user = "", at = running): Promise<{ code: nu
 describe("is taken", () => {
   test.each([
     ["signed with RSA", () => rsa(claims())],
+    ["of 500 KB", () => rsa({ ...claims(), groups: "g".repeat(375_000) })],
     ["that does not name its key", () => rsa(claims(), { alg: "RS256" })],
     ["signed with an elliptic curve", () => token({ alg: "ES256", kid: "e" }, claims(), (signed) =>
       sign("sha256", signed, { key: EC.privateKey, dsaEncoding: "ieee-p1363" }))],
@@ -89,6 +90,15 @@ describe("is taken", () => {
     expect(code).toBe(0);
     expect(lifetimeMs).toBeGreaterThan(3_500_000);
     expect(lifetimeMs).toBeLessThanOrEqual(3_600_000);
+  });
+
+  test("for its subject as Java trims it", async () => {
+    expect((await logIn(rsa({ ...claims(), sub: " \talice\n" }), "a=alice")).code).toBe(0);
+    expect((await logIn(rsa({ ...claims(), sub: "\u00a0alice" }), "a=alice")).code).not.toBe(0);
+  });
+
+  test("only up to sasl.server.max.receive.size", async () => {
+    await expect(logIn(rsa({ ...claims(), groups: "g".repeat(400_000) }))).rejects.toThrow();
   });
 
   test("by our own commands, which fetch it", async () => {
