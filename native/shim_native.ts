@@ -75,7 +75,8 @@ export class ShimNative {
   readonly #table = new Float64Array(PIECES_MAX * 2);
   readonly #crcMemory = new ArrayBuffer(CRC_TABLES_BYTES);
   readonly #crcTables = addressOf(this.#crcMemory);
-  readonly #syncs = new Set<number>();
+  /** The address of each running sync, or 0. */
+  readonly #syncs = new Float64Array(SYNCS_MAX);
   #unpackRoom: Mapping | null = null;
   #userCount = 0;
   #ioThreads: IoThreads | null = null;
@@ -203,15 +204,17 @@ export class ShimNative {
   beginSyncfs(fd: number): number {
     assertFd(fd);
     if (!this.capabilities.threads) return -ENOSYS;
-    const sync = this.#syncs.size < SYNCS_MAX ? this.#c.mr_syncfs_begin(fd) : -EAGAIN;
-    if (sync >= 0) this.#syncs.add(sync);
+    const sync = this.#syncs.indexOf(0);
+    const address = sync < 0 ? -EAGAIN : this.#c.mr_syncfs_begin(fd);
+    if (address < 0) return address;
+    this.#syncs[sync] = address;
     return sync;
   }
 
   endSyncfs(sync: number): number {
-    assert(this.#syncs.has(sync), "not a sync that was begun", sync);
-    const result = this.#c.mr_syncfs_end(sync);
-    if (result !== -EAGAIN) this.#syncs.delete(sync);
+    assert(this.#syncs[sync]! > 0, "not a sync that was begun", sync);
+    const result = this.#c.mr_syncfs_end(this.#syncs[sync]!);
+    if (result !== -EAGAIN) this.#syncs[sync] = 0;
     return result;
   }
 

@@ -55,7 +55,9 @@ export class ClientVerifier {
   #chainOf(peer: PeerChain): Certificate[] | null {
     const own = readCertificate(peer.certificate);
     const issuers = peer.issuers().slice(0, ISSUERS_MAX);
-    if (!peer.isVerified) return this.#search(own, new Set(readCertificates(issuers).sort(latestExpiryFirst)));
+    if (!peer.isVerified) {
+      return this.#search(own, new Set(readCertificates(issuers).sort(latestExpiryFirst)));
+    }
     const chain = [own, ...issuers.map(readCertificate)];
     const end = chain.findIndex((certificate) => this.#isAnchor(certificate));
     return end < 0 ? null : chain.slice(0, end + 1);

@@ -75,22 +75,22 @@ const tlsClient = (mode: string) => `${PRELUDE}
   const identity = new TlsIdentity(readTlsSettings((name) => properties[name] ?? null, []), { checksPeers: false });
   process.cpuUsage = () => ({ user: 0, system: 0 });
   const { port } = listen("${mode}", echo, { tls: { identity, clientAuth: "none" }, networkThreads: () => 1 });
-  const client = require("node:tls").connect({ host: "127.0.0.1", port, rejectUnauthorized: false });
+  const plain = require("node:net").connect({ host: "127.0.0.1", port, noDelay: true });
+  // The loop turns between the two parts of each record, so that OpenSSL has to ask for more.
+  const socket = new (require("node:stream").Duplex)({
+    read() {},
+    write: (bytes, _, done) => plain.write(bytes.subarray(0, 9), () => setImmediate(setImmediate, () => plain.write(bytes.subarray(9), done))),
+  });
+  plain.on("data", (bytes) => socket.push(bytes)).on("close", () => process.exit(1));
+  const client = require("node:tls").connect({ socket, rejectUnauthorized: false });
   client.write("x"), await once(client, "data");
 `;
 
 test.skipIf(!hasOpenSsl)("an error that the host leaves in OpenSSL's queue ends no connection", async () => {
   expect(await outputOf(`${tlsClient("load")}
     const { SSL_CTX_new } = require("bun:ffi").dlopen("libssl.so.3", { SSL_CTX_new: { args: ["ptr"] } }).symbols;
-    for (let round = 0; round < 5; round++) {
-      SSL_CTX_new(null);
-      // After so many bytes the reactor reads on until OpenSSL has no more.
-      client.write(Buffer.alloc(40_000));
-      await new Promise((done, fail) => {
-        let left = 40_000;
-        client.removeAllListeners("data").on("close", fail).on("data", ({ length }) => (left -= length) === 0 && done());
-      });
-    }
+    SSL_CTX_new(null);
+    client.write("y"), await once(client, "data");
     console.log("served");
     process.exit();
   `)).toBe("served");
