@@ -16,7 +16,7 @@ let copyBuffer: Uint8Array | null = null;
 export interface RawCertificate {
   readonly raw?: Uint8Array;
   /** Absent if it is abbreviated. A root is its own issuer. */
-  readonly issuerCertificate?: RawCertificate;
+  readonly issuerCertificate?: RawCertificate | undefined;
 }
 
 /** A socket of the runtime, in the shape of Bun's. */
@@ -35,6 +35,8 @@ export interface RawSocket {
   /** Closes at once: `PortableSocket.closed` is called before this returns. */
   terminate(): void;
   getPeerCertificate(isAbbreviated: boolean): RawCertificate | null;
+  /** Has intermediates that Node.js leaves out of the other if they were sent out of order. */
+  getPeerX509Certificate(): RawCertificate | undefined;
   getServername(): string | undefined;
 }
 
@@ -103,7 +105,8 @@ export class PortableSocket implements Socket {
       this.cut();
       return isDone ? NOT_TRUSTED : whyNoHandshake(this.#options.tls!);
     }
-    const issuers = (): Uint8Array[] => issuersOf(this.#raw.getPeerCertificate(false));
+    const issuers = (): Uint8Array[] =>
+      [this.#raw.getPeerCertificate(false), this.#raw.getPeerX509Certificate() ?? null].flatMap(issuersOf);
     const { identity } = this.#options.tls!;
     const problem = certificate && identity.problemOf({ certificate, issuers, isVerified: false });
     if (problem !== null) {

@@ -70,6 +70,10 @@ export class NodeRawSocket implements RawSocket {
     return (this.#socket as TLSSocket).getPeerCertificate(!isAbbreviated);
   }
 
+  getPeerX509Certificate(): RawCertificate | undefined {
+    return (this.#socket as TLSSocket).getPeerX509Certificate();
+  }
+
   getServername(): string | undefined {
     return (this.#socket as TLSSocket).servername || undefined;
   }
