@@ -302,6 +302,7 @@ EXPORT double mr_unpackers_close(double address) {
   for (slot = 0; slot < UNPACKERS_MAX; slot++) {
     struct unpacker *own = &all->slots[slot];
     if (!own->thread) continue;
+    (void)LOAD(own->turn); /* orders the thread's last job before what follows */
     mr_unpackers_begin(address, slot, QUIT);
     join_thread(own->thread);
     call(SYS_MUNMAP, (i64)own->job, own->mapped_bytes, 0, 0, 0, 0);

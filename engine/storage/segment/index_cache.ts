@@ -9,8 +9,8 @@ import { DiskFault } from "../../core/model/errors.ts";
  */
 export const INDEX_MAPS_MAX = 4096;
 
-/** To halve a shorter run would load no fewer pages. */
-const RUN_BYTES_MAX = 8192;
+/** Such a run lies in one page or two. */
+const RUN_BYTES_MAX = 4096;
 
 const NOTHING = new Uint8Array(0);
 
@@ -18,6 +18,15 @@ const NOTHING = new Uint8Array(0);
 export interface SealedIndexFile {
   readonly file: DiskFile;
   readonly sizeBytes: number;
+}
+
+/**
+ * Copies of the entries at which searches have halved an index, since each load of a page is a system call.
+ * They form a binary tree: the root is 1, and the children of n are 2n and 2n + 1.
+ */
+interface Pivots {
+  readonly entries: Uint8Array;
+  readonly isCopied: Uint8Array;
 }
 
 /**
@@ -34,6 +43,7 @@ export class IndexCache {
   readonly #mapsMax: number;
   /** In order of last use. */
   readonly #maps = new Map<SealedIndexFile, MappedFile>();
+  readonly #pivots = new WeakMap<MappedFile, Pivots>();
 
   constructor(mapsMax: number = INDEX_MAPS_MAX) {
     assert(mapsMax >= 2, "a segment has two indexes", mapsMax);
@@ -58,11 +68,20 @@ export class IndexCache {
     const bytes = map.bytes();
     let first = 0;
     let last = index.sizeBytes / entryBytes - 1;
-    while ((last - first) * entryBytes > RUN_BYTES_MAX) {
+    let pivots: Pivots | undefined;
+    for (let node = 1; (last - first) * entryBytes > RUN_BYTES_MAX; ) {
+      pivots ??= this.#pivotsOf(map, entryBytes);
       const middle = (first + last) >>> 1;
-      load(index.file, map, middle * entryBytes, entryBytes);
-      if (isBefore(bytes, middle)) first = middle;
+      if (pivots.isCopied[node] !== 1) {
+        const at = middle * entryBytes;
+        load(index.file, map, at, entryBytes);
+        pivots.entries.set(bytes.subarray(at, at + entryBytes), node * entryBytes);
+        pivots.isCopied[node] = 1;
+      }
+      const goesRight = isBefore(pivots.entries, node);
+      if (goesRight) first = middle;
       else last = middle;
+      node = 2 * node + Number(goesRight);
     }
     const start = first * entryBytes;
     const length = (last + 1) * entryBytes - start;
@@ -76,6 +95,16 @@ export class IndexCache {
     const map = this.#mapOf(index);
     load(index.file, map, index.sizeBytes - entryBytes, entryBytes);
     return map.bytes().subarray(index.sizeBytes - entryBytes);
+  }
+
+  #pivotsOf(map: MappedFile, entryBytes: number): Pivots {
+    let pivots = this.#pivots.get(map);
+    if (pivots === undefined) {
+      const count = 2 * Math.ceil(map.length / (RUN_BYTES_MAX - entryBytes));
+      pivots = { entries: new Uint8Array(count * entryBytes), isCopied: new Uint8Array(count) };
+      this.#pivots.set(map, pivots);
+    }
+    return pivots;
   }
 
   #mapOf(index: SealedIndexFile): MappedFile {
