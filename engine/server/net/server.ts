@@ -85,7 +85,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
   /** `name` is one of the `listeners` of the options. */
   listen(name: string, options: Omit<ListenOptions, "accept">): Listener {
     const accept = (socket: Socket) => this.#admission.arrive(socket, name);
-    const listener = this.#options.net.listen({ ...options, accept });
+    const listener = this.#options.net.listen({ ...options, accept, logger: this.logger });
     this.#listeners.push(listener);
     return listener;
   }
