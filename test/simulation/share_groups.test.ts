@@ -93,3 +93,15 @@ test.each([0x01, 0x80])("a batch whose last offset has rotted by mask %d ends wh
   expect(acquiredRecords).toEqual([]);
   expect(errorCode).toBeOneOf([ErrorCode.CORRUPT_MESSAGE, ErrorCode.KAFKA_STORAGE_ERROR]); // before and after the scrub's report
 });
+
+test("a new group does not start at the stale high watermark of a new leader", () => {
+  const harness = new ClusterHarness(64, 3, PROPERTIES);
+  harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
+  join(harness, "g");
+  expect(harness.produce("t", "before").errorCode).toBe(0);
+  harness.node(1).kill();
+  harness.until(() => harness.partition("t").leader === 2 && harness.isLed("t"));
+  const member = new ShareMemberClient(harness.world.connect("n2"), "g", "m");
+  const [fetched] = harness.world.wait(member.fetch(harness.cluster.image.topic("t")!.id, { 0: [] }, { maxWaitMs: 500 }));
+  expect(fetched!.errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE);
+});

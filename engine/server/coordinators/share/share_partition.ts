@@ -173,6 +173,9 @@ export class SharePartition {
     const { clock, partition } = this.#parts;
     const { offsetReset } = this.#parts.rules();
     if (offsetReset === "earliest") return partition.log.logStartOffset;
+    if (partition.leadership?.hasReachedEpoch === false) {
+      throw new KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, "the new leader's high watermark is not current");
+    }
     if (offsetReset === "latest") return partition.highWatermark;
     const timestamp = (clock.wallMs() - offsetReset.beforeMs) as TimestampMs;
     const hit = await partition.offsetForTimestamp(timestamp, "uncommitted");

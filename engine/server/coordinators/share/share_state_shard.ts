@@ -136,6 +136,8 @@ export class ShareStateShard implements StateMachine {
     const refusal = refusePartition(key) ?? this.#fence(known, stateEpoch, UNINITIALIZED)
       ?? this.#refuseUnknown(key);
     if (refusal !== null) return refusal;
+    // A group coordinator repeats this request after a failover, when members may have consumed already.
+    if (startOffset === UNINITIALIZED && known?.stateEpoch === stateEpoch) return [];
     const nowMs = this.#settings.clock.wallMs();
     return [snapshotRecord(key, {
       snapshotEpoch: known === null ? 0 : known.snapshotEpoch + 1,

@@ -126,6 +126,13 @@ describe("a coordinator", () => {
     expect(await code(write(0, [], { stateEpoch: -1, leaderEpoch: -1 }))).toBe(0);
   });
 
+  test("keeps the progress when an initialization is repeated", async () => {
+    await begin(1, -1);
+    expect(await write(6, [])).toBe(null);
+    expect(await begin(1, -1)).toBe(null);
+    expect(await stored()).toEqual(["6"]);
+  });
+
   test("finds after a restart what it stored, snapshots or not", async () => {
     await begin(1, 10);
     for (let offset = 11; offset < 20; offset++) {
