@@ -170,6 +170,8 @@ class Story {
         ...(isTiered && STORY_TIERING),
         ...(this.#endsInRot && { "log.scrub.interval.ms": "4000" }),
         ...(losesMemory && { "flush.mode": "os" }),
+        // One batch fills a write queue, and connections are metered all the time.
+        ...(this.#world.random("memory").below(3) === 0 && { "queued.max.request.bytes": "400" }),
         // Recovery then begins in the middle of logs.
         ...(this.#world.random("checkpoints").below(3) === 0 && { "log.flush.offset.checkpoint.interval.ms": "2000" }),
       },
