@@ -4,13 +4,17 @@ import type { Disk } from "../../io/disk.ts";
 /** Enough to keep a fast disk busy. More only makes each fsync longer. */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024;
 
+/** `hasTurn` false: the request's deadline has passed. Must not throw. */
+type Resume = (hasTurn: boolean) => void;
+
 /** WriteQueue: bounds the unwritten bytes that producers have in one data directory. Requests take turns. */
 export class WriteQueue {
   unwrittenBytes = 0;
   /** It has been full for long, and nothing was written: appends are rejected, and no request waits. */
   isStalled = false;
   readonly #limitBytes: number;
-  readonly #waiting = new Set<() => void>();
+  /** With their deadlines, in the order of arrival. */
+  readonly #waiting = new Map<Resume, number>();
   /** When a sweep first saw it full, with no write since. */
   #fullSinceMs: number | null = null;
   #isServing = false;
@@ -27,9 +31,8 @@ export class WriteQueue {
     return this.#waiting.size;
   }
 
-  /** `append` is called when it is the request's turn, and must not throw. */
-  wait(append: () => void): void {
-    this.#waiting.add(append);
+  wait(resume: Resume, deadlineMs: number): void {
+    this.#waiting.set(resume, deadlineMs);
   }
 
   /** So many of `unwrittenBytes` have been written, or never will be. */
@@ -41,6 +44,11 @@ export class WriteQueue {
   }
 
   sweep(nowMs: MonotonicMs, stallMs: number): void {
+    for (const [resume, deadlineMs] of this.#waiting) {
+      if (deadlineMs > nowMs) continue;
+      this.#waiting.delete(resume);
+      resume(false);
+    }
     if (!this.#isBlocked || nowMs - (this.#fullSinceMs ??= nowMs) < stallMs) return;
     this.isStalled = true;
     this.#serve();
@@ -57,10 +65,10 @@ export class WriteQueue {
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;
-    for (const append of this.#waiting) {
+    for (const resume of this.#waiting.keys()) {
       if (this.#isBlocked) break;
-      this.#waiting.delete(append);
-      append();
+      this.#waiting.delete(resume);
+      resume(true);
     }
     this.#isServing = false;
   }

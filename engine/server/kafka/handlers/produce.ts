@@ -22,7 +22,7 @@
  * - A request that names more than PARTITIONS_AT_ONCE appends in turns, so that others are served
  *   meanwhile; what the connection produces next waits then, too.
  * - A request waits for its turn in each data directory whose write queue is full. Where that queue has
- *   stalled, its partitions get KAFKA_STORAGE_ERROR.
+ *   stalled, its partitions get KAFKA_STORAGE_ERROR. A request that times out there appends nothing.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -190,8 +190,14 @@ class ProduceCall implements Reply, SettlementWaiter {
     request: PiecedProduceRequest,
     passed: readonly WriteQueue[],
   ): Promise<void> {
-    const append = async (): Promise<void> => this.#queueAndAppend(request, [...passed, queue]) ?? undefined;
-    return new Promise((resolve) => queue.wait(() => resolve(append())));
+    const resume = async (hasTurn: boolean): Promise<void> => {
+      if (hasTurn) return this.#queueAndAppend(request, [...passed, queue]) ?? undefined;
+      for (const topic of request.topicData) this.#refuse(topic, ErrorCode.REQUEST_TIMED_OUT);
+      this.#finish();
+    };
+    const deadline = this.#acks === 0 ? Infinity : this.#deadline;
+    if (deadline <= this.#call.services.sweptAt) return resume(false);
+    return new Promise((resolve) => queue.wait((hasTurn) => resolve(resume(hasTurn)), deadline));
   }
 
   #fullQueue({ topicData }: PiecedProduceRequest, passed: readonly WriteQueue[]): WriteQueue | null {

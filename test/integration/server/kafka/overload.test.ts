@@ -51,10 +51,10 @@ async function newClient() {
   return client;
 }
 
-async function produce(client: Client, partitions: number[], bytes: number, fill = 0) {
+async function produce(client: Client, partitions: number[], bytes: number, fill = 0, timeoutMs = 2 ** 30) {
   const records = batchOf([{ value: new Uint8Array(bytes).fill(fill) }]);
   const topicData = [{ name: "t", partitionData: partitions.map((index) => ({ index, records })) }];
-  const { responses } = await client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 2 ** 30, topicData }, 9);
+  const { responses } = await client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs, topicData }, 9);
   return responses[0]!.partitionResponses;
 }
 
@@ -109,6 +109,12 @@ describe("with the disk of partition 0 hung", () => {
     expect(new Set(offsets.flat())).toEqual(new Set(many(36, (at) => at + 1)));
     await leapUntil(() => !running.broker.memory.requestMemory.isPressed, "metering ends");
     expect([running.broker.heldBytes, ...running.broker.writes.all.map((queue) => queue.unwrittenBytes)]).toEqual([0, 0, 0]);
+  });
+
+  test("a request times out in the queue, and is not written", async () => {
+    const { log } = await flood(2 ** 30);
+    expect(await errorsOf(await newClient(), [1, 0], 100, 0, 1)).toEqual(many(2, () => ErrorCode.REQUEST_TIMED_OUT));
+    expect<number>(log.logEndOffset).toBe(2);
   });
 
   test("for long, its partitions get a retriable error, and the other disk's do not", async () => {
