@@ -54,7 +54,7 @@ export class WaitingConnection implements SocketHandler {
     this.#chunks.push(bytes);
     this.#heldBytes += bytes.length;
     const hasRoom = this.#room.hold(bytes.length, this.#heldBytes);
-    this.#isIdentified ||= this.#room.identify(this, Buffer.concat(this.#chunks));
+    if (!this.#isIdentified) this.#isIdentified = this.#room.identify(this, Buffer.concat(this.#chunks));
     if (hasRoom || this.#isPaused || this.#inner !== null) return;
     this.#isPaused = true;
     this.socket.pause();
