@@ -40,6 +40,7 @@ import { peersOf } from "./peer_connections.ts";
 import { firstTargetOf } from "../../core/wire/produce_request.ts";
 import type { LaneKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
+import { warnOfLargeBudget } from "../../io/memory_budget.ts";
 
 /** Producers wait for a stalled disk for so many of its timeouts: by default, half of their own timeout. */
 const STALL_TIMEOUTS_WAITED = 3;
@@ -88,6 +89,7 @@ export class Broker implements Services {
   readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
   readonly access: Access | null;
+  parkedPartitions = 0;
   quotas: Quotas | null = null;
   openToOthers: Services["openToOthers"];
   requestMeter: RequestTimes | null = null;
@@ -154,6 +156,7 @@ export class Broker implements Services {
       throw error;
     }
     for (const { disk } of store.directories) disk.useThreads(() => broker.#setNumber("num.io.threads"));
+    warnOfLargeBudget(broker.memory.budget, broker.logger);
     broker.#coordinators.start();
     return broker;
   }

@@ -64,6 +64,8 @@ export interface Services extends NodeServices {
   readonly settlements: Settlements;
   readonly writes: WriteQueues;
   readonly memory: ServerMemory;
+  /** Partitions that parked fetches watch. */
+  parkedPartitions: number;
   readonly deletedTopics: DeletedTopics<Call>;
   readonly transactions: TransactionCoordinator;
   readonly groups: GroupCoordinator;

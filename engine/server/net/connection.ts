@@ -254,7 +254,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
 
   onEnd(): void {
     this.#peerEnded = true;
-    this.#hurry();
+    this.hurry();
     this.#run();
   }
 
@@ -341,7 +341,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
     if (this.#isEnding || this.#isClosed) return;
     this.#isEnding = true;
     this.#dropRequests();
-    this.#hurry();
+    this.hurry();
     this.#run();
   }
 
@@ -481,9 +481,11 @@ export abstract class Connection<Call extends Exchange = Exchange>
     this.close();
   }
 
-  /** Parked requests answer with what they have. */
-  #hurry(): void {
-    for (const call of this.#calls.slice(this.#first)) call.onHurry?.();
+  /** Parked requests answer with what they have. False: none can. */
+  hurry(): boolean {
+    const parked = this.calls.filter(({ onHurry }) => onHurry !== null);
+    for (const call of parked) call.onHurry?.();
+    return parked.length > 0;
   }
 
   #dropRequests(): void {

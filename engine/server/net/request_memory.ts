@@ -7,6 +7,8 @@ const WINDOW_BYTES_MAX = 32 * 1024;
 const SOCKET_BYTES_MIN = 128 * 1024;
 /** A request that holds its grant for longer has a slow sender, or is parked. */
 const GRANT_MS_MAX = 1_000;
+/** How long it may keep others waiting when there is no memory to set it aside. */
+const OBSTRUCTION_MS_MAX = 10_000;
 
 /** The data directory that a request writes to; null for all other requests. */
 export type LaneKey = object | null;
@@ -27,10 +29,9 @@ export interface Applicant {
 export interface Grant {
   readonly lane: Lane;
   state: "waiting" | "held" | "lapsed";
-  bytes: number;
+  readonly bytes: number;
   /** When a sweep first saw it held. */
   heldAtMs: number | null;
-  hasLapsed: boolean;
 }
 
 interface Lane {
@@ -55,10 +56,12 @@ export class RequestMemory {
   /** Received and not yet answered, in memory or not. */
   unansweredBytes = 0;
   connectionCount = 0;
-  /** One each for windows, grants and lapsed grants. The fourth is for unwritten records. */
+  /** One each for windows, grants and slow senders. The fourth is for unwritten records. */
   readonly #quarterBytes: number;
   readonly #onPressureChanged: () => void;
   readonly #lanes = new Map<LaneKey, Lane>();
+  /** Requests whose first grant has lapsed are completed here, where they hold up no fast sender. */
+  readonly #slowLane: Lane = { grantedBytes: 0, waiting: new Set() };
   readonly #grants = new Map<Applicant, Grant>();
 
   constructor(limitBytes: number, onPressureChanged: () => void) {
@@ -77,7 +80,7 @@ export class RequestMemory {
 
   /** Connections that wait for a grant. */
   get waitingCount(): number {
-    let count = 0;
+    let count = this.#slowLane.waiting.size;
     for (const { waiting } of this.#lanes.values()) count += waiting.size;
     return count;
   }
@@ -96,10 +99,9 @@ export class RequestMemory {
 
   /** For an applicant without a grant, or with a lapsed one. The grant may be held at once. */
   apply(applicant: Applicant, key: LaneKey, bytes: number): Grant {
-    const lane = this.#lanes.get(key) ?? { grantedBytes: 0, waiting: new Set() };
-    this.#lanes.set(key, lane);
-    const hasLapsed = this.#grants.has(applicant);
-    const grant: Grant = { lane, state: "waiting", bytes, heldAtMs: null, hasLapsed };
+    if (!this.#lanes.has(key)) this.#lanes.set(key, { grantedBytes: 0, waiting: new Set() });
+    const lane = this.#grants.has(applicant) ? this.#slowLane : this.#lanes.get(key)!;
+    const grant: Grant = { lane, state: "waiting", bytes, heldAtMs: null };
     this.#grants.set(applicant, grant);
     if (lane.waiting.size > 0 || !this.#tryToGrant(grant)) lane.waiting.add(applicant);
     return grant;
@@ -129,8 +131,8 @@ export class RequestMemory {
 
   #tryToGrant(grant: Grant): boolean {
     const { bytes, lane } = grant;
-    if (lane.grantedBytes > 0 && lane.grantedBytes + bytes > this.#quarterBytes / this.#lanes.size)
-      return false;
+    const limitBytes = this.#quarterBytes / (lane === this.#slowLane ? 1 : this.#lanes.size);
+    if (lane.grantedBytes > 0 && lane.grantedBytes + bytes > limitBytes) return false;
     lane.grantedBytes += bytes;
     grant.state = "held";
     return true;
@@ -147,22 +149,33 @@ export class RequestMemory {
   /** Slow holders give way to those who wait, for as long as there is memory for what they have sent. */
   #makeWay(nowMs: MonotonicMs): Applicant[] {
     const grants = [...this.#grants];
-    let lapsedBytes = 0;
-    let isBlocked = false;
-    for (const [applicant, { hasLapsed }] of grants) if (hasLapsed) lapsedBytes += applicant.bufferedBytes;
+    const lapsed = grants.filter(([, { lane, state }]) => state === "lapsed" || lane === this.#slowLane);
+    let lapsedBytes = lapsed.reduce((sum, [{ bufferedBytes }]) => sum + bufferedBytes, 0);
+    const obstacles = new Set<Applicant>();
+    let isFull = false;
     for (const [applicant, grant] of grants) {
       if (grant.state !== "held" || grant.lane.waiting.size === 0 || applicant.hasQueuedWrite) continue;
-      if (nowMs - (grant.heldAtMs ??= nowMs) < GRANT_MS_MAX) continue;
-      isBlocked = lapsedBytes >= this.#quarterBytes;
-      if (isBlocked) continue;
-      if (!grant.hasLapsed) lapsedBytes += applicant.bufferedBytes;
-      grant.state = "lapsed";
-      grant.hasLapsed = true;
-      grant.lane.grantedBytes -= grant.bytes;
-      applicant.onGrantChanged();
-      this.#serve(grant.lane);
+      const heldMs = nowMs - (grant.heldAtMs ??= nowMs);
+      if (heldMs < GRANT_MS_MAX) continue;
+      const { bufferedBytes } = applicant;
+      if (grant.lane === this.#slowLane) {
+        if (applicant.isStuck(nowMs)) obstacles.add(applicant);
+      } else if (lapsedBytes < this.#quarterBytes || bufferedBytes <= SOCKET_BYTES_MIN) {
+        lapsedBytes += bufferedBytes;
+        this.#lapse(applicant, grant);
+      } else {
+        isFull = true;
+        if (heldMs > OBSTRUCTION_MS_MAX) obstacles.add(applicant);
+      }
     }
-    if (!isBlocked) return [];
-    return [...this.#grants.keys()].filter((applicant) => applicant.isStuck(nowMs));
+    if (isFull) for (const [applicant] of lapsed) if (applicant.isStuck(nowMs)) obstacles.add(applicant);
+    return [...obstacles];
+  }
+
+  #lapse(applicant: Applicant, grant: Grant): void {
+    grant.state = "lapsed";
+    grant.lane.grantedBytes -= grant.bytes;
+    applicant.onGrantChanged();
+    this.#serve(grant.lane);
   }
 }

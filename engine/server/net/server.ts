@@ -180,12 +180,13 @@ export class Server<Served extends Connection> implements ConnectionHost {
 
   /** Disconnects clients that hold memory which others need, and that make no progress. */
   #relieve(): void {
-    for (const stuck of this.requestMemory.sweep(this.sweptAt)) {
-      this.#drop(stuck as Served, "stuck requests fill the request memory", stuck.bufferedBytes);
+    for (const stuck of this.requestMemory.sweep(this.sweptAt) as Served[]) {
+      if (!stuck.hurry()) this.#drop(stuck, "stuck requests fill the request memory", stuck.bufferedBytes);
     }
     if (!this.isResponseMemoryFull) return;
     const unread = (connection: Served): number => connection.unreadBytes(this.sweptAt);
-    const stalled = [...this.connections].filter((connection) => unread(connection) > 0);
+    const shareBytes = this.budget.responseBytes / this.connectionCount;
+    const stalled = [...this.connections].filter((connection) => unread(connection) > shareBytes);
     for (const connection of stalled.sort((one, other) => unread(other) - unread(one))) {
       if (!this.isResponseMemoryFull) return;
       this.#drop(connection, "unread responses fill the response memory", unread(connection));

@@ -147,7 +147,9 @@ async function unpack(inspection: Inspection, bytesMax: number): Promise<Uint8Ar
   try {
     return await codecs.decompress(scan.codec as Codec, packedRecords(batch), bytesMax);
   } catch (error) {
-    return refuseDamage(error);
+    const refused = refuseDamage(error);
+    const message = `the batch decompresses to more than ${bytesMax} bytes: raise memory.budget.bytes`;
+    return refused.errorCode === ErrorCode.MESSAGE_TOO_LARGE ? { ...refused, message } : refused;
   }
 }
 

@@ -69,6 +69,10 @@ const READ_COMMITTED = 1;
 const OPENED_AT_ONCE = 32;
 /** Headers read in at one time, for one request. */
 const WARMED_AT_ONCE = 4;
+/** The heap that a parked fetch takes for each partition that it watches. */
+const PARKED_PARTITION_BYTES = 1024;
+/** How late a consumer may see records while there is no memory to park its fetch. */
+const POLL_MS_MAX = 500;
 const NO_RECORDS = new Uint8Array(0);
 const NOWHERE_ELSE: readonly NodeAnswer[] = [];
 /** The last fetch on each connection of a follower. */
@@ -111,6 +115,7 @@ class FetchCall implements Reply {
   readonly #isNearReader: boolean;
   readonly #rack: string;
   #isParked = false;
+  #parkedCount = 0;
   readonly #maxBytes: number;
   #minBytes: number;
   #maxWaitMs: number;
@@ -202,7 +207,25 @@ class FetchCall implements Reply {
     if (this.#cold.length > 0) this.#warm();
     else if (this.#isDownloading && this.#hasNothingToSay) this.#parkForDownload();
     else if (isDue || !mayWait) this.#finish();
-    else this.#park();
+    else if (this.#hasMemoryToPark) this.#park();
+    else {
+      // The client's next fetch waits in its socket instead, where it takes no memory.
+      this.#call.caller.mute(Math.min(this.#maxWaitMs, POLL_MS_MAX));
+      this.#finish();
+    }
+  }
+
+  get #hasMemoryToPark(): boolean {
+    const { memory, parkedPartitions } = this.#call.services;
+    const count = this.#planned.length;
+    if (count <= PRESSED_FETCH_PARTITIONS_MAX || this.#replicaId >= 0) return true;
+    return (parkedPartitions + count) * PARKED_PARTITION_BYTES <= memory.budget.responseBytes;
+  }
+
+  #unpark(): void {
+    this.#cancel?.();
+    this.#call.services.parkedPartitions -= this.#parkedCount;
+    this.#parkedCount = 0;
   }
 
   get #hasNothingToSay(): boolean {
@@ -233,10 +256,12 @@ class FetchCall implements Reply {
 
   #park(): void {
     this.#isParked = true;
+    this.#parkedCount = this.#planned.length;
+    this.#call.services.parkedPartitions += this.#parkedCount;
     this.#looks = COLD_LOOKS_MAX; // what comes is in memory
     // Before it is parked, for it may be answered while it is: then nobody may hurry it any more.
     this.#call.onHurry = () => this.#finishAnew(false);
-    this.#call.onAbandoned = () => this.#cancel?.();
+    this.#call.onAbandoned = () => this.#unpark();
     this.#cancel = parkFetch(this.#call.services.clock, {
       partitions: this.#planned.map(({ fetched, partition, plan }) => ({
         partition: partition!,
@@ -397,7 +422,7 @@ class FetchCall implements Reply {
   }
 
   #finish(): void {
-    this.#cancel?.();
+    this.#unpark();
     this.#call.answer(this);
   }
 

@@ -75,9 +75,9 @@ function fetchOf(partitions: number, maxWaitMs = 0) {
   return { maxWaitMs, minBytes: 1, maxBytes: 50 * MIB, topics, forgottenTopicsData: [] };
 }
 
-function framed(request: ReturnType<typeof fetchOf>, padding = 0) {
+function framed(request: ReturnType<typeof fetchOf>) {
   const head = encode(requestHeader, 2, { requestApiKey: 1, requestApiVersion: 12, correlationId: 1, clientId: "hoarder" });
-  const frame = Buffer.concat([Buffer.alloc(4), head, encode(fetchRequest, 12, request), Buffer.alloc(padding)]);
+  const frame = Buffer.concat([Buffer.alloc(4), head, encode(fetchRequest, 12, request)]);
   frame.writeInt32BE(frame.length - 4);
   return frame;
 }
@@ -142,30 +142,26 @@ test("metered requests of every size arrive intact", async () => {
   expect(errors.flat()).toEqual(many(160, () => 0));
 });
 
-describe.each([
-  ["incomplete", () => Buffer.concat([Buffer.of(1, 0, 0, 0), Buffer.alloc(200_000)])],
-  ["parked", () => framed(fetchOf(1, 2 ** 30), 200_000)],
-])("%s requests that fill the memory", (_, frame) => {
-  test.if(hasReactor)("stay within it, hold up no small request, and give way to a large one", async () => {
-    await start({ properties: SMALL });
-    const client = await newClient();
-    for (let count = 1; count <= 12; count++) {
-      const before = running.broker.heldBytes;
-      send(frame());
-      await until(() => running.broker.heldBytes > before, "its start has arrived");
-    }
-    await until(() => running.broker.memory.requestMemory.waitingCount > 0, "requests wait");
-    expect(await errorsOf(client, [1], 10)).toEqual([0]);
-    let isAnswered = false;
-    const topics = many(500, () => ({ name: "x".repeat(200) }));
-    const large = client.call({ request: metadataRequest, response: metadataResponse }, { topics, allowAutoTopicCreation: false });
-    void large.then(() => (isAnswered = true));
-    await leapUntil(() => {
-      expect(bufferedBytes()).toBeLessThan(1.5 * MIB);
-      return isAnswered;
-    }, "the large request is answered");
-    expect(running.broker.connectionCount).toBeLessThan(13);
-  });
+test.if(hasReactor)("incomplete requests stay within the memory, and hold up no small one", async () => {
+  await start({ properties: SMALL });
+  const client = await newClient();
+  const frame = Buffer.concat([Buffer.of(1, 0, 0, 0), Buffer.alloc(400_000)]);
+  send(frame);
+  await until(() => running.broker.heldBytes === frame.length, "the first has arrived");
+  many(11, () => send(frame));
+  await until(() => running.broker.memory.requestMemory.waitingCount >= 9, "the others wait");
+  expect(await errorsOf(client, [1], 10)).toEqual([0]);
+  expect(bufferedBytes()).toBeLessThan(1.5 * MIB);
+});
+
+test("fetches that there is no memory to park are answered at once", async () => {
+  await start({ properties: { "memory.budget.bytes": String(16 * MIB) } }, 200);
+  many(10, () => send(framed(fetchOf(200, 2 ** 30))));
+  await until(() => running.broker.parkedPartitions === 2_000, "they are parked");
+  const { responses } = await (await newClient()).call({ request: fetchRequest, response: fetchResponse }, fetchOf(200, 2 ** 30), 12);
+  expect(responses[0]!.partitions).toHaveLength(200);
+  for (const socket of sockets) socket.destroy();
+  await until(() => running.broker.parkedPartitions === 0, "their memory is free");
 });
 
 test("unread responses make later ones smaller, until their readers are disconnected", async () => {
