@@ -1,5 +1,7 @@
 import {
+  accessSync,
   closeSync,
+  constants,
   existsSync,
   fsyncSync,
   lstatSync,
@@ -245,6 +247,7 @@ function isPrivateDirectory(directory: string): boolean {
 function makePrivateDirectory(directory: string): boolean {
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
+    accessSync(directory, constants.W_OK);
   } catch {
     return false; // a read-only installation, no home: the next place is tried, all are reported
   }
