@@ -8,6 +8,7 @@ import type { SeenAbort } from "./check_state.ts";
 import {
   LOG_SUFFIX,
   OFFSET_INDEX_SUFFIX,
+  SWAP_SUFFIX,
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
   segmentPath,
@@ -20,6 +21,15 @@ export interface SegmentSource {
   readonly dir: string;
   readonly report: CheckReport;
   readonly mayHaveGaps: boolean;
+}
+
+/** A compaction renames its segment first, and the indexes after it. */
+function indexPath({ dir, disk }: SegmentSource, base: Offset, kind: SegmentFileKind): string {
+  const path = segmentPath(dir, base, kind);
+  const isSwap = (name: string): boolean => disk.exists(name + SWAP_SUFFIX);
+  return isSwap(path) && !disk.exists(path) && !isSwap(segmentPath(dir, base, LOG_SUFFIX))
+    ? path + SWAP_SUFFIX
+    : path;
 }
 
 /** The three indexes of one segment, fed batch by batch. */
@@ -39,7 +49,7 @@ export class SegmentIndexes {
     this.#check = check;
     const severity: Severity = isRebuilt ? "warning" : "error";
     const read = (kind: SegmentFileKind) => {
-      const path = segmentPath(check.dir, base, kind);
+      const path = indexPath(check, base, kind);
       const bytes = mayHaveTail
         ? readAtMost(check.disk, path, largestIndex(check.disk, check.dir, base))
         : check.disk.readAll(path);

@@ -97,3 +97,12 @@ test("a partition.metadata that a full disk cut short is completed by the next a
   await log.flush();
   expect(logProblems(disk)).toEqual([]);
 });
+
+test("a compacted segment whose index is not renamed yet, but not one without an index", async () => {
+  const disk = await written((log) => (append(log, batchOfSize(2_000)), log.roll()));
+  fsyncedTo(disk, 1);
+  disk.rename(fileOf(0, "index"), fileOf(0, "index.swap"));
+  expect(errors(disk)).toEqual([]);
+  disk.rename(fileOf(0, "index.swap"), fileOf(0, "index.deleted"));
+  expect(errors(disk)).toEqual(["missing"]);
+});
