@@ -8,7 +8,9 @@ const SOCKET_BYTES_MIN = 128 * 1024;
 /** A request that holds its grant for longer has a slow sender, or is parked. */
 const GRANT_MS_MAX = 1_000;
 /** How long it may keep others waiting when there is no memory to set it aside. */
-const OBSTRUCTION_MS_MAX = 10_000;
+const OBSTRUCTION_MS_MAX = 5_000;
+/** What a slow sender had queued in the kernel while it waited. So much can always be set aside. */
+const SLOW_START_BYTES_MAX = 2 * SOCKET_BYTES_MIN;
 
 /** The data directory that a request writes to; null for all other requests. */
 export type LaneKey = object | null;
@@ -160,7 +162,7 @@ export class RequestMemory {
       const { bufferedBytes } = applicant;
       if (grant.lane === this.#slowLane) {
         if (applicant.isStuck(nowMs)) obstacles.add(applicant);
-      } else if (lapsedBytes < this.#quarterBytes || bufferedBytes <= SOCKET_BYTES_MIN) {
+      } else if (lapsedBytes < this.#quarterBytes || bufferedBytes <= SLOW_START_BYTES_MAX) {
         lapsedBytes += bufferedBytes;
         this.#lapse(applicant, grant);
       } else {

@@ -10,7 +10,7 @@ import { Connection } from "../../../../engine/server/net/connection.ts";
 import { Server } from "../../../../engine/server/net/server.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
-const PARKED_BYTES = 200_000;
+const PARKED_BYTES = 270_000;
 
 /** Responds with one byte: to a request of PARKED_BYTES only when it is hurried. */
 class Protocol extends Connection {
