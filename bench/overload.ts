@@ -22,7 +22,12 @@ const USAGE = `bun bench/overload.ts [options]
   --json             a line of JSON for each row`;
 const MIB = 1024 * 1024;
 const TOPICS = 8;
-const RETENTION = { "log.retention.check.interval.ms": "500", "log.initial.task.delay.ms": "0" };
+/** Of both sides: the disk must not fill up, and all producers must be able to connect at once. */
+const COMMON = {
+  "log.retention.check.interval.ms": "500",
+  "log.initial.task.delay.ms": "0",
+  "socket.listen.backlog.size": "2048",
+};
 
 const { values: flags } = parseArgs({
   options: {
@@ -44,7 +49,7 @@ interface Side {
 }
 
 async function prepare(kind: Kind): Promise<Side> {
-  const trio = await Trio.format({ ...kind, properties: { ...RETENTION, ...kind.properties } }, ["a", "b"]);
+  const trio = await Trio.format({ ...kind, properties: { ...COMMON, ...kind.properties } }, ["a", "b"]);
   await trio.makeWhole();
   await trio.spread("ready", 2);
   const names = Array.from({ length: TOPICS }, (_, at) => `t${at}`);

@@ -39,7 +39,7 @@ async function produceOne(): Promise<void> {
   const request = { acks: -1, timeoutMs: 30_000, topicData };
   const { responses } = await producer.call({ request: produceRequest, response: produceResponse }, request, 9);
   const { errorCode } = responses[0]!.partitionResponses[0]!;
-  if (errorCode !== 0) throw new Error(`the light producer got error ${errorCode}`);
+  if (errorCode !== 0) console.error(`the light producer got error ${errorCode}`);
 }
 
 await Promise.all([askMetadata(), produceOne()]);

@@ -36,7 +36,7 @@ export async function produce(port: number, frame: Buffer, endMs: number, tally:
   const closed = Promise.withResolvers<void>();
   let [requests, responses, writtenBytes] = [IN_FLIGHT, 0, 0];
   const drain = (socket: Socket): void => {
-    for (let isTaken = true; isTaken && writtenBytes < requests * frame.length; ) {
+    for (let isTaken = true; isTaken && writtenBytes < requests * frame.length;) {
       const at = writtenBytes % frame.length;
       const taken = Math.max(0, socket.write(frame, at, frame.length - at));
       writtenBytes += taken;
@@ -58,7 +58,11 @@ export async function produce(port: number, frame: Buffer, endMs: number, tally:
     }
     drain(socket);
   };
-  const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { open, drain, data, close: () => closed.resolve() } });
+  const socket = await Bun.connect({
+    hostname: "127.0.0.1",
+    port,
+    socket: { open, drain, data, close: () => closed.resolve() },
+  });
   const timer = setTimeout(() => socket.terminate(), Math.max(0, endMs - performance.now()) + DRAIN_MS_MAX);
   await closed.promise;
   clearTimeout(timer);
