@@ -172,6 +172,8 @@ class Story {
         ...(losesMemory && { "flush.mode": "os" }),
         // One batch fills a write queue, and connections are metered all the time.
         ...(this.#world.random("memory").below(3) === 0 && { "queued.max.request.bytes": "400" }),
+        // A few batches make a large response, which moves a partition to another connection.
+        ...(this.#world.random("fetch size").below(3) === 0 && { "replica.fetch.max.bytes": "400" }),
         // Recovery then begins in the middle of logs.
         ...(this.#world.random("checkpoints").below(3) === 0 && { "log.flush.offset.checkpoint.interval.ms": "2000" }),
       },

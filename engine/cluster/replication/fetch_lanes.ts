@@ -1,12 +1,17 @@
+import type { Clock } from "../../io/clock.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
 import type { FetcherOptions } from "./replica_fetcher.ts";
+
+/** Changes of lane are to be rare: with a Kafka leader, each may take as long as a parked fetch. */
+const BULK_MS = 10_000;
 
 /**
  * FetchLanes: follows one leader. Partitions that have much to catch up with do so over a connection of their
  * own, so that no record which a producer waits for stands in one answer with megabytes of theirs.
  *
  *   follow -> near -- an answer leaves it behind --> far -- it has all that is committed --> near
+ *             near -- in sync, a large response --> bulk -- none for BULK_MS --> near
  *
  * Invariant: a partition is in one lane, and changes it when nothing is under way for it.
  *
@@ -14,17 +19,29 @@ import type { FetcherOptions } from "./replica_fetcher.ts";
  */
 export class FetchLanes {
   readonly #near: ReplicaFetcher;
-  /** Connects when it is first needed. */
+  /** These connect when they are first needed. */
+  readonly #bulk: ReplicaFetcher;
   readonly #far: ReplicaFetcher;
+  readonly #all: readonly ReplicaFetcher[];
+  readonly #clock: Clock;
+  readonly #bulkUntilMs = new Map<FollowedPartition, number>();
 
   constructor(options: FetcherOptions) {
+    const { clock, settings } = options;
     const took = (partition: FollowedPartition) => this.#sort(partition);
-    this.#near = new ReplicaFetcher({ ...options, took });
+    const received = (partition: FollowedPartition, bytes: number): void => {
+      const isLarge = bytes >= settings.partitionBytesMax / 2;
+      if (isLarge) this.#bulkUntilMs.set(partition, clock.monotonicMs() + BULK_MS);
+    };
+    this.#clock = clock;
+    this.#near = new ReplicaFetcher({ ...options, received, took });
+    this.#bulk = new ReplicaFetcher({ ...options, received, took });
     this.#far = new ReplicaFetcher({ ...options, took });
+    this.#all = [this.#near, this.#bulk, this.#far];
   }
 
   get isIdle(): boolean {
-    return this.#near.isIdle && this.#far.isIdle;
+    return this.#all.every(({ isIdle }) => isIdle);
   }
 
   follow(partition: FollowedPartition): void {
@@ -32,19 +49,27 @@ export class FetchLanes {
   }
 
   forget(partition: FollowedPartition): void {
-    this.#near.forget(partition);
-    this.#far.forget(partition);
+    for (const lane of this.#all) lane.forget(partition);
+    this.#bulkUntilMs.delete(partition);
   }
 
   stop(): void {
-    this.#near.stop();
-    this.#far.stop();
+    for (const lane of this.#all) lane.stop();
   }
 
   #sort(partition: FollowedPartition): void {
-    const { isBehind } = partition;
-    if (!(isBehind ? this.#near : this.#far).has(partition)) return;
-    this.forget(partition);
-    (isBehind ? this.#far : this.#near).follow(partition);
+    const wanted = this.#laneFor(partition);
+    if (wanted.has(partition)) return;
+    const current = this.#all.find((lane) => lane.has(partition));
+    if (current === undefined) return;
+    if (wanted !== this.#bulk) this.#bulkUntilMs.delete(partition);
+    current.forget(partition);
+    wanted.follow(partition);
+  }
+
+  #laneFor(partition: FollowedPartition): ReplicaFetcher {
+    if (partition.isBehind) return this.#far;
+    const untilMs = this.#bulkUntilMs.get(partition);
+    return untilMs !== undefined && this.#clock.monotonicMs() < untilMs ? this.#bulk : this.#near;
   }
 }

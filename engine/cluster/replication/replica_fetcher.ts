@@ -41,6 +41,8 @@ export interface FetcherOptions {
   /** Where the leader listens by now. Rejects when it cannot be reached. */
   readonly connect: () => Promise<Client>;
   readonly lostLeaders: LostLeaders;
+  /** A response has so many bytes of records for the partition. */
+  readonly received?: (partition: FollowedPartition, bytes: number) => void;
   /** What came for the partition is dealt with: another fetcher may take it over now. */
   readonly took?: (partition: FollowedPartition) => void;
 }
@@ -299,6 +301,7 @@ export class ReplicaFetcher {
         if (part.records !== null && part.records.length > 0) {
           this.#moveToEnd(followed);
           takers.push(followed.partition);
+          this.#options.received?.(followed.partition, part.records.length);
         }
         const sync = this.#take(followed, part);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
