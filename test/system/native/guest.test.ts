@@ -1,6 +1,6 @@
 /** The native library shares its process: it keeps no state of its own, and leaves nothing behind. */
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";
@@ -31,9 +31,10 @@ const PRELUDE = `
 `;
 
 describe.skipIf(!loadNative().capabilities.threads)("the native library", () => {
-  test.skipIf(!hasProgram("nm"))("has no writable statics", async () => {
-    const [library] = /\/\S*shim[^/\s]*\.so/.exec(readFileSync("/proc/self/maps", "utf8"))!;
-    const { stdout } = await mustRun(["nm", library]);
+  test.skipIf(!hasProgram("nm") || !hasProgram("cc"))("has no writable statics", async () => {
+    // The loaded library may be the package's, which has no symbols.
+    const script = 'object=$(mktemp) && cc -c -o "$object" "$0" && nm "$object"; rm "$object"';
+    const { stdout } = await mustRun(["sh", "-c", script, `${import.meta.dir}/../../../native/shim.c`]);
     expect(stdout).toContain("mr_open");
     expect(stdout.match(/ [bd] [^_].*/gi)).toBeNull();
   });
