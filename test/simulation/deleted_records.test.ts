@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { makeBatch } from "../support/log_harness.ts";
 
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;
 
@@ -63,4 +65,21 @@ test("a leader that is followed meanwhile says so", () => {
   harness.until(() => harness.partition("t").leader === 2);
   network.mend("n1", "controller");
   expect(harness.world.wait(answered).topics[0]!.partitions[0]!.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER);
+});
+
+test("a diverged replica rejoins when its log ends at the leader's start, inside a batch", () => {
+  const harness = filled(45);
+  const produce = (id: number, acks: number, values: string[]) => harness.call(id, { request: produceRequest, response: produceResponse }, {
+    acks, timeoutMs: 5_000, topicData: [{ name: "t", topicId: harness.cluster.image.topic("t")!.id, partitionData: [{ index: 0, records: makeBatch(values) }] }],
+  }).responses[0]!.partitionResponses[0]!.baseOffset;
+  for (const other of ["n2", "n3"]) harness.world.network.cut("n1", other);
+  expect(produce(1, 1, ["lost"])).toBe(4);
+  harness.node(1).kill();
+  harness.until(() => harness.partition("t").leader === 2 && harness.isLed("t"));
+  expect(produce(2, -1, ["e", "f"])).toBe(4);
+  expect(deleteBefore(harness, 5).errorCode).toBe(ErrorCode.NONE);
+  harness.world.network.mendAll();
+  void harness.node(1).start();
+  harness.until(() => harness.partition("t").isr.includes(1));
+  expect([startAt(harness, 1), harness.logAt(1, "t").logEndOffset]).toEqual([5, 6]);
 });

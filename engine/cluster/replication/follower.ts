@@ -13,6 +13,7 @@ import { copiedSpans, damageText, epochOfCopied, isInOrder } from "./batch_order
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
+import { baseOffsetOf } from "../../core/model/record_batch.ts";
 
 /** Who cuts logs: the data directory. */
 export interface LogCutter {
@@ -113,6 +114,9 @@ export class Follower implements FollowedPartition {
         // Of a newer leader, which has taken over while the answer was on its way (KAFKA-18723): its
         // history may differ.
         if (epochOfCopied(piece, start) > this.leaderEpoch) break;
+        if (settled === null && this.#endsInside(baseOffsetOf(piece, start), leader)) {
+          return this.beginAnew(leader.logStartOffset);
+        }
         if (!isInOrder(piece, span, this)) break;
         const appended = this.#partition.replicate([piece.subarray(start, end)]);
         if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
@@ -145,6 +149,15 @@ export class Follower implements FollowedPartition {
   unsettled(): Promise<void> | null {
     const { log } = this.#partition;
     return log.stableOffset >= log.logEndOffset || this.isBehind ? null : log.settled();
+  }
+
+  /**
+   * This log ends at the leader's start, inside the leader's first batch. It has diverged below that offset,
+   * where the leader has deleted all records and cannot tell it.
+   */
+  #endsInside(baseOffset: number, leader: LeaderOffsets): boolean {
+    const { log } = this.#partition;
+    return baseOffset < log.logEndOffset && log.logEndOffset === leader.logStartOffset && log.sizeBytes > 0;
   }
 
   async #holdBack(): Promise<void> {
