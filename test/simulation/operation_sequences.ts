@@ -155,7 +155,9 @@ export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
     expect(committedValues(harness.node(2).store!.partitions.find("strict", 0)!)).toEqual(["v"]);
   },
   "starved-follower": () => {
-    const harness = new ClusterHarness(1, 2, { "max.incremental.fetch.session.cache.slots": "0" });
+    // No response is large enough to move its partition to another connection.
+    const sizes = { "replica.fetch.max.bytes": "4000000", "replica.fetch.response.max.bytes": "1048576" };
+    const harness = new ClusterHarness(1, 2, { "max.incremental.fetch.session.cache.slots": "0", ...sizes });
     harness.createTopic("t", [[1, 2], [1, 2]]);
     harness.produce("t", "first");
     harness.world.network.cut("n2", "n1");
