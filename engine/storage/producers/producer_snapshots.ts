@@ -83,23 +83,28 @@ export class ProducerSnapshots {
   }
 
   /**
-   * Writes it, unless there is a snapshot of that offset. Returns the file when it was written by this
-   * process: it may still need a sync.
+   * Writes it, unless there is a snapshot of that offset. Returns the file, which may still need a sync even
+   * if it was found: a killed process may have written it.
    */
   *take({ offset, bytes }: EncodedSnapshot): Steps<DiskFile | null> {
     const latest = this.latestOffset;
     if (latest !== undefined && latest >= offset) {
       if (this.#checkpointed === offset) this.#checkpointed = null; // from now on it belongs here
-      return this.#written.get(offset) ?? null;
+      return this.#offsets.includes(offset) ? this.#handleOf(offset) : null;
     }
     if (this.#doubted.delete(offset)) {
       const stored = this.#disk.readAll(this.#path(offset));
       if (stored !== null && Buffer.compare(stored, bytes) === 0) {
         this.#offsets.push(offset);
-        return null;
+        return this.#handleOf(offset);
       }
     }
     return yield* this.#write({ offset, bytes });
+  }
+
+  #handleOf(offset: Offset): DiskFile {
+    if (!this.#written.has(offset)) this.#written.set(offset, this.#disk.file(this.#path(offset)));
+    return this.#written.get(offset)!;
   }
 
   *#write({ offset, bytes }: EncodedSnapshot): Steps<DiskFile> {
