@@ -207,12 +207,14 @@ class FetchCall implements Reply {
     if (this.#cold.length > 0) this.#warm();
     else if (this.#isDownloading && this.#hasNothingToSay) this.#parkForDownload();
     else if (isDue || !mayWait) this.#finish();
-    else if (this.#hasMemoryToPark) this.#park();
-    else {
-      // The client's next fetch waits in its socket instead, where it takes no memory.
-      this.#call.caller.mute(Math.min(this.#maxWaitMs, POLL_MS_MAX));
-      this.#finish();
-    }
+    else this.#parkOrPoll();
+  }
+
+  #parkOrPoll(): void {
+    if (this.#hasMemoryToPark) return this.#park();
+    // The client's next fetch waits in its socket instead, where it takes no memory.
+    this.#call.caller.mute(Math.min(this.#maxWaitMs, POLL_MS_MAX));
+    this.#finish();
   }
 
   get #hasMemoryToPark(): boolean {
@@ -236,7 +238,7 @@ class FetchCall implements Reply {
     const waitMs = Number(this.#call.services.store.config.effectiveText("remote.fetch.max.wait.ms"));
     this.#minBytes = Math.max(1, this.#minBytes);
     this.#maxWaitMs = Math.max(waitMs, this.#maxWaitMs);
-    this.#park();
+    this.#parkOrPoll();
   }
 
   /** Reads in the headers that are on the disk alone, off the loop, and looks again. */
