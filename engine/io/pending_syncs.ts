@@ -9,17 +9,23 @@ export interface SyncCohort {
  * not blame the disk for the pause.
  */
 export class PendingSyncs {
+  /** What the fsyncs under way have to write, and what those that returned have written. */
+  pendingBytes = 0;
+  syncedBytes = 0;
   #current: SyncCohort = { pending: 0 };
   #older: { readonly cohort: SyncCohort; readonly check: number }[] = [];
   #checks = 0;
 
-  /** The caller passes the result to `end` when the fsync returns. */
-  begin(): SyncCohort {
+  /** The caller passes the result and the same `bytes` to `end` when the fsync returns. */
+  begin(bytes = 0): SyncCohort {
+    this.pendingBytes += bytes;
     this.#current.pending++;
     return this.#current;
   }
 
-  end(cohort: SyncCohort): void {
+  end(cohort: SyncCohort, bytes = 0): void {
+    this.pendingBytes -= bytes;
+    this.syncedBytes += bytes;
     cohort.pending--;
   }
 

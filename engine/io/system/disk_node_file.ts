@@ -289,13 +289,13 @@ export class NodeDiskFile implements DiskFile {
     }
     const covered = slot.lastWrite;
     const startedMs = performance.now();
-    const bytes = this.#runEnd - this.#runStart;
-    this.#startEarly(fd, bytes);
+    const bytes = write?.pages.length ?? this.#runEnd - this.#runStart;
+    if (write === undefined) this.#startEarly(fd, bytes);
     this.#runStart = this.#runEnd;
     return new Promise((resolve, reject) => {
-      const cohort = pendingSyncs.begin();
+      const cohort = pendingSyncs.begin(bytes);
       const done = (error: unknown): void => {
-        pendingSyncs.end(cohort);
+        pendingSyncs.end(cohort, bytes);
         if (error instanceof WriteFault) {
           descriptors.unpin(slot);
           return reject(latch.latchIfGrave(error));

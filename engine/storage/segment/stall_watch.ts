@@ -4,10 +4,15 @@ import type { Logger } from "../../io/logger.ts";
 
 /** A stall is noticed at most a tenth of the timeout late. */
 const CHECKS_PER_TIMEOUT = 10;
+/** A disk that writes less than this is not merely busy. */
+const BYTES_PER_MS_MIN = 16 * 1024;
+/** One call that takes so many timeouts is a stall, whatever else the disk gets done. */
+const TIMEOUTS_MAX = 6;
 
 /**
  * Notices when an fsync or write in a data directory does not return. Nothing fails because of it: it may
- * still succeed, and the stall is over when it does.
+ * still succeed, and the stall is over when it does. A busy disk is given longer, because moving its leaders
+ * would only move the load: one that completes other fsyncs, or has much to write.
  *
  * Owner: the LogEnvironment of the directory; the LogDirectory starts and stops it.
  */
@@ -17,6 +22,8 @@ export class StallWatch {
   readonly #listeners = new Set<() => void>();
   #reason: string | null = null;
   #cancel: Cancel | null = null;
+  #syncedBytes = 0;
+  #silentChecks = 0;
 
   constructor(disk: Disk, clock: Clock) {
     this.#disk = disk;
@@ -33,14 +40,27 @@ export class StallWatch {
   }
 
   start(dir: string, timeoutMs: number, logger: Logger): void {
-    this.#cancel = this.#clock.every(timeoutMs / CHECKS_PER_TIMEOUT, () => {
-      const isStalled = this.#disk.pendingSyncs.check() >= CHECKS_PER_TIMEOUT;
+    const checkMs = timeoutMs / CHECKS_PER_TIMEOUT;
+    this.#cancel = this.#clock.every(checkMs, () => {
+      const isStalled = this.#check(checkMs);
       if (isStalled === this.isStalled) return;
       this.#reason = isStalled ? `an fsync in ${dir} has not returned for more than ${timeoutMs} ms` : null;
       if (!isStalled) return logger.info("disk is no longer stalled", { dir });
       logger.error("disk is stalled: an fsync does not return", { dir, timeoutMs });
       for (const listener of [...this.#listeners]) listener();
     });
+  }
+
+  #check(checkMs: number): boolean {
+    const { pendingSyncs } = this.#disk;
+    const age = pendingSyncs.check();
+    const isSilent = age > 0 && pendingSyncs.syncedBytes === this.#syncedBytes;
+    this.#silentChecks = isSilent ? this.#silentChecks + 1 : 0;
+    this.#syncedBytes = pendingSyncs.syncedBytes;
+    if (age < CHECKS_PER_TIMEOUT) return false;
+    if (this.isStalled || age >= TIMEOUTS_MAX * CHECKS_PER_TIMEOUT) return true;
+    const neededChecks = pendingSyncs.pendingBytes / BYTES_PER_MS_MIN / checkMs;
+    return this.#silentChecks >= Math.max(CHECKS_PER_TIMEOUT, neededChecks);
   }
 
   stop(): void {

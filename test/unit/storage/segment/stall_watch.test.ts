@@ -1,0 +1,32 @@
+import { expect, test } from "bun:test";
+import { StallWatch } from "../../../../engine/storage/segment/stall_watch.ts";
+import { RecordingLogger } from "../../../support/directory_harness.ts";
+import { simulatedDisk } from "../../../support/log_harness.ts";
+import { ManualClock } from "../../../support/manual_clock.ts";
+
+/** When the disk counts as stalled, with a timeout of 5 s and one fsync of `bytes` that never returns. */
+function secondsToStall(bytes: number, othersBytes: number): number {
+  const [disk, clock] = [simulatedDisk(), new ManualClock()];
+  const watch = new StallWatch(disk, clock);
+  watch.start("/data", 5_000, new RecordingLogger());
+  disk.pendingSyncs.begin(bytes);
+  let seconds = 0;
+  for (; !watch.isStalled && seconds < 100; seconds += 0.5) {
+    disk.pendingSyncs.end(disk.pendingSyncs.begin(othersBytes), othersBytes);
+    clock.advance(500);
+  }
+  return seconds;
+}
+
+test("a silent disk is stalled after the timeout, although fsyncs with nothing to write return", () => {
+  expect(secondsToStall(4096, 0)).toBe(5.5);
+});
+
+test("a disk that completes other fsyncs gets six timeouts", () => {
+  expect(secondsToStall(4096, 4096)).toBe(30.5);
+});
+
+test("a large fsync gets the time that a slow disk needs, up to six timeouts", () => {
+  expect(secondsToStall(160_000_000, 0)).toBe(10.5);
+  expect(secondsToStall(16_000_000_000, 0)).toBe(30.5);
+});
