@@ -5,6 +5,7 @@ import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
 import type { PendingSyncs } from "./pending_syncs.ts";
+import type { FileTail } from "./file_tail.ts";
 
 /**
  * Disk: every access to files goes through here. One Disk serves one data directory.
@@ -175,6 +176,8 @@ export interface DirectoryEntry {
 export interface DiskFile {
   readonly path: string;
   readonly isClosed: boolean;
+  /** Only `read`, `readCached` and `isResident` know of it. Before anything else, write it out. */
+  tail: FileTail | null;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
   create(ifThere?: "refuse" | "keep"): void;
   createSoon(ifThere?: "refuse" | "keep"): Soon<void>;
@@ -195,9 +198,10 @@ export interface DiskFile {
   write(pieces: readonly Uint8Array[], position: number): void;
   /**
    * The arrays stay as they are until it is done. One at a time. While the disk is fast and threads would
-   * cost more than they give, the event loop writes into the page cache itself (placement.ts).
+   * cost more than they give, the event loop writes into the page cache itself (placement.ts), unless the
+   * write `isBackground`: no response waits for it.
    */
-  writeSoon(pieces: readonly Uint8Array[], position: number): Soon<void>;
+  writeSoon(pieces: readonly Uint8Array[], position: number, isBackground?: boolean): Soon<void>;
   /** Reserves blocks; the file is at least position + length long afterwards, zeros where new. */
   allocate(position: number, length: number): void;
   allocateSoon(position: number, length: number): Soon<void>;

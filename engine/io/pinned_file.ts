@@ -1,6 +1,7 @@
 import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 import type { BigIntStats } from "node:fs";
 import { FaultLatch, codeOf } from "./disk_fault.ts";
+import type { FileTail } from "./file_tail.ts";
 
 export interface FileFacts {
   /** The same under every name of the file, and another one for a file that takes its name. */
@@ -26,6 +27,8 @@ export class PinnedFile {
   readonly path: string;
   /** As they were when it was opened. */
   readonly facts: FileFacts;
+  /** Read in place of what the file has there. Its bytes must be in one piece. */
+  tail: FileTail | null = null;
   readonly #descriptor: number;
 
   private constructor(path: string, descriptor: number) {
@@ -53,6 +56,11 @@ export class PinnedFile {
         readSync(this.#descriptor, bytes, at, bytes.length - at, position + at));
       if (count === 0) break;
       at += count;
+    }
+    const { tail } = this;
+    if (tail !== null && position < tail.to && position + at > tail.from) {
+      const from = Math.max(position, tail.from);
+      bytes.set(tail.viewAt(from, Math.min(position + at, tail.to) - from), from - position);
     }
     return bytes.subarray(0, at);
   }

@@ -64,6 +64,7 @@ export const EAGER_JOURNAL: Partial<JournalSettings> = {
   entryBytesMax: 2_000,
   fileBytes: 16 * 1024,
   fileBytesMax: 32 * 1024,
+  heldFromBytes: 0,
 };
 
 export interface Opening {

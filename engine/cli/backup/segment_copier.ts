@@ -11,6 +11,8 @@ import { bytesOf, endOfLog } from "./manifest.ts";
 import type { SavedSegment } from "./manifest.ts";
 import type { Repository } from "./repository.ts";
 import { Unsteady } from "./unsteady.ts";
+import type { JournaledRun } from "../../storage/segment/journaled_run.ts";
+import { journaledRuns } from "../../storage/journal/journal_replay.ts";
 
 /** A larger batch is a chunk of its own. */
 const CHUNK_BYTES = 4 * 1024 * 1024;
@@ -41,6 +43,7 @@ export class SegmentCopier {
   readonly #scan = new RunScan();
   /** By log and identity of the file. */
   readonly #known = new Map<string, SavedSegment>();
+  #journaled = new Map<string, JournaledRun>();
 
   constructor(disk: Disk, repository: Repository, onBytes: (count: number) => void) {
     this.#disk = disk;
@@ -56,6 +59,28 @@ export class SegmentCopier {
     }
   }
 
+  /** Copies from now on have all that was acknowledged by now, whether or not the segment files do. */
+  readJournals(dirs: readonly string[]): void {
+    this.#journaled = new Map(dirs.flatMap((dir) => [...journaledRuns(this.#disk, dir)]));
+    for (const path of this.#journaled.keys()) {
+      const file = PinnedFile.open(path);
+      try {
+        if (file === null || this.#addJournaled(file)) continue;
+      } finally {
+        file?.close();
+      }
+      throw new Unsteady(`the data directory has records of ${path} only in its journal`);
+    }
+  }
+
+  /** False: the file and the journal conflict. */
+  #addJournaled(file: PinnedFile): boolean {
+    const run = this.#journaled.get(file.path);
+    const rest = run?.restBeside(file.read(run.from, run.bytes.length));
+    if (typeof rest === "object") file.tail = rest;
+    return rest !== "conflict";
+  }
+
   async copy(log: string, dir: string): Promise<SavedSegment[]> {
     const listed = listSegments(this.#disk, dir);
     if (listed.length === 0) return [];
@@ -66,6 +91,7 @@ export class SegmentCopier {
         const file = PinnedFile.open(path);
         if (file === null) throw changing();
         files.push(file);
+        this.#addJournaled(file); // a conflict by now means that the log was truncated or compacted
       }
       const again = listSegments(this.#disk, dir);
       if (!files.every((file, at) => file.path === again[at]?.path && isInPlace(file))) throw changing();

@@ -3,7 +3,6 @@ import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
 import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { pause } from "../../io/clock.ts";
 import { METADATA_LOG_DIRECTORY, SEAT_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { isJournalAhead } from "../../storage/journal/journal_replay.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import {
   CLEANED_SUFFIX, DELETED_SUFFIX, SNAPSHOT_SUFFIX, SWAP_SUFFIX, segmentPath,
@@ -142,10 +141,7 @@ class Backup {
   }
 
   #survey(): void {
-    const { directories, disk } = this.#node;
-    for (const { path } of directories) {
-      if (isJournalAhead(disk, path)) throw new Unsteady(`${path} has records that are only in its journal`);
-    }
+    const { disk } = this.#node;
     this.#bytesTotal = this.#node.places().flatMap((place) => this.#node.find(place) ?? [])
       .flatMap(({ path }) => listSegments(disk, path))
       .reduce((sum, { path }) => sum + disk.fileSize(path), 0);
@@ -156,6 +152,7 @@ class Backup {
    * of remote segments, so that it has every segment that they have deleted.
    */
   async #pass(before: Logs): Promise<Logs> {
+    await steadily(() => this.#copier.readJournals(this.#node.directories.map(({ path }) => path)));
     const isState = ({ topic }: Place) => Number(COPIED_LAST.includes(topic));
     const places = this.#node.places().sort((one, other) => isState(one) - isState(other));
     const logs = new Map<string, SavedLog>();

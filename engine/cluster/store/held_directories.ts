@@ -102,11 +102,13 @@ export interface Holding {
 /** The directory, for this process alone, and what its logs share. */
 function holdDirectory(holding: Holding): { directory: LogDirectory; environment: LogEnvironment } {
   const { clock, codecs, config, configNow, dir, disk, expected, hasPeers = false, logger, random } = holding;
-  const syncer = new Journal({ disk, dir, clock, random });
+  const { tailBytes, unpackedBytes } = memoryBudget(config);
+  const heldBytesMax = tailBytes / (1 + (holding.others?.length ?? 0));
+  const syncer = new Journal({ disk, dir, clock, random, settings: { heldBytesMax } });
   const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
   const environment = createLogEnvironment({
     disk, clock, random, codecs, syncer, producerExpirationMs, hasPeers,
-    unpackedBytesMax: memoryBudget(config).unpackedBytes,
+    unpackedBytesMax: unpackedBytes,
   });
   const settings = directorySettings(config);
   return { environment, directory: LogDirectory.open({ dir, environment, logger, settings, expected }) };

@@ -1,7 +1,7 @@
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
-import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { METADATA_LOG_DIRECTORY, partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { ReadOnlyLog } from "../../storage/log/read_only_log.ts";
@@ -12,6 +12,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { FetchPlan, Isolation, PartitionWaiter } from "../../storage/partition/partition.ts";
+import { journaledRuns } from "../../storage/journal/journal_replay.ts";
 
 export interface ReadOnlyOptions {
   readonly disk: Disk;
@@ -67,6 +68,7 @@ export class ReadOnlyPartition {
       topic: name,
       partition: index,
       topicId: topic.id,
+      journaled: journaledRuns(disk, dir, `${partitionDirectoryName(name, index)}/`),
     }));
   }
 

@@ -18,7 +18,7 @@ export const MEMORY_CONFIGS = [
     "queued.max.request.bytes",
     "long",
     "-1",
-    "Memory for requests and their unwritten records; -1 is half of memory.budget.bytes.",
+    "Memory for requests and their unwritten records; -1 is 7/16 of memory.budget.bytes.",
   ),
 ] as const;
 
@@ -35,6 +35,8 @@ export interface MemoryConfig {
 export interface MemoryBudget {
   readonly totalBytes: number;
   readonly requestBytes: number;
+  /** Records that the journal has, and their segments do not have yet. */
+  readonly tailBytes: number;
   readonly responseBytes: number;
   /** The most that is decompressed in one piece. Its share is twice this, for the copy that is made of it. */
   readonly unpackedBytes: number;
@@ -51,7 +53,8 @@ export function planMemory(config: MemoryConfig, machineBytes: number): MemoryBu
   const eighth = Math.floor(totalBytes / 8);
   return {
     totalBytes,
-    requestBytes: queued > 0 ? queued : 4 * eighth,
+    requestBytes: queued > 0 ? queued : Math.floor(3.5 * eighth),
+    tailBytes: Math.floor(eighth / 2),
     responseBytes: eighth,
     unpackedBytes: Math.min(eighth, 1024 * MIB),
     dedupeBytes: eighth,

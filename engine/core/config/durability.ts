@@ -9,12 +9,10 @@ export interface Durability {
   readonly syncsBeforeAck: boolean;
   /** How a segment file grows without `preallocate`: see SegmentSettings. */
   readonly reserve: "steps" | "room";
-  /** Zeroes are written ahead of the log's end, so that an fdatasync has no file metadata to write. */
-  readonly zeroesAhead: boolean;
 }
 
-const COMMIT: Durability = { syncsBeforeAck: true, reserve: "steps", zeroesAhead: true };
-const OS: Durability = { syncsBeforeAck: false, reserve: "room", zeroesAhead: false };
+const COMMIT: Durability = { syncsBeforeAck: true, reserve: "steps" };
+const OS: Durability = { syncsBeforeAck: false, reserve: "room" };
 
 export function durabilityOf({ flushMode }: Pick<LogConfig, "flushMode">): Durability {
   return flushMode === "commit" ? COMMIT : OS;

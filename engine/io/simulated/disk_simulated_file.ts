@@ -8,6 +8,7 @@ import { SYNC_STAGE } from "../disk_fault.ts";
 import type { DiskPointKind, PointOutcome } from "./disk_simulated_point.ts";
 import { SimulatedInode } from "./disk_simulated_tree.ts";
 import type { SimulatedNode } from "./disk_simulated_tree.ts";
+import { TailedFile } from "../file_tail.ts";
 
 export type ThreadCall = "write" | "name" | "size" | "stat";
 
@@ -42,7 +43,7 @@ export interface SimulatedHost {
 }
 
 /** A file of SimulatedDisk. See DiskFile. */
-export class SimulatedFile implements DiskFile {
+export class SimulatedFile extends TailedFile implements DiskFile {
   readonly #disk: SimulatedHost;
   #path: string;
   /** Set while a descriptor would be held: borrowed, or a promise pending. */
@@ -54,6 +55,7 @@ export class SimulatedFile implements DiskFile {
   readonly #maps = new Set<SimulatedMap>();
 
   constructor(disk: SimulatedHost, path: string) {
+    super();
     this.#disk = disk;
     this.#path = path;
   }
@@ -76,7 +78,14 @@ export class SimulatedFile implements DiskFile {
     return this.#inode().size;
   }
 
-  read(target: Uint8Array, targetAt: number, length: number, position: number): number {
+  protected override readStored(
+    target: Uint8Array,
+    targetAt: number,
+    length: number,
+    position: number,
+    mayWait: boolean,
+  ): number {
+    if (!mayWait && !this.isCached()) return -1;
     this.#checkOpen("read");
     const inode = this.#inode();
     assert(targetAt + length <= target.length, "read beyond its target", targetAt, length);
@@ -85,10 +94,6 @@ export class SimulatedFile implements DiskFile {
     const bytes = inode.bytes(position, position + length);
     target.set(bytes, targetAt);
     return bytes.length;
-  }
-
-  readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
-    return this.isResident(position, length) ? this.read(target, targetAt, length, position) : -1;
   }
 
   write(pieces: readonly Uint8Array[], position: number): void {
@@ -169,7 +174,7 @@ export class SimulatedFile implements DiskFile {
     this.#inode().isCold = true;
   }
 
-  isResident(_position: number, _length: number): boolean {
+  protected override isCached(): boolean {
     this.#checkOpen("read");
     return !this.#inode().isCold;
   }

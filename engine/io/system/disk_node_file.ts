@@ -23,6 +23,7 @@ import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
 import type { OpenQueue } from "./open_queue.ts";
+import { TailedFile } from "../file_tail.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -76,7 +77,7 @@ export interface SyncPace {
 }
 
 /** A file of NodeDisk. See DiskFile. */
-export class NodeDiskFile implements DiskFile {
+export class NodeDiskFile extends TailedFile implements DiskFile {
   readonly #context: FileContext;
   readonly #slot: DescriptorSlot;
   readonly #maps = new Set<MappedFile>();
@@ -90,6 +91,7 @@ export class NodeDiskFile implements DiskFile {
   #pace = { bytes: 0, ms: -Infinity };
 
   constructor(path: string, context: FileContext) {
+    super();
     this.#context = context;
     this.#slot = new DescriptorSlot(path, context.readOnly, context.writes);
   }
@@ -126,19 +128,20 @@ export class NodeDiskFile implements DiskFile {
     return this.#context.latch.run("stat", this.path, () => fs.fstatSync(fd).size);
   }
 
-  read(target: Uint8Array, targetAt: number, length: number, position: number): number {
+  protected override readStored(
+    target: Uint8Array,
+    targetAt: number,
+    length: number,
+    position: number,
+    mayWait: boolean,
+  ): number {
     this.#checkOpen("read");
+    const { native } = this.#context;
     const fd = this.#use();
-    const result = this.#context.native.pread(fd, target, targetAt, length, position);
-    if (result < 0) this.#fail("read", result);
-    return result;
-  }
-
-  readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
-    this.#checkOpen("read");
-    const fd = this.#use();
-    const result = this.#context.native.preadCached(fd, target, targetAt, length, position);
-    if (result === -EAGAIN) return -1;
+    const result = mayWait
+      ? native.pread(fd, target, targetAt, length, position)
+      : native.preadCached(fd, target, targetAt, length, position);
+    if (result === -EAGAIN && !mayWait) return -1;
     if (result < 0) this.#fail("read", result);
     return result;
   }
@@ -151,12 +154,13 @@ export class NodeDiskFile implements DiskFile {
     this.#wrote(position, writeWhole(native, latch, { fd, path: this.path, pieces, position }));
   }
 
-  writeSoon(pieces: readonly Uint8Array[], position: number): Soon<void> {
+  writeSoon(pieces: readonly Uint8Array[], position: number, isBackground = false): Soon<void> {
     const { threads } = this.#context;
     if (threads === null) return this.write(pieces, position);
     if (this.#slot.fd < 0) return this.#opened(() => this.#writeBeside(threads, pieces, position));
     const beganMs = performance.now();
-    if (!threads.placement.isInline(beganMs)) return this.#writeBeside(threads, pieces, position);
+    const isInline = !isBackground && threads.placement.isInline(beganMs);
+    if (!isInline) return this.#writeBeside(threads, pieces, position);
     this.write(pieces, position);
     const endedMs = performance.now();
     threads.placement.wrote(this.#runEnd - position, endedMs - beganMs, endedMs);
@@ -354,7 +358,7 @@ export class NodeDiskFile implements DiskFile {
     this.#context.native.fadvise(this.#use(), position, length, FADVISE_DONTNEED);
   }
 
-  isResident(position: number, length: number): boolean {
+  protected override isCached(position: number, length: number): boolean {
     this.#checkOpen("read");
     return this.#context.native.isResident(this.#use(), position, length) ?? true;
   }

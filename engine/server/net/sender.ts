@@ -173,7 +173,12 @@ export class Sender {
 
   #sendFile(head: Uint8Array, range: FileRange, from: number): boolean {
     const position = range.position + from;
-    const length = Math.min(range.length - from, STEP_BYTES);
+    const { tail } = range.file;
+    if (tail !== null && position >= tail.from) {
+      const bytes = head.length > 0 ? head : tail.viewAt(position, range.length - from);
+      return this.#advance(this.#socket.write(bytes, 0, bytes.length), bytes.length);
+    }
+    const length = Math.min(range.length - from, STEP_BYTES, (tail?.from ?? Infinity) - position);
     const goesOn = range.file === this.#lastFile && position <= this.#lastEnd;
     if (!goesOn) this.#readAheadTo = 0;
     this.#lastFile = range.file;

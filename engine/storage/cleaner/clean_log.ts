@@ -297,7 +297,7 @@ class LogCleaning {
       environment,
       dir: log.dir,
       baseOffset: first.baseOffset,
-      settings: { ...segmentSettings(log.config), reserve: "nothing", zeroesAhead: false },
+      settings: { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false },
       bufferBytes: this.#bufferBytes,
     });
     this.#output = output;

@@ -6,11 +6,12 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { scans } from "../../io/scans.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
 import { FileSyncer } from "../segment/syncer.ts";
-import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer } from "../segment/syncer.ts";
+import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer, TailHolder } from "../segment/syncer.ts";
 import { JournalBlock, roomForEntry } from "./journal_block.ts";
 import { JournalFile } from "./journal_file.ts";
 import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES } from "./journal_format.ts";
 import type { Crc32c } from "./journal_format.ts";
+import { WriteBehind } from "./write_behind.ts";
 
 export interface JournalSettings {
   /** So many logs must want a sync at one time before they share one: fewer sync their own files. */
@@ -34,6 +35,10 @@ export interface JournalSettings {
   readonly fileBytesMax: number;
   /** After so long without use the journal is removed, and the directory is Kafka's again. */
   readonly idleMs: number;
+  /** Memory for what the segments do not have yet. */
+  readonly heldBytesMax: number;
+  /** A shorter segment is written at once: to hold its tail takes reserved blocks, and most logs are small. */
+  readonly heldFromBytes: number;
 }
 
 export const JOURNAL_DEFAULTS: JournalSettings = {
@@ -43,6 +48,8 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   fileBytes: 64 << 20,
   fileBytesMax: 256 << 20,
   idleMs: 1_000,
+  heldBytesMax: 16 << 20,
+  heldFromBytes: 32 * 1024,
 };
 
 /** For so long after several logs shared a sync, a single log goes to the journal too. */
@@ -71,13 +78,12 @@ const NO_JOBS: readonly WaitingJob[] = [];
 /**
  * Journal: one sync for all logs of a data directory that want one at the same time.
  *
- *   appended, in the page cache of their own files:    orders-0   orders-1   payments-0
+ *   appended, in memory or in the page cache:          orders-0   orders-1   payments-0
  *   copied into one block, written, synced once:       `------> | block | <------'
  *   acknowledged; later, file by file:                 orders-0   orders-1   payments-0   settled
  *
  * Two files take turns: while one is written, the logs in the other settle, after which it is void. After a
- * power loss `replayJournal` writes what the journal has into the files of the logs, before anybody reads
- * them. After anything less the page cache has it all.
+ * crash `replayJournal` writes what the journal has into the files of the logs, before anybody reads them.
  *
  * Invariants:
  *  N1  a job is answered "journal" only when a synced block has its bytes, and that file's `logs` its log
@@ -94,12 +100,9 @@ export class Journal implements Syncer {
   readonly #dir: string;
   readonly #files: FileSyncer;
   readonly #crc32c: Crc32c;
-  /** The next block, the jobs whose bytes it has already, and those whose bytes must be read back. */
-  #block: JournalBlock;
-  #entered: WaitingJob[] = [];
+  readonly #writeBehind: WriteBehind;
+  readonly #block: JournalBlock;
   #waiting: WaitingJob[] = [];
-  /** Takes turns with the one that is written. */
-  #spareBlock: JournalBlock;
   #tasks: (() => Promise<void>)[] = [];
   #isRunning = false;
   /** Logs that sync their own files now. */
@@ -127,19 +130,24 @@ export class Journal implements Syncer {
     const largest = BLOCK_HEADER_BYTES + roomForEntry(entryBytesMax);
     assert(largest <= blockBytesMax, "an entry larger than a block", largest, blockBytesMax);
     this.#block = new JournalBlock(options.dir, blockBytesMax);
-    this.#spareBlock = new JournalBlock(options.dir, blockBytesMax);
+    this.#writeBehind = new WriteBehind(options.disk, options.clock, this.#settings.heldBytesMax);
     this.#dir = `${options.dir}/${JOURNAL_DIRECTORY}`;
     this.#files = new FileSyncer(options.disk, options.clock);
     this.#crc32c = native.crc32c;
+  }
+
+  /** Only in a node that serves: a program that embeds a log finds each of its records in the file. */
+  holderFor(from: number, to: number): TailHolder | null {
+    const { entryBytesMax, heldFromBytes } = this.#settings;
+    const isJournaled = this.#pair !== null && to - from <= entryBytesMax;
+    return isJournaled && to >= heldFromBytes && this.#options.disk.hasThreads ? this.#writeBehind : null;
   }
 
   sync(job: SyncJob, waiter: SyncWaiter): void {
     const { tail } = job;
     const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax;
     if (isForFiles || this.#isClosed) return this.#files.sync(job, waiter);
-    const waiting = { job, tail, waiter };
-    if (this.#mayEnter(tail) && this.#block.take(tail)) this.#entered.push(waiting);
-    else this.#waiting.push(waiting);
+    this.#waiting.push({ job, tail, waiter });
     this.#wake();
   }
 
@@ -163,6 +171,7 @@ export class Journal implements Syncer {
     this.#isClosed = true;
     this.#isStopped = true;
     this.#files.stop();
+    this.#writeBehind.stop();
     this.#stopLooking?.();
   }
 
@@ -184,23 +193,19 @@ export class Journal implements Syncer {
       else if (sharing !== null) {
         // Who hears of it may want the next sync, which begins at once: answers are sent meanwhile.
         for (const { waiter } of await sharing) waiter.synced("journal");
-      } else if (this.#tasks.length === 0 && this.#waitingCount === 0) {
+      } else if (this.#tasks.length === 0 && this.#waiting.length === 0) {
         this.#isRunning = false;
         return;
       }
     }
   }
 
-  get #waitingCount(): number {
-    return this.#entered.length + this.#waiting.length;
-  }
-
   /** Begins the next block. Null: nobody waits, or each for its own files. */
   #shareNext(): Promise<readonly WaitingJob[]> | null {
-    const count = this.#waitingCount;
+    const count = this.#waiting.length;
     if (count === 0) return null;
     if (this.#isWorthSharing(count)) return this.#share();
-    this.#syncEachAlone();
+    for (const job of this.#waiting.splice(0)) this.#syncAlone(job);
     return null;
   }
 
@@ -228,19 +233,6 @@ export class Journal implements Syncer {
     return this.#sharedSyncs >= sharedSyncsMin;
   }
 
-  /** There is a journal, which will take it most likely, and room in the next block. */
-  #mayEnter({ from, to }: AppendedBytes): boolean {
-    return this.#pair !== null && this.#block.hasRoomFor(roomForEntry(to - from));
-  }
-
-  #syncEachAlone(): void {
-    const jobs = [...this.#entered, ...this.#waiting];
-    this.#entered = [];
-    this.#waiting = [];
-    this.#block.clear();
-    for (const job of jobs) this.#syncAlone(job);
-  }
-
   #syncAlone({ job, tail, waiter }: WaitingJob): void {
     if (tail.log.failure !== null) return waiter.syncFailed(tail.log.failure); // deleted while it waited
     this.#ownSyncs++;
@@ -259,30 +251,25 @@ export class Journal implements Syncer {
   /** Resolves with those that a block made durable, and who have not heard of it. */
   async #share(): Promise<readonly WaitingJob[]> {
     const block = this.#block;
-    const entered = this.#entered;
-    let others = this.#takeWaiting();
-    this.#block = this.#spareBlock;
-    this.#entered = [];
+    let jobs = this.#takeWaiting();
     try {
       this.#pair ??= await this.#create();
-      others = withoutFailed(others);
-      for (const { tail } of others) block.readBack(tail);
-      const jobs = [...entered, ...others];
+      jobs = withoutFailed(jobs);
+      for (const { tail } of jobs) block.add(tail);
       await this.#write(block, jobs);
       this.#isUsed = true;
       return jobs;
     } catch (error) {
       // A disk that has latched refuses there, too.
-      if (error instanceof KafkaError) for (const job of [...entered, ...others]) this.#syncAlone(job);
-      else for (const { waiter } of [...entered, ...others]) waiter.syncFailed(error as Error);
+      if (error instanceof KafkaError) for (const job of jobs) this.#syncAlone(job);
+      else for (const { waiter } of jobs) waiter.syncFailed(error as Error);
       return NO_JOBS;
     } finally {
       block.clear();
-      this.#spareBlock = block;
     }
   }
 
-  /** Of those that did not enter the block, as many as it has room for. */
+  /** As many as the block has room for. */
   #takeWaiting(): WaitingJob[] {
     const waiting = this.#waiting;
     let bytes = 0;
@@ -379,11 +366,7 @@ export class Journal implements Syncer {
       if (!pair.current.isVoid || !pair.other.isVoid) return;
       this.#pair = null;
       this.#stopLooking?.();
-      // Who entered meanwhile is read back, should there be another journal.
-      this.#waiting.push(...this.#entered);
-      this.#entered = [];
       this.#block.free();
-      this.#spareBlock.free();
       await pair.current.remove();
       await pair.other.remove();
     } else if (!disk.exists(this.#dir)) {

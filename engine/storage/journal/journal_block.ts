@@ -1,6 +1,5 @@
 import { alignedBytes } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
-import { totalBytes } from "../segment/pieces.ts";
 import type { AppendedBytes, JournalNote } from "../segment/syncer.ts";
 import {
   BLOCK_HEADER_BYTES, PAGE_BYTES, encodePlace, pagesUpTo, sealBlock, writeEntryHead,
@@ -43,21 +42,8 @@ export class JournalBlock {
     return this.#length + entryBytes <= this.#bytesMax;
   }
 
-  /** From memory. False: the job does not carry all that was appended. */
-  take(tail: AppendedBytes): boolean {
-    const { from, pieces, to } = tail;
-    if (totalBytes(pieces) !== to - from) return false;
-    let at = this.#begin(tail);
-    for (const piece of pieces) {
-      this.#bytes.set(piece, at);
-      at += piece.length;
-    }
-    this.#length = at;
-    return true;
-  }
-
-  /** From the page cache of the log's file. Throws a DiskFault. */
-  readBack(tail: AppendedBytes): void {
+  /** From the tail of the log's file, or its page cache. Throws a DiskFault. */
+  add(tail: AppendedBytes): void {
     const { file, from, to } = tail;
     const at = this.#begin(tail);
     let count = file.readCached(this.#bytes, at, to - from, from);

@@ -7,10 +7,12 @@ import { LOG_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
 import { SHARED_SYNC_MIN } from "../segment/syncer.ts";
 import { PAGE_BYTES, blockLength, pagesUpTo, readBlock, readEntries } from "./journal_format.ts";
 import type { Block, Entry, Place } from "./journal_format.ts";
+import { JournaledRun } from "../segment/journaled_run.ts";
+import { DiskFault } from "../../core/model/errors.ts";
 
 export interface ReplayReport {
   readonly entries: number;
-  /** Bytes that the files of logs lacked: none unless the machine died. */
+  /** Bytes that the files of logs lacked. */
   readonly restoredBytes: number;
   /** Entries of logs that are gone. */
   readonly skippedEntries: number;
@@ -44,16 +46,46 @@ export function replayJournal(
   return replay.report;
 }
 
-/** Whether the journal has bytes that the files of logs lack, as after a power loss. Changes nothing. */
-export function isJournalAhead(disk: Disk, dir: string): boolean {
+/**
+ * What the journal has and the segment files lack, by the path of the file. Changes nothing, so another
+ * process may own the directory. `prefix` selects paths within it.
+ */
+export function journaledRuns(disk: Disk, dir: string, prefix = ""): Map<string, JournaledRun> {
   const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
-  if (!disk.isDirectory(journalDir)) return false;
   const replay = new Replay(disk, dir);
-  const uses = disk.list(journalDir).map((name) => new JournalReader(disk, `${journalDir}/${name}`));
+  const uses: JournalReader[] = [];
+  const runs = new Map<string, { from: number; to: number; pieces: Uint8Array[] }>();
   try {
-    return uses.some((use) => use.entries().some((entry) => replay.lacks(entry)));
+    for (const name of unlessGone(() => disk.list(journalDir)) ?? []) {
+      unlessGone(() => uses.push(new JournalReader(disk, `${journalDir}/${name}`)));
+    }
+    uses.sort((one, other) => one.generation - other.generation);
+    for (const entry of uses.values().flatMap((use) => use.entries())) {
+      const { bytes, path, position } = entry;
+      if (!path.startsWith(prefix)) continue;
+      if (runs.get(path)?.to !== position) {
+        if (unlessGone(() => replay.lacks(entry)) !== true) continue;
+        // What bypassed the journal in between was fsynced, with all before it.
+        runs.set(path, { from: position, to: position, pieces: [] });
+      }
+      runs.get(path)!.pieces.push(bytes.slice());
+      runs.get(path)!.to += bytes.length;
+    }
   } finally {
     for (const each of [...uses, replay]) each.close();
+  }
+  return new Map(
+    [...runs].map(([path, run]) => [`${dir}/${path}`, new JournaledRun(run.from, Buffer.concat(run.pieces))]),
+  );
+}
+
+/** The owner removes a journal once the segments have all of it, and segments when they expire. */
+function unlessGone<Result>(read: () => Result): Result | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DiskFault && error.systemCode === "ENOENT") return null;
+    throw error;
   }
 }
 

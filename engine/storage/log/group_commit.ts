@@ -3,7 +3,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { synced } from "../segment/syncer.ts";
-import type { JournalNote, JournaledLog, Reached, SyncWaiter, Syncer } from "../segment/syncer.ts";
+import type {
+  AppendedBytes, JournalNote, JournaledLog, Reached, SyncWaiter, Syncer,
+} from "../segment/syncer.ts";
 
 /**
  * The appends of one write: they are settled together, because they reach file and device together.
@@ -49,15 +51,6 @@ export interface GroupCommitOptions {
   readonly onSynced: () => void;
 }
 
-/** A run of one file. */
-interface AppendedRun {
-  readonly file: DiskFile;
-  readonly from: number;
-  readonly to: number;
-}
-
-const NO_PIECES: readonly Uint8Array[] = [];
-
 /** The sync that runs. */
 interface SyncInFlight {
   groups: WriteGroup[];
@@ -101,7 +94,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   /** Something of #files or #directories is new that no journal can hold. */
   #mustReachFiles = false;
   /** What was appended since the last sync started, when it is one run of one file. */
-  #tail: AppendedRun | null = null;
+  #tail: AppendedBytes | null = null;
   #waiting: WriteGroup[] = [];
   #inFlight: SyncInFlight | null = null;
   #recoveryPoint: Offset;
@@ -186,25 +179,22 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     this.#files.add(file);
     const tail = this.#tail;
     if (tail === null) {
-      this.#tail = { file, from, to };
+      this.#tail = { log: this, file, from, to };
     } else if (tail.file === file && tail.to === from) {
-      this.#tail = { file, from: tail.from, to };
+      this.#tail = { log: this, file, from: tail.from, to };
     } else {
       this.#mustReachFiles = true;
     }
   }
 
-  /**
-   * `group` wants to be durable: with the next sync, which starts now unless one is in flight. `pieces`: what
-   * was written last, for a sync that starts now and need not read it back.
-   */
-  wait(group: WriteGroup, pieces = NO_PIECES): void {
+  /** `group` wants to be durable: with the next sync, which starts now unless one is in flight. */
+  wait(group: WriteGroup): void {
     if (this.#failure !== null) {
       group.reject(this.#failure);
       return;
     }
     this.#waiting.push(group);
-    if (this.#inFlight === null) this.#start(pieces);
+    if (this.#inFlight === null) this.#start();
   }
 
   /** The written group, if any, whose promise covers the batch that ends before `endOffset`. */
@@ -273,15 +263,12 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     for (const group of groups) group.reject(this.#failure);
   }
 
-  #start(pieces: readonly Uint8Array[]): void {
+  #start(): void {
     assert(this.#inFlight === null, "two syncs of one log in flight");
     const files = this.#files;
     const directories = this.#directories.size === 0 ? NO_DIRECTORIES : Array.from(this.#directories);
     const reachesFiles = this.#mustReachFiles;
-    const run = this.#tail;
-    const tail = reachesFiles || run === null
-      ? null
-      : { log: this, file: run.file, from: run.from, to: run.to, pieces };
+    const tail = reachesFiles ? null : this.#tail;
     const endOffset = this.#writtenOffset;
     this.#inFlight = { groups: this.#waiting, endOffset, files, directories, reachesFiles };
     this.#waiting = [];
@@ -305,7 +292,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     if (moved) this.#syncedOffset = endOffset;
     if (!this.#isJournaled && endOffset > this.#recoveryPoint) this.#recoveryPoint = endOffset;
     // The next sync first: the device need not wait for what the answers cost.
-    if (this.#waiting.length > 0) this.#start(NO_PIECES);
+    if (this.#waiting.length > 0) this.#start();
     if (moved) this.#onSynced();
     for (const group of groups) group.resolve();
   }

@@ -19,7 +19,7 @@ import {
 } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { ScannedBatch, Soon } from "../../io/disk.ts";
-import { andThen, inOrder, runNow, waitFor } from "../../io/file_steps.ts";
+import { andThen, attempt, inOrder, runNow, waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
@@ -203,6 +203,8 @@ export class Log {
       epochs: this.#epochs,
       endOffset,
       queue: this.#queue,
+      // Tools and backups read internal logs from their files, and count on them to be the most recent.
+      tails: this.topic.startsWith("__") ? {} : environment.syncer,
       remember: () => this.#aids.remember(),
     });
   }
@@ -253,7 +255,7 @@ export class Log {
     return this.#tail.endOffset;
   }
 
-  /** Everything below is in the operating system's hands. */
+  /** Everything below can be read: from its file, or from that file's tail in memory. */
   get writtenOffset(): Offset {
     return this.#commit.writtenOffset;
   }
@@ -993,12 +995,13 @@ export class Log {
   async #quiet(): Promise<void> {
     await this.#queue.idle();
     await this.#segments.ended();
+    await attempt(() => this.#segments.active?.file.tail?.writeOut(), ignore);
   }
 
   /** Of a log that was withdrawn or discarded: resolves when no thread changes a name in its directory. */
   quiet(): Soon<void> {
     const isAtWork = this.#queue.isBusy || this.#segments.retention !== null || this.#segments.isSwapping;
-    if (isAtWork) return this.#quiet();
+    if (isAtWork || this.#segments.active?.file.tail != null) return this.#quiet();
   }
 
   /** Lets go of everything without a word: what waits is rejected, nothing is written any more. */

@@ -56,9 +56,9 @@ interface HalfSwap {
 /** What of a topic's configs a segment needs. */
 export function segmentSettings(config: LogConfig): SegmentSettings {
   const { indexIntervalBytes, preallocate, segmentBytes, segmentIndexBytes } = config;
-  const { reserve: growth, zeroesAhead } = durabilityOf(config);
+  const { reserve: growth, syncsBeforeAck } = durabilityOf(config);
   const reserve = preallocate ? "segment" : growth;
-  return { indexIntervalBytes, segmentBytes, segmentIndexBytes, reserve, zeroesAhead };
+  return { indexIntervalBytes, segmentBytes, segmentIndexBytes, reserve, syncsBeforeAck };
 }
 
 /**

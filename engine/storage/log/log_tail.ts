@@ -21,6 +21,7 @@ import { STAGE_BYTES_MAX } from "../segment/stage_pool.ts";
 import { unattended } from "./step_queue.ts";
 import type { StepQueue } from "./step_queue.ts";
 import type { StagedTail } from "../segment/tail_writer.ts";
+import type { TailSource } from "../segment/syncer.ts";
 
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
 
@@ -38,6 +39,7 @@ export interface LogTailOptions {
   readonly epochs: EpochHistory;
   readonly endOffset: Offset;
   readonly queue: StepQueue;
+  readonly tails: TailSource;
   /** See RecoveryAids. */
   readonly remember: () => Steps;
 }
@@ -48,8 +50,6 @@ interface TailWrite {
   readonly part: SegmentWrite;
   readonly endOffset: Offset;
   readonly epochs: EpochHistory["entries"];
-  /** Its batches where they arrived; null: they were not kept. */
-  readonly records: readonly Uint8Array[] | null;
   readonly remember: Steps | null;
   group: WriteGroup | null;
   /** It was not done when its job was given. */
@@ -90,6 +90,7 @@ export class LogTail implements StagedTail {
   readonly #producers: ProducerState;
   readonly #epochs: EpochHistory;
   readonly #queue: StepQueue;
+  readonly #tails: TailSource;
   readonly #remember: () => Steps;
   #config: LogConfig;
   #endOffset: Offset;
@@ -103,16 +104,12 @@ export class LogTail implements StagedTail {
   #sharesCommits = false;
   /** The appends that are staged. */
   #group: WriteGroup | null = null;
-  /** Their batches, while all of them came when the log was journaled. */
-  #records: Uint8Array[] | null = null;
   /** Oldest first. */
   readonly #writes: TailWrite[] = [];
   #unwrittenBytes = 0;
   /** Those of this tick that are written: its end settles them or sends them to be synced (T1). */
   #written: WriteGroup | null = null;
   #lastWritten: WriteGroup | null = null;
-  /** Their last batches, for a journal that need not read them back. */
-  #pieces: Uint8Array[] = [];
   #isRegistered = false;
   #isClosed = false;
   /** Where recent written offsets lie, oldest first: the stable offset will be one of them. */
@@ -131,6 +128,7 @@ export class LogTail implements StagedTail {
     this.#producers = options.producers;
     this.#epochs = options.epochs;
     this.#queue = options.queue;
+    this.#tails = options.tails;
     this.#remember = options.remember;
     this.#writtenEpochs = options.epochs.entries;
     this.#endOffset = options.endOffset;
@@ -176,6 +174,8 @@ export class LogTail implements StagedTail {
   }
 
   configure(config: LogConfig): void {
+    // Mode "os" would acknowledge what is only in memory.
+    if (this.#segments.active?.file.tail != null) this.#settleWritten();
     const before = this.stableOffset;
     this.#config = config;
     if (before > this.#stableFloor) this.#stableFloor = before;
@@ -187,9 +187,6 @@ export class LogTail implements StagedTail {
     const segment = this.#segments.newest!;
     const { batchBytes, marker, maxTimestamp, producer, records } = batch;
     const lastOffset = (batch.baseOffset + producer.lastOffsetDelta) as Offset;
-    if (!this.#commit.isJournaled) this.#records = null;
-    else if (!segment.hasStaged) this.#records = [...records];
-    else this.#records?.push(...records);
     segment.account(batchBytes, lastOffset, maxTimestamp);
     this.#unrememberedBytes += batchBytes + BATCH_SCAN_BYTES;
     this.#countUnwritten(batchBytes);
@@ -253,11 +250,9 @@ export class LogTail implements StagedTail {
     if (group === null) return;
     this.#written = null;
     this.#lastWritten = null;
-    const pieces = this.#pieces;
-    if (pieces.length > 0) this.#pieces = [];
     if (!this.#wantsSync) return group.resolve();
     group.endOffset = this.#commit.writtenOffset;
-    this.#commit.wait(group, pieces);
+    this.#commit.wait(group);
   }
 
   /**
@@ -298,19 +293,18 @@ export class LogTail implements StagedTail {
       part: segment.takeStaged(),
       endOffset: this.#endOffset,
       epochs: this.#epochs.entries,
-      records: this.#records,
       remember: remembers ? this.#remember() : null,
       group: this.#group,
       isLate: false,
       fault: null,
     };
-    this.#group = this.#records = null;
+    this.#group = null;
     const isFirst = !this.#queue.isBusy && !remembers;
-    const { isJournaled } = this.#commit;
+    const journal = this.#commit.isJournaled ? this.#tails : null;
     const isDeviceBusy = this.#commit.isSyncingBelow(segment.baseOffset);
     const writing = isFirst
-      ? segment.beginWrite(write.part, isJournaled, isDeviceBusy)
-      : segment.write(write.part, isJournaled, isDeviceBusy);
+      ? segment.beginWrite(write.part, journal, isDeviceBusy)
+      : segment.write(write.part, journal, isDeviceBusy);
     if (writing === null) {
       this.#producers.settle();
       this.#wrote(write);
@@ -351,13 +345,10 @@ export class LogTail implements StagedTail {
     if (this.#writes.length === 0) this.writeStaged();
   }
 
-  #wrote({ endOffset, epochs, group, part, records, segment }: TailWrite): void {
+  #wrote({ endOffset, epochs, group, part, segment }: TailWrite): void {
     this.#countUnwritten(part.from - part.to);
     // No later write of this tick takes them along when it fails.
     if (group !== null) this.#addWritten(group);
-    // Without a gap: they are what was written last.
-    if (records !== null && this.#wantsJournal) for (const piece of records) this.#pieces.push(piece);
-    else if (this.#pieces.length > 0) this.#pieces = [];
     this.#writtenEpochs = epochs;
     this.#commit.wrote(segment.file, endOffset, part.from, part.to);
     if (segment.hasTxnFile) this.#commit.touchDerived(segment.files.txnIndex);
@@ -368,11 +359,6 @@ export class LogTail implements StagedTail {
       this.#marks.push({ offset: endOffset, file: segment.file, position: part.to });
       if (this.#sharesCommits) this.#listener?.();
     }
-  }
-
-  /** Else an append may be settled before the journal comes, and its bytes be another's by then. */
-  get #wantsJournal(): boolean {
-    return durabilityOf(this.#config).syncsBeforeAck;
   }
 
   #countUnwritten(bytes: number): void {
@@ -390,7 +376,6 @@ export class LogTail implements StagedTail {
   #undo(cause: unknown): void {
     this.#queue.cancel(cause);
     for (const { part } of this.#rejectUnwritten(cause)) part.stage.release();
-    this.#pieces = [];
     this.#endOffset = this.#commit.writtenOffset;
     this.#producers.rollback();
     this.#epochs.restore(this.#writtenEpochs);
@@ -403,7 +388,7 @@ export class LogTail implements StagedTail {
     const reason = cause instanceof Error ? cause : new Error(String(cause));
     for (const { group } of writes) group?.reject(reason);
     this.#group?.reject(reason);
-    this.#group = this.#records = null;
+    this.#group = null;
     this.#countUnwritten(-this.#unwrittenBytes);
     return writes;
   }

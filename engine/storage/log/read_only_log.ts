@@ -1,6 +1,6 @@
 import { RunScan, SCAN_FULL, SCAN_OK, SCAN_PARTIAL } from "../../../native/scan.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -20,6 +20,7 @@ import { LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName } from "../segment/segmen
 import type { SegmentFileState } from "../segment/segment_names.ts";
 import { findTimestamp } from "./timestamp_lookup.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
+import type { JournaledRun } from "../segment/journaled_run.ts";
 
 export interface ReadOnlyLogOptions {
   readonly disk: Disk;
@@ -30,6 +31,8 @@ export interface ReadOnlyLogOptions {
   readonly partition: number;
   /** A directory of another id belongs to a topic that was deleted. */
   readonly topicId: Uuid;
+  /** From `journaledRuns`, called just before. */
+  readonly journaled?: ReadonlyMap<string, JournaledRun>;
 }
 
 /** Read at a time from the tail; a larger batch makes the buffer grow to its size. */
@@ -55,6 +58,7 @@ export class ReadOnlyLog {
   readonly #scanner = new HeaderScanner();
   readonly #indexes = new LastIndex();
   readonly #scan = new RunScan();
+  readonly #journaled: Map<string, JournaledRun>;
   #chunk = new Uint8Array(TAIL_CHUNK_BYTES);
   #segments: ForeignSegment[] = [];
   #logStartOffset = 0 as Offset;
@@ -65,6 +69,7 @@ export class ReadOnlyLog {
 
   constructor(options: ReadOnlyLogOptions) {
     this.#options = options;
+    this.#journaled = new Map(options.journaled);
     this.dir = `${options.dir}/${partitionDirectoryName(options.topic, options.partition)}`;
     this.refresh();
   }
@@ -94,7 +99,24 @@ export class ReadOnlyLog {
       bases.every((base, index) => this.#segments[index]!.baseOffset === base);
     if (!isSame) this.#follow(bases);
     const tail = this.#segments.at(-1);
-    if (tail !== undefined) this.#extendTail(tail);
+    if (tail === undefined) return;
+    this.#addJournaled(tail.file);
+    this.#extendTail(tail);
+  }
+
+  /** Until the file has them, its last batches are read from memory. */
+  #addJournaled(file: DiskFile): void {
+    const run = this.#journaled.get(file.path);
+    if (run === undefined) return;
+    const stored = (length: number): Uint8Array => {
+      const bytes = new Uint8Array(length);
+      return bytes.subarray(0, file.read(bytes, 0, length, run.from));
+    };
+    const isKnown = file.tail === run;
+    file.tail = null;
+    const rest = isKnown && stored(1)[0] === 0 ? run : run.restBeside(stored(run.bytes.length));
+    if (typeof rest === "string") this.#journaled.delete(file.path);
+    else this.#journaled.set(file.path, (file.tail = rest));
   }
 
   /** As Log.planRead. */
@@ -188,8 +210,10 @@ export class ReadOnlyLog {
     for (const segment of known.values()) segment.close();
     this.#segments.forEach((segment, index) => {
       const next = this.#segments[index + 1];
-      // Trimmed before the next one was made.
-      if (next !== undefined) segment.extend(segment.file.size(), next.baseOffset);
+      if (next === undefined) return;
+      // Completed and trimmed before the next one was made.
+      segment.file.tail = null;
+      segment.extend(segment.file.size(), next.baseOffset);
     });
     this.#logStartOffset = this.#readLogStart(bases[0]);
   }
@@ -205,7 +229,7 @@ export class ReadOnlyLog {
 
   /** Takes in the whole batches that follow the known ones. */
   #extendTail(tail: ForeignSegment): void {
-    const fileBytes = tail.file.size();
+    const fileBytes = tail.file.tail?.to ?? tail.file.size();
     // Cut below what was read: the writer took a failed write back, or recovered.
     if (fileBytes < tail.readableBytes) tail.extend(0, tail.baseOffset);
     let position = tail.readableBytes;

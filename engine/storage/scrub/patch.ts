@@ -56,6 +56,7 @@ export async function patchRange(task: PatchTask): Promise<boolean> {
 }
 
 async function readDamaged({ disk, file, range: { endPosition, position } }: PatchTask): Promise<Uint8Array> {
+  await file.tail?.writeOut();
   const reader = disk.directReader(file.path);
   try {
     return await reader.read(position, endPosition - position);

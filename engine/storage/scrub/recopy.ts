@@ -85,7 +85,7 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
     environment,
     dir: log.dir,
     baseOffset: old.baseOffset,
-    settings: { ...segmentSettings(log.config), reserve: "nothing", zeroesAhead: false },
+    settings: { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false },
     bufferBytes: BUFFER_BYTES,
   });
   let sealed: SealedSegment | null = null;

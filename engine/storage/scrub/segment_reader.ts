@@ -8,18 +8,23 @@ import type { ScrubTarget } from "./scrub_targets.ts";
 export class SegmentReader {
   /** Null: all of it is read from the device. */
   readonly #cached: DiskFile | null;
+  readonly #file: DiskFile | null;
   readonly #direct: DirectReader;
   #buffer: Uint8Array = new Uint8Array(0);
 
   constructor(disk: Disk, target: ScrubTarget) {
     this.#cached = target.isActive && disk.knowsPageCache ? target.file : null;
+    this.#file = target.file;
     this.#direct = disk.directReader(target.path);
   }
 
   /** See ReadBytes. */
   async read(position: number, length: number): Promise<Uint8Array> {
     const file = this.#cached;
-    if (file?.isResident(position, length) !== true) return this.#direct.read(position, length);
+    if (file?.isResident(position, length) !== true) {
+      if (this.#file?.tail != null) await this.#file.tail.writeOut();
+      return this.#direct.read(position, length);
+    }
     if (this.#buffer.length < length) this.#buffer = new Uint8Array(length);
     return this.#buffer.subarray(0, file.read(this.#buffer, 0, length, position));
   }

@@ -27,6 +27,7 @@ import { ActiveTimeIndex, TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } fro
 import { TXN_ENTRY_BYTES, encodeTxnEntry } from "./txn_index.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
 import { ZerosAhead } from "./zeros_ahead.ts";
+import type { TailHolder, TailSource } from "./syncer.ts";
 
 export const SEGMENT_OFFSET_SPAN_MAX = 2 ** 31 - 1;
 
@@ -51,7 +52,7 @@ export interface SegmentSettings {
   /** What the file gets before it is written: all it may hold, a step at a time, room behind its end. */
   readonly reserve: "segment" | "steps" | "room" | "nothing";
   /** Whether every write is synced before it is acknowledged: then some of what is reserved is zeroed. */
-  readonly zeroesAhead: boolean;
+  readonly syncsBeforeAck: boolean;
 }
 
 /** What is known of a segment that is opened, not created. */
@@ -83,7 +84,7 @@ const NOTHING = new Uint8Array(0);
  * Invariants:
  *  A1  0 <= readableBytes <= #takenBytes <= sizeBytes
  *  A2  nextOffset is baseOffset exactly when sizeBytes is 0
- *  A3  the file holds batches in [0, readableBytes) and, while no write runs, nothing but zeros beyond
+ *  A3  the file and its tail hold batches in [0, readableBytes) and, while no write runs, zeros beyond
  *  A4  index entries name batches below sizeBytes; files hold entries of written batches only
  *
  * Owner: one Log, which runs its steps one after the other; batches may be accounted meanwhile. Errors:
@@ -115,6 +116,7 @@ export class ActiveSegment implements ReadableSegment {
   readonly #room: RoomAhead;
   #takenBytes: number;
   #stage: Stage | null = null;
+  #holder: TailHolder | null = null;
   #settled: SettledTail;
 
   private constructor(
@@ -296,16 +298,19 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   /**
-   * `isJournaled`: the file itself will be synced later, with much else, so that nothing is gained by
-   * preparing it. `isDeviceBusy`: with the segment before. To look for room would wait behind that for up to
-   * 200 ms (bench/load, produce-1m). Throws DiskFault: then `forgetUnwritten` and `takeBack`.
+   * `journal`: it will most likely make the bytes durable, and the file is synced later, with much else.
+   * `isDeviceBusy`: with the segment before. To look for room would wait behind that for up to 200 ms
+   * (bench/load, produce-1m). Throws DiskFault: then `forgetUnwritten` and `takeBack`.
    */
-  *write(write: SegmentWrite, isJournaled = false, isDeviceBusy = false): Steps {
+  *write(write: SegmentWrite, journal: TailSource | null = null, isDeviceBusy = false): Steps {
     const { accounts, from, to } = write;
     if (this.#hasRemains) yield* this.#cut();
     if (this.#lacksAborted(write)) yield* persist(this.#txnIndex!, accounts.txnEntries, this.files.txnIndex);
-    if (this.#wantsBlocks(to, isJournaled, isDeviceBusy)) yield* this.#allocate(to);
-    yield* step.write(this.files.log, this.#piecesOf(write, isJournaled), from);
+    if (this.#wantsBlocks(write, journal, isDeviceBusy)) yield* this.#allocate(to);
+    if (!this.#hold(write, journal)) {
+      yield* this.#writeOutTail();
+      yield* step.write(this.files.log, this.#piecesOf(write, journal !== null), from);
+    }
     this.#wrote(write);
   }
 
@@ -313,18 +318,37 @@ export class ActiveSegment implements ReadableSegment {
    * Begins `write` at once, and returns the steps that are left. Null: it is done. Most writes are a single
    * call, to which generators would add a third (bench/micro/embed.bench.ts).
    */
-  beginWrite(write: SegmentWrite, isJournaled: boolean, isDeviceBusy: boolean): Steps | null {
+  beginWrite(write: SegmentWrite, journal: TailSource | null, isDeviceBusy: boolean): Steps | null {
     const isPlain = !this.#hasRemains && !this.#lacksAborted(write) &&
-      !this.#wantsBlocks(write.to, isJournaled, isDeviceBusy);
-    if (!isPlain) return this.write(write, isJournaled, isDeviceBusy);
-    try {
-      const writing = this.files.log.writeSoon(this.#piecesOf(write, isJournaled), write.from);
-      if (writing instanceof Promise) return this.#finishWrite(write, writing);
-    } catch (error) {
-      return step.fail(error);
+      !this.#wantsBlocks(write, journal, isDeviceBusy);
+    if (!isPlain || !this.#hold(write, journal)) {
+      if (!isPlain || this.files.log.tail !== null) return this.write(write, journal, isDeviceBusy);
+      try {
+        const writing = this.files.log.writeSoon(this.#piecesOf(write, journal !== null), write.from);
+        if (writing instanceof Promise) return this.#finishWrite(write, writing);
+      } catch (error) {
+        return step.fail(error);
+      }
     }
     this.#wrote(write);
     return null;
+  }
+
+  /** Only over reserved blocks: a full disk has to refuse a batch before it is acknowledged. */
+  #hold(write: SegmentWrite, journal: TailSource | null): boolean {
+    const holder = this.#holderFor(write, journal);
+    if (holder === null || write.to > this.#allocatedBytes) return false;
+    this.#holder = holder;
+    return holder.hold(this.files.log, write.stage.pieces, write.from, write.to);
+  }
+
+  #holderFor({ from, to }: SegmentWrite, journal: TailSource | null): TailHolder | null {
+    return this.#settings.syncsBeforeAck ? journal?.holderFor?.(from, to) ?? null : null;
+  }
+
+  *#writeOutTail(): Steps {
+    const { tail } = this.files.log;
+    if (tail !== null) yield* step.waitFor(tail.writeOut());
   }
 
   *#finishWrite(write: SegmentWrite, writing: Promise<void>): Steps {
@@ -339,7 +363,7 @@ export class ActiveSegment implements ReadableSegment {
   /** The batches and, now and then, zeros behind them. */
   #piecesOf({ from, stage, to }: SegmentWrite, isJournaled: boolean): readonly Uint8Array[] {
     assert(from === this.#readableBytes, "a write out of its order", from, this.#readableBytes);
-    if (!this.#settings.zeroesAhead || isJournaled) return stage.pieces;
+    if (!this.#settings.syncsBeforeAck || isJournaled) return stage.pieces;
     this.#zeros ??= new ZerosAhead(from);
     const ahead = this.#zeros.behind(from, to, this.#allocatedBytes);
     this.#zeros.wrote(to + ahead.length);
@@ -408,6 +432,7 @@ export class ActiveSegment implements ReadableSegment {
    * Writes the index entries of written batches that their files lack; makes the files when there are none.
    */
   *persistIndexes(): Steps {
+    yield* this.#writeOutTail();
     if (this.#offsetIndex === null || this.#timeIndex === null) return; // never loaded: as stored
     const { offsetEntries, timeEntries } = this.#settled;
     yield* persist(this.#offsetIndex.entries, offsetEntries, this.files.offsetIndex);
@@ -493,6 +518,7 @@ export class ActiveSegment implements ReadableSegment {
 
   close(): void {
     this.#dropStage();
+    this.#holder?.release(this.files.log);
     this.files.close();
   }
 
@@ -559,11 +585,12 @@ export class ActiveSegment implements ReadableSegment {
     this.#room.cut();
   }
 
-  #wantsBlocks(endBytes: number, isJournaled: boolean, isDeviceBusy: boolean): boolean {
+  #wantsBlocks(write: SegmentWrite, journal: TailSource | null, isDeviceBusy: boolean): boolean {
+    const endBytes = write.to;
     const { reserve, segmentBytes } = this.#settings;
     if (reserve === "nothing" || endBytes <= this.#allocatedBytes) return false;
     if (reserve === "segment") return true;
-    if (isJournaled) return false;
+    if (journal !== null) return this.#holderFor(write, journal) !== null;
     if (reserve === "steps") return endBytes >= RESERVE_FROM_BYTES;
     return !isDeviceBusy && this.#room.isDue(endBytes, segmentBytes);
   }

@@ -24,8 +24,14 @@ export interface AppendedBytes {
   readonly file: DiskFile;
   readonly from: number;
   readonly to: number;
-  /** The same bytes in memory, or some of the last: other arrays may have their place once `sync` returns. */
-  readonly pieces: readonly Uint8Array[];
+}
+
+/** Keeps appended bytes in memory, as the `tail` of their file, in place of a write. */
+export interface TailHolder {
+  /** Bytes [from, to) of the file, whose blocks are reserved. False: the caller has to write them. */
+  hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean;
+  /** Before the file is closed. It may wait for the disk. */
+  release(file: DiskFile): void;
 }
 
 /** A log whose last bytes may be on the device in a journal only. */
@@ -76,6 +82,8 @@ export interface SyncWaiter {
 export interface Syncer {
   /** Absent: it keeps no journal. */
   readonly journaled?: Readonly<Journaled>;
+  /** For a write of bytes [from, to) of a journaled log's segment. Null: it goes to the file. */
+  holderFor?(from: number, to: number): TailHolder | null;
   sync(job: SyncJob, waiter: SyncWaiter): void;
   /**
    * Before bytes that were synced give way to others at the same place of a file of the same name: no crash
@@ -87,6 +95,8 @@ export interface Syncer {
   /** Touches nothing from here on, whoever opens the directory next. What there is waits for that one. */
   stop(): void;
 }
+
+export type TailSource = Pick<Syncer, "holderFor">;
 
 /** The same as a promise, for those who ask now and then. */
 export function synced(syncer: Syncer, job: SyncJob): Promise<Reached> {
@@ -151,6 +161,16 @@ export class FileSyncer implements Syncer {
   }
 
   sync(job: SyncJob, waiter: SyncWaiter): void {
+    for (const { tail } of job.files) {
+      if (tail === null) continue;
+      // The tail's holder latches the disk if this keeps failing.
+      const retry = (error: Error): void => this.#retry(job, waiter, error);
+      return void writeOutTails(job).then(() => this.#syncWritten(job, waiter), retry);
+    }
+    this.#syncWritten(job, waiter);
+  }
+
+  #syncWritten(job: SyncJob, waiter: SyncWaiter): void {
     const [first] = job.files;
     const isSmall = first !== undefined && job.files.size === 1 && job.directories.length === 0;
     const isAlone = isSmall && this.#alone < ALONE_MAX;
@@ -161,7 +181,12 @@ export class FileSyncer implements Syncer {
   /** What could not be opened was not synced in vain: nothing is lost, and a failure would end the log. */
   #failed(job: SyncJob, waiter: SyncWaiter, error: Error): void {
     const mayPass = error instanceof DiskFault && NO_DESCRIPTOR.has(error.systemCode);
-    if (!mayPass || this.#disk.fault !== null) return waiter.syncFailed(error);
+    if (mayPass) this.#retry(job, waiter, error);
+    else waiter.syncFailed(error);
+  }
+
+  #retry(job: SyncJob, waiter: SyncWaiter, error: Error): void {
+    if (!(error instanceof DiskFault) || this.#disk.fault !== null) return waiter.syncFailed(error);
     this.#clock.after(DESCRIPTOR_WAIT_MS, () => {
       if (this.#isStopped) waiter.syncFailed(error);
       else this.sync(job, waiter);
@@ -228,4 +253,8 @@ export class FileSyncer implements Syncer {
       else next();
     }
   }
+}
+
+async function writeOutTails({ files }: SyncJob): Promise<void> {
+  for (const file of files) await file.tail?.writeOut();
 }

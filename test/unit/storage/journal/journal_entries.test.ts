@@ -1,31 +1,16 @@
 /**
- * What the journal has of a log is what stands in its file, whichever way it got there: from memory as it was
- * appended, or read back. And nobody's bytes are left out of a block, whenever they come.
+ * What the journal has of a log is what stands in its file. And nobody's bytes are left out of a block, whenever
+ * they come.
  */
 import { expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
-import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
-import { totalBytes } from "../../../../engine/storage/segment/pieces.ts";
-import { STAGE_BYTES_MAX } from "../../../../engine/storage/segment/stage_pool.ts";
-import type { Syncer } from "../../../../engine/storage/segment/syncer.ts";
 import { randomBits } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
-import {
-  EAGER_JOURNAL,
-  NOW,
-  appended,
-  codecs,
-  makeBatch,
-  microtasks,
-  noRandom,
-  openLog,
-  readValues,
-} from "../../../support/log_harness.ts";
-import { ManualClock } from "../../../support/manual_clock.ts";
+import { EAGER_JOURNAL, appended, makeBatch, microtasks, readValues } from "../../../support/log_harness.ts";
 
 const JOURNAL = `${DATA}/${JOURNAL_DIRECTORY}`;
 const COMMIT = { flushMode: "commit" } as const;
@@ -81,37 +66,6 @@ test("the entries are what the files have, however appends, writes and syncs fal
   await Promise.all(pending);
   expect(entries).toBeGreaterThan(500);
   expect(valuesAfterCut(disk)).toEqual(logs.map(readValues));
-});
-
-test("a log hands over what it wrote last, and nothing else", async () => {
-  const random = randomBits(11);
-  let handedOver = 0;
-  const pending: (() => void)[] = [];
-  const syncer: Syncer = {
-    sync: ({ tail }, waiter) => {
-      pending.push(() => waiter.synced(random() % 3 > 0 ? "journal" : undefined));
-      if (tail === null || totalBytes(tail.pieces) !== tail.to - tail.from) return;
-      const stored = new Uint8Array(tail.to - tail.from);
-      tail.file.read(stored, 0, stored.length, tail.from);
-      expect(Buffer.concat([...tail.pieces]).equals(stored)).toBe(true);
-      handedOver++;
-    },
-    retire: async () => {},
-    close: async () => {},
-    stop: () => {},
-  };
-  const disk = formattedDisk();
-  const clock = new ManualClock(NOW);
-  const environment = createLogEnvironment({ disk, clock, random: noRandom, codecs, syncer });
-  const { log } = openLog({ disk, clock, environment, config: COMMIT });
-  for (let step = 0; step < 2_000; step++) {
-    const what = random() % 4;
-    // All of one size, so that lengths alone tell nothing; and written at once, so that a sync may take some.
-    if (what < 2) appended(log, makeBatch([`${step}`.padStart(STAGE_BYTES_MAX)]));
-    else if (what === 2) log.writeStaged();
-    else pending.shift()?.();
-  }
-  expect(handedOver).toBeGreaterThan(100);
 });
 
 test("a log that is deleted while it waits takes nobody's bytes along", async () => {

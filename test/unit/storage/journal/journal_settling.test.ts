@@ -53,7 +53,7 @@ class Tail implements JournaledLog {
     const from = this.#size++;
     const pieces = [Uint8Array.of(this.#size)];
     this.#file.write(pieces, from);
-    const tail = { log: this, file: this.#file, from, to: this.#size, pieces };
+    const tail = { log: this, file: this.#file, from, to: this.#size };
     return synced(journal, { files: new Set([this.#file]), directories: [], tail });
   }
 

@@ -217,6 +217,8 @@ class World {
   #opened: OpenedLog;
   /** The share of what needs space that fails. */
   #fullness = 0;
+  /** A write of what was held in memory may have failed: it is tried again after a while. */
+  #hasRefusedTail = false;
 
   /** The calls that I/O threads have been given; null: there are no threads. */
   readonly #calls: (() => void)[] | null;
@@ -427,6 +429,10 @@ class World {
       await microtasks();
       if (this.#calls?.length) tick = -1;
       this.#endOneCall();
+      if (!this.#hasRefusedTail || tick < TICKS_TO_SETTLE - 1) continue;
+      this.#hasRefusedTail = false;
+      this.#opened.clock.advance(100);
+      tick = -1;
     }
     this.#model.settle();
     expect(this.#opened.disk.fault).toBe(null);
@@ -456,6 +462,7 @@ class World {
 
   #outcomeOf({ kind }: DiskPoint): PointOutcome {
     if (this.#fullness === 0 || !NEEDS_SPACE.includes(kind) || !this.#chance.is(this.#fullness)) return "go";
+    this.#hasRefusedTail ||= this.#opened.log.readableSegments.at(-1)?.file.tail != null;
     return kind === "write" && this.#chance.is(0.6) ? "short" : "ENOSPC";
   }
 }

@@ -1,0 +1,54 @@
+import type { Soon } from "./disk.ts";
+
+/** Bytes [from, to) of a file that are in memory and not yet in the file. Readers see the file end at `to`. */
+export interface FileTail {
+  readonly from: number;
+  readonly to: number;
+  /** At least one and at most `length` bytes. They are valid until the caller returns to the event loop. */
+  viewAt(position: number, length: number): Uint8Array;
+  /** Puts all that it has by now into the file. Fails with a DiskFault, and keeps the bytes then. */
+  writeOut(): Soon<void>;
+}
+
+/** TailedFile: the reads of a DiskFile, which go on in its tail where the file's own bytes end. */
+export abstract class TailedFile {
+  tail: FileTail | null = null;
+
+  /** As `DiskFile.read`, or `readCached` unless it `mayWait`. */
+  protected abstract readStored(
+    target: Uint8Array,
+    targetAt: number,
+    length: number,
+    position: number,
+    mayWait: boolean,
+  ): number;
+
+  protected abstract isCached(position: number, length: number): boolean;
+
+  read(target: Uint8Array, targetAt: number, length: number, position: number): number {
+    return this.#read(target, targetAt, length, position, true);
+  }
+
+  readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
+    return this.#read(target, targetAt, length, position, false);
+  }
+
+  isResident(position: number, length: number): boolean {
+    const from = this.tail?.from ?? Infinity;
+    return position >= from || this.isCached(position, Math.min(length, from - position));
+  }
+
+  #read(target: Uint8Array, targetAt: number, length: number, position: number, mayWait: boolean): number {
+    const { tail } = this;
+    if (tail === null) return this.readStored(target, targetAt, length, position, mayWait);
+    const stored = Math.min(length, tail.from - position);
+    let count = stored > 0 ? this.readStored(target, targetAt, stored, position, mayWait) : 0;
+    if (count < stored) return count;
+    for (const wanted = Math.min(length, tail.to - position); count < wanted;) {
+      const view = tail.viewAt(position + count, wanted - count);
+      target.set(view, targetAt + count);
+      count += view.length;
+    }
+    return count;
+  }
+}

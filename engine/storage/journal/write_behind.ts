@@ -1,0 +1,126 @@
+import { assert } from "../../core/base/assert.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import { SYNC_STAGE } from "../../io/disk_fault.ts";
+import { attempt } from "../../io/file_steps.ts";
+import type { TailHolder } from "../segment/syncer.ts";
+import { CHUNK_BYTES, HeldTail } from "./held_tail.ts";
+import type { TailOwner } from "./held_tail.ts";
+
+/** A write ends at a multiple of this, so that no page is written twice. */
+const PIECE_BYTES = 1 << 20;
+/** How long other processes may have to wait until a segment file has an acknowledged record. */
+const SWEEP_MS = 200;
+const FAILED_SWEEPS_MAX = 30_000 / SWEEP_MS;
+
+/**
+ * WriteBehind: keeps what journaled logs append in memory, and writes it to their segments in large pieces.
+ *
+ * Invariants:
+ *  W1  `file.tail` is set exactly while bytes of that file are held
+ *  W2  held bytes are dropped unwritten only once the disk has latched or the journal has stopped: then the
+ *      journal stays, and the next start replays it
+ *
+ * Owner: one Journal.
+ */
+export class WriteBehind implements TailHolder, TailOwner {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  readonly #bytesMax: number;
+  readonly #tails = new Map<DiskFile, HeldTail>();
+  #spareChunks: Uint8Array[] = [];
+  #heldBytes = 0;
+  #stopSweeping: Cancel | null = null;
+  #isStopped = false;
+
+  constructor(disk: Disk, clock: Clock, bytesMax: number) {
+    this.#disk = disk;
+    this.#clock = clock;
+    this.#bytesMax = bytesMax;
+  }
+
+  hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean {
+    const hasRoom = this.#heldBytes + (to - from) + 2 * CHUNK_BYTES <= this.#bytesMax;
+    if (!hasRoom || this.#isStopped) return false;
+    const tail = this.#tails.get(file) ?? this.#open(file, from);
+    if (tail.fault !== null) return false;
+    assert(tail.to === from, "a write that does not follow the tail", from, tail.to);
+    for (const piece of pieces) tail.add(piece);
+    // Many busy logs share the memory in smaller pieces.
+    const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : PIECE_BYTES;
+    const end = to - (to % pieceBytes);
+    if (end > tail.from) this.#write(tail, end);
+    return true;
+  }
+
+  release(file: DiskFile): void {
+    const tail = this.#tails.get(file);
+    if (tail === undefined) return;
+    try {
+      if (!this.#isStopped) file.write(tail.piecesUpTo(tail.to), tail.from);
+    } catch (error) {
+      this.#latch(error);
+    }
+    // A thread may still read the chunks, so they are not reused.
+    this.#heldBytes -= tail.chunks.splice(0).length * CHUNK_BYTES;
+    this.#forget(file);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#stopSweeping?.();
+  }
+
+  takeChunk(): Uint8Array {
+    this.#heldBytes += CHUNK_BYTES;
+    return this.#spareChunks.pop() ?? new Uint8Array(new ArrayBuffer(CHUNK_BYTES));
+  }
+
+  wrote(tail: HeldTail, chunks: readonly Uint8Array[]): void {
+    this.#heldBytes -= chunks.length * CHUNK_BYTES;
+    for (const chunk of chunks) this.#spareChunks.push(chunk);
+    if (tail.from === tail.to) this.#forget(tail.file);
+  }
+
+  #open(file: DiskFile, position: number): HeldTail {
+    const tail = new HeldTail(this, file, position);
+    file.tail = tail;
+    this.#tails.set(file, tail);
+    this.#stopSweeping ??= this.#clock.every(SWEEP_MS, () => this.#sweep());
+    return tail;
+  }
+
+  #forget(file: DiskFile): void {
+    file.tail = null;
+    this.#tails.delete(file);
+  }
+
+  #write(tail: HeldTail, end: number): void {
+    if (!tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
+  }
+
+  #sweep(): void {
+    if (this.#tails.size === 0 || this.#disk.fault !== null) {
+      this.#stopSweeping!();
+      this.#stopSweeping = null;
+      this.#spareChunks = [];
+      return;
+    }
+    for (const tail of this.#tails.values()) {
+      if (tail.fault !== null && ++tail.failedSweeps > FAILED_SWEEPS_MAX) return this.#latch(tail.fault);
+      this.#write(tail, tail.to);
+    }
+  }
+
+  /** Acknowledged records that cannot reach their segment are as grave as a failed fsync. */
+  #latch(error: unknown): void {
+    if (!(error instanceof DiskFault)) throw error;
+    this.#disk.report(new DiskFault(SYNC_STAGE, error.path, error.systemCode, error));
+  }
+}
+
+/** The tail keeps its fault, and the next sweep tries again. */
+function throwUnlessFault(error: unknown): void {
+  if (!(error instanceof DiskFault)) throw error;
+}
