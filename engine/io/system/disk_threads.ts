@@ -13,6 +13,7 @@ import { isUnavailable, noteRefusal } from "../../../native/refusals.ts";
 
 /** To check a smaller batch takes the loop less time than to hand it over. */
 const SCAN_BYTES_MIN = 64 * 1024;
+const JOINED_PIECE_BYTES_MAX = 8 * 1024;
 /** As in io_threads.c. */
 const FILE_MODE = 0o644;
 
@@ -32,9 +33,9 @@ export class DiskThreads {
     this.#crew = { threads: [], watch: pending };
   }
 
-  /** One pwritev of the first pieces: `done` hears the bytes written, or -errno. */
+  /** One pwritev: `done` hears the bytes written, or -errno. */
   write(fd: number, pieces: readonly Uint8Array[], position: number, done: (result: number) => void): void {
-    const first = pieces.length > PIECES_A_JOB ? pieces.slice(0, PIECES_A_JOB) : pieces;
+    const first = pieces.length > PIECES_A_JOB ? fewerOf(pieces) : pieces;
     this.#run({ kind: JobKind.WRITE, fd, position, pieces: first }, (result, out) => {
       this.placement.wrote(Math.max(result, 0), out[0]!, performance.now());
       done(result);
@@ -123,6 +124,13 @@ export class DiskThreads {
     this.placement.look(performance.now());
     this.#threads.run(this.#crew, this.placement.threadCount, job, done);
   }
+}
+
+/** The first pieces, for one job. Small ones are joined: another job would cost two wake-ups. */
+function fewerOf(pieces: readonly Uint8Array[]): Uint8Array[] {
+  const large = pieces.findIndex(({ length }) => length >= JOINED_PIECE_BYTES_MAX);
+  const count = large < 0 ? pieces.length : large;
+  return count > PIECES_A_JOB ? [Buffer.concat(pieces.slice(0, count))] : pieces.slice(0, PIECES_A_JOB);
 }
 
 function terminated(path: string): Uint8Array {

@@ -42,7 +42,7 @@ export class CleanedOutput {
     this.#environment = environment;
     const files = new SegmentFiles(environment.disk, dir, baseOffset, CLEANED_SUFFIX);
     const nowMs = environment.clock.wallMs();
-    this.#segment = ActiveSegment.rebuild(files, settings, environment.stagePool, nowMs, null);
+    this.#segment = ActiveSegment.rebuild(files, settings, nowMs, null);
     this.#buffer = new Uint8Array(options.bufferBytes);
   }
 
@@ -109,7 +109,7 @@ export class CleanedOutput {
   flush(): Soon<void> {
     const segment = this.#segment;
     if (!segment.hasStaged) return;
-    segment.keep([this.#buffer.subarray(0, this.#buffered), ...this.#beyond.splice(0)]);
+    segment.stage([this.#buffer.subarray(0, this.#buffered), ...this.#beyond.splice(0)]);
     this.#buffered = 0;
     return step.runSoon(segment.write(segment.takeStaged()));
   }

@@ -157,9 +157,9 @@ export class LogSegments {
 
   /** Batches go to a new segment from now on. `start` or `roll` has to follow. */
   plan(baseOffset: Offset, config: LogConfig): void {
-    const { clock, disk, random, stagePool } = this.#environment;
+    const { clock, disk, random } = this.#environment;
     const settings = segmentSettings(config);
-    this.#planned.push(ActiveSegment.plan(disk, this.#dir, baseOffset, settings, stagePool, clock.wallMs()));
+    this.#planned.push(ActiveSegment.plan(disk, this.#dir, baseOffset, settings, clock.wallMs()));
     const jitter = Math.min(config.segmentJitterMs, config.segmentMs);
     this.#rollJitterMs = jitter > 0 ? random.below(jitter) : 0;
   }

@@ -2,7 +2,6 @@ import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
-import { andThen } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
@@ -17,13 +16,16 @@ import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { LogSegments } from "./log_segments.ts";
 import type { ProducerBatch, ProducerState } from "../producers/producer_state.ts";
 import type { KnownPosition } from "./read_planner.ts";
-import { STAGE_BYTES_MAX } from "../segment/stage_pool.ts";
 import { unattended } from "./step_queue.ts";
 import type { StepQueue } from "./step_queue.ts";
 import type { StagedTail } from "../segment/tail_writer.ts";
 import type { TailSource } from "../segment/syncer.ts";
 
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
+
+/** Smaller batches share a write at the end of the tick, up to so many bytes (bench/load, produce-16k). */
+const STAGED_BATCH_BYTES_MAX = 16 * 1024;
+const STAGED_BYTES_MAX = 512 * 1024;
 
 /** Scanning takes so much for a batch, as if it had so many bytes more to be checked. */
 const BATCH_SCAN_BYTES = 2048;
@@ -193,8 +195,8 @@ export class LogTail implements StagedTail {
     const aborted = this.#producers.apply(producer, batch.baseOffset, maxTimestamp, marker);
     if (aborted !== null) segment.addAborted(aborted);
     this.#endOffset = (lastOffset + 1) as Offset;
-    const isStaged = batchBytes < STAGE_BYTES_MAX && segment.stage(records, batchBytes);
-    if (!isStaged) segment.keep(records);
+    segment.stage(records);
+    const isStaged = batchBytes < STAGED_BATCH_BYTES_MAX && segment.stagedBytes <= STAGED_BYTES_MAX;
     if (isStaged || this.#writes.length > 0) return this.#atEndOfTick(this.#group ??= new WriteGroup());
     const write = this.#write();
     if (write.fault !== null) return write.fault;
@@ -375,7 +377,7 @@ export class LogTail implements StagedTail {
   /** Back to the last written byte (T3). */
   #undo(cause: unknown): void {
     this.#queue.cancel(cause);
-    for (const { part } of this.#rejectUnwritten(cause)) part.stage.release();
+    this.#rejectUnwritten(cause);
     this.#endOffset = this.#commit.writtenOffset;
     this.#producers.rollback();
     this.#epochs.restore(this.#writtenEpochs);
@@ -383,14 +385,13 @@ export class LogTail implements StagedTail {
     this.#segments.forgetUnwritten();
   }
 
-  #rejectUnwritten(cause: unknown): TailWrite[] {
+  #rejectUnwritten(cause: unknown): void {
     const writes = this.#writes.splice(0);
     const reason = cause instanceof Error ? cause : new Error(String(cause));
     for (const { group } of writes) group?.reject(reason);
     this.#group?.reject(reason);
     this.#group = null;
     this.#countUnwritten(-this.#unwrittenBytes);
-    return writes;
   }
 
   *#takeBack({ part, segment }: TailWrite): Steps {
@@ -438,8 +439,7 @@ export class LogTail implements StagedTail {
     this.#isClosed = true;
     this.#flushTimer?.();
     this.#queue.stop(reason);
-    const writes = this.#rejectUnwritten(reason);
-    void andThen(this.#queue.idle(), () => writes.forEach(({ part }) => part.stage.release()));
+    this.#rejectUnwritten(reason);
     this.#written?.reject(reason);
     this.#written = null;
     this.#lastWritten = null;

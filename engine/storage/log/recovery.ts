@@ -319,7 +319,7 @@ class LogRecovery {
     }
     const stored = { sizeBytes, nextOffset, hasTxnIndex: listing.hasTxnIndex };
     const nowMs = environment.clock.wallMs();
-    return ActiveSegment.reopen(files, settings, environment.stagePool, nowMs, stored);
+    return ActiveSegment.reopen(files, settings, nowMs, stored);
   }
 
   /** The offset after the last batch, found from the last index entry on; null when that is damaged. */

@@ -64,13 +64,13 @@ export function startRebuild(
   listing: SegmentListing,
   resumeAt: Offset | null,
 ): ActiveSegment {
-  const { disk, scanner, stagePool } = context.environment;
+  const { disk, scanner } = context.environment;
   const files = new SegmentFiles(disk, context.dir, listing.baseOffset);
   const hasIndexes = listing.hasOffsetIndex && listing.hasTimeIndex;
   const kept = resumeAt !== null && hasIndexes
     ? keptBelow(files, resumeAt, listing.hasTxnIndex, scanner, context.isRemembered)
     : null;
-  return ActiveSegment.rebuild(files, context.settings, stagePool, context.nowMs, kept);
+  return ActiveSegment.rebuild(files, context.settings, context.nowMs, kept);
 }
 
 /**

@@ -21,8 +21,6 @@ import { SealedSegment } from "./sealed_segment.ts";
 import type { ReadableSegment, TimestampOffset } from "./segment.ts";
 import { SegmentFiles } from "./segment_files.ts";
 import { RoomAhead } from "./room_ahead.ts";
-import type { StagePool } from "./stage_pool.ts";
-import { Stage } from "./stage.ts";
 import { ActiveTimeIndex, TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "./time_index.ts";
 import { TXN_ENTRY_BYTES, encodeTxnEntry } from "./txn_index.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
@@ -64,7 +62,7 @@ export interface StoredSegment {
 
 /** Batches that were taken off the stage, to become bytes [from, to) of the file. */
 export interface SegmentWrite {
-  readonly stage: Stage;
+  readonly pieces: readonly Uint8Array[];
   readonly from: number;
   readonly to: number;
   readonly accounts: SettledTail;
@@ -95,7 +93,6 @@ export class ActiveSegment implements ReadableSegment {
   readonly files: SegmentFiles;
   readonly createdMs: TimestampMs;
   #settings: SegmentSettings;
-  readonly #pool: StagePool;
 
   #offsetIndex: ActiveOffsetIndex | null = null;
   #timeIndex: ActiveTimeIndex | null = null;
@@ -115,14 +112,13 @@ export class ActiveSegment implements ReadableSegment {
   #zeros: ZerosAhead | null = null;
   readonly #room: RoomAhead;
   #takenBytes: number;
-  #stage: Stage | null = null;
+  #staged: Uint8Array[] | null = null;
   #holder: TailHolder | null = null;
   #settled: SettledTail;
 
   private constructor(
     files: SegmentFiles,
     settings: SegmentSettings,
-    pool: StagePool,
     createdMs: TimestampMs,
     stored: StoredSegment,
   ) {
@@ -130,7 +126,6 @@ export class ActiveSegment implements ReadableSegment {
     this.baseOffset = files.baseOffset;
     this.createdMs = createdMs;
     this.#settings = settings;
-    this.#pool = pool;
     this.#nextOffset = stored.sizeBytes === 0 ? files.baseOffset : stored.nextOffset;
     this.#sizeBytes = stored.sizeBytes;
     this.#readableBytes = stored.sizeBytes;
@@ -153,10 +148,9 @@ export class ActiveSegment implements ReadableSegment {
     dir: string,
     baseOffset: Offset,
     settings: SegmentSettings,
-    pool: StagePool,
     nowMs: TimestampMs,
   ): ActiveSegment {
-    return new ActiveSegment(new SegmentFiles(disk, dir, baseOffset), settings, pool, nowMs, EMPTY);
+    return new ActiveSegment(new SegmentFiles(disk, dir, baseOffset), settings, nowMs, EMPTY);
   }
 
   /** An empty file that is there already is taken over. */
@@ -175,11 +169,10 @@ export class ActiveSegment implements ReadableSegment {
   static reopen(
     files: SegmentFiles,
     settings: SegmentSettings,
-    pool: StagePool,
     nowMs: TimestampMs,
     stored: StoredSegment,
   ): ActiveSegment {
-    return new ActiveSegment(files, settings, pool, nowMs, stored);
+    return new ActiveSegment(files, settings, nowMs, stored);
   }
 
   /**
@@ -189,12 +182,11 @@ export class ActiveSegment implements ReadableSegment {
   static rebuild(
     files: SegmentFiles,
     settings: SegmentSettings,
-    pool: StagePool,
     nowMs: TimestampMs,
     kept: KeptPart | null,
   ): ActiveSegment {
-    if (kept === null) return new ActiveSegment(files, settings, pool, nowMs, EMPTY);
-    const segment = new ActiveSegment(files, settings, pool, nowMs, { ...kept, hasTxnIndex: false });
+    if (kept === null) return new ActiveSegment(files, settings, nowMs, EMPTY);
+    const segment = new ActiveSegment(files, settings, nowMs, { ...kept, hasTxnIndex: false });
     segment.#takeIndexes(kept.offsetEntries, kept.timeEntries);
     segment.#txnIndex = new GrowingBytes(TXN_ENTRY_BYTES, kept.txnEntries);
     segment.#largest = kept.largest;
@@ -227,6 +219,10 @@ export class ActiveSegment implements ReadableSegment {
     return this.#sizeBytes > this.#takenBytes;
   }
 
+  get stagedBytes(): number {
+    return this.#sizeBytes - this.#takenBytes;
+  }
+
   get indexesAreFull(): boolean {
     return this.#offsets.isFull || this.#times.isFull;
   }
@@ -253,7 +249,7 @@ export class ActiveSegment implements ReadableSegment {
 
   // Appending
 
-  /** Takes a batch into the accounts: it will start at `sizeBytes`. Then `stage` or `keep` it. */
+  /** Takes a batch into the accounts: it will start at `sizeBytes`. Then `stage` it. */
   account(batchBytes: number, lastOffset: Offset, maxTimestamp: TimestampMs): void {
     assert(lastOffset >= this.#nextOffset, "offset goes back", lastOffset, this.#nextOffset);
     assert(lastOffset - this.baseOffset <= SEGMENT_OFFSET_SPAN_MAX, "offset too far", lastOffset);
@@ -278,21 +274,17 @@ export class ActiveSegment implements ReadableSegment {
     index.bytes.set(encodeTxnEntry(aborted), at);
   }
 
-  /** Keeps an accounted batch for the next write. False: there is no room, so `keep` it. */
-  stage(pieces: readonly Uint8Array[], batchBytes: number): boolean {
-    return (this.#stage ??= new Stage(this.#pool)).add(pieces, batchBytes);
+  /** Keeps accounted bytes for the next write. They stay where they are: a copy costs more than it saves. */
+  stage(pieces: readonly Uint8Array[]): void {
+    if (this.#staged === null) this.#staged = pieces.slice();
+    else for (const piece of pieces) this.#staged.push(piece);
   }
 
-  /** The same for any accounted bytes, which stay where they are. */
-  keep(pieces: readonly Uint8Array[]): void {
-    (this.#stage ??= new Stage(this.#pool)).keep(pieces);
-  }
-
-  /** All that is staged, for `write`. Whoever does not write it releases its stage. */
+  /** All that is staged, for `write`. */
   takeStaged(): SegmentWrite {
     const accounts = this.#accounts();
-    const write = { stage: this.#stage!, from: this.#takenBytes, to: this.#sizeBytes, accounts };
-    this.#stage = null;
+    const write = { pieces: this.#staged!, from: this.#takenBytes, to: this.#sizeBytes, accounts };
+    this.#staged = null;
     this.#takenBytes = this.#sizeBytes;
     return write;
   }
@@ -339,7 +331,7 @@ export class ActiveSegment implements ReadableSegment {
     const holder = this.#holderFor(write, journal);
     if (holder === null || write.to > this.#allocatedBytes) return false;
     this.#holder = holder;
-    return holder.hold(this.files.log, write.stage.pieces, write.from, write.to);
+    return holder.hold(this.files.log, write.pieces, write.from, write.to);
   }
 
   #holderFor({ from, to }: SegmentWrite, journal: TailSource | null): TailHolder | null {
@@ -361,17 +353,16 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   /** The batches and, now and then, zeros behind them. */
-  #piecesOf({ from, stage, to }: SegmentWrite, isJournaled: boolean): readonly Uint8Array[] {
+  #piecesOf({ from, pieces, to }: SegmentWrite, isJournaled: boolean): readonly Uint8Array[] {
     assert(from === this.#readableBytes, "a write out of its order", from, this.#readableBytes);
-    if (!this.#settings.syncsBeforeAck || isJournaled) return stage.pieces;
+    if (!this.#settings.syncsBeforeAck || isJournaled) return pieces;
     this.#zeros ??= new ZerosAhead(from);
     const ahead = this.#zeros.behind(from, to, this.#allocatedBytes);
     this.#zeros.wrote(to + ahead.length);
-    return ahead.length > 0 ? [...stage.pieces, ahead] : stage.pieces;
+    return ahead.length > 0 ? [...pieces, ahead] : pieces;
   }
 
-  #wrote({ accounts, stage, to }: SegmentWrite): void {
-    stage.release();
+  #wrote({ accounts, to }: SegmentWrite): void {
     this.#readableBytes = to;
     if (this.#allocatedBytes < to) this.#allocatedBytes = to;
     // The transaction index may have been loaded since the write was taken.
@@ -381,7 +372,7 @@ export class ActiveSegment implements ReadableSegment {
 
   /** Forgets what is accounted but not written. */
   forgetUnwritten(): void {
-    this.#dropStage();
+    this.#staged = null;
     const settled = this.#settled;
     this.#sizeBytes = this.#takenBytes = this.#readableBytes;
     this.#nextOffset = settled.nextOffset;
@@ -411,7 +402,7 @@ export class ActiveSegment implements ReadableSegment {
    */
   assumeWritten(fileBytes: number, hadTxnIndex: boolean): SegmentFiles["log"][] {
     assert(fileBytes >= this.#sizeBytes, "a file shorter than its batches", fileBytes);
-    assert(this.#stage === null, "staged while rebuilt");
+    assert(this.#staged === null, "staged while rebuilt");
     this.#readableBytes = this.#takenBytes = this.#sizeBytes;
     this.#allocatedBytes = fileBytes;
     this.#times.appendIfLater(this.#largest.timestamp, this.#largest.offset);
@@ -517,7 +508,7 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   close(): void {
-    this.#dropStage();
+    this.#staged = null;
     this.#holder?.release(this.files.log);
     this.files.close();
   }
@@ -611,11 +602,6 @@ export class ActiveSegment implements ReadableSegment {
       // Reserving is a help, not a need: a nearly full disk may still hold the batch itself.
       if (!(error instanceof DiskFault)) throw error;
     }
-  }
-
-  #dropStage(): void {
-    this.#stage?.release();
-    this.#stage = null;
   }
 
   #accounts(): SettledTail {

@@ -7,7 +7,6 @@ import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
 import { HeaderScanner } from "./header_scanner.ts";
 import { IndexCache } from "./index_cache.ts";
 import { Suspects } from "./suspects.ts";
-import { StagePool } from "./stage_pool.ts";
 import { StallWatch } from "./stall_watch.ts";
 import { FileSyncer } from "./syncer.ts";
 import type { Syncer } from "./syncer.ts";
@@ -32,7 +31,6 @@ export interface LogEnvironment {
   readonly syncer: Syncer;
   readonly indexCache: IndexCache;
   readonly tailWriter: TailWriter;
-  readonly stagePool: StagePool;
   /** For one walk or scan at a time, never across an await. */
   readonly scanner: HeaderScanner;
   readonly scan: BatchScan;
@@ -83,7 +81,6 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),
     indexCache: new IndexCache(),
     tailWriter: new TailWriter(options.clock),
-    stagePool: new StagePool(),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
     gate: { reason: null, isExhausted: false, neededBytes: 0 },
