@@ -14,7 +14,6 @@ import recordWalk from "./record_walk.c" with { type: "text" };
 import shim from "./shim.c" with { type: "text" };
 import shimHeader from "./shim.h" with { type: "text" };
 import sockets from "./sockets.c" with { type: "text" };
-import syncs from "./syncs.c" with { type: "text" };
 import threads from "./threads.c" with { type: "text" };
 import tls from "./tls.c" with { type: "text" };
 import unpack from "./unpack.c" with { type: "text" };
@@ -29,7 +28,6 @@ export const EMBEDDED_SOURCES: Readonly<Record<SourceName, string>> = {
   "reactor.h": reactorHeader,
   "reactor.c": reactor,
   "tls.c": tls,
-  "syncs.c": syncs,
   "io_threads.c": ioThreads,
   "crc32c.c": crc32c,
   "crc32c_x86.h": crc32cX86,

@@ -19,7 +19,7 @@
 
 enum {
   IO_WRITE, IO_SYNC, IO_SCAN, IO_OPEN, IO_CLOSE, IO_MAKE_DIRECTORY, IO_RENAME, IO_UNLINK, IO_STAT,
-  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE
+  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE, IO_SYNC_FILE_SYSTEM, IO_UNPACK
 };
 
 #if HAS_THREADS
@@ -30,6 +30,7 @@ struct processors {
   u64 bits[PROCESSORS_MAX / 64];
 };
 
+#define NO_LIMIT (1L << 62)
 #define ANYWHERE -1
 #define CLOCK_MONOTONIC 1
 #define CLOCK_THREAD_CPUTIME_ID 3
@@ -171,6 +172,10 @@ static i64 run_io_job(const struct io_threads *shared, struct io_job *job) {
   case IO_FREE_BYTES: return free_bytes(pieces[0].bytes);
   case IO_TRUNCATE: return call(SYS_FTRUNCATE, fd, length, 0, 0, 0, 0);
   case IO_ALLOCATE: return call(SYS_FALLOCATE, fd, flags, position, length, 0, 0);
+  case IO_SYNC_FILE_SYSTEM: return call(SYS_SYNCFS, fd, 0, 0, 0, 0, 0);
+  case IO_UNPACK:
+    return unpack_and_walk((struct record_walk *)pieces[0].bytes, pieces[1].bytes,
+                           (const struct packed_block *)pieces[2].bytes, (i32)length, (u8 *)pieces[3].bytes, NO_LIMIT);
   }
   return -ERR_INVAL;
 }

@@ -34,10 +34,12 @@ const JOB_BYTES = 4096;
  *   FREE_BYTES      path -> bytes
  *   TRUNCATE        fd, length
  *   ALLOCATE        fd, flags, position, length
+ *   SYNC_FILE_SYSTEM  fd
+ *   UNPACK          walk, bytes, blocks and room as pieces, `length` blocks -> as for mr_unpack_and_walk
  */
 export const JobKind = {
   WRITE: 0, SYNC: 1, SCAN: 2, OPEN: 3, CLOSE: 4, MAKE_DIRECTORY: 5, RENAME: 6, UNLINK: 7, STAT: 8,
-  FREE_BYTES: 9, TRUNCATE: 10, ALLOCATE: 11,
+  FREE_BYTES: 9, TRUNCATE: 10, ALLOCATE: 11, SYNC_FILE_SYSTEM: 12, UNPACK: 13,
 } as const;
 export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 
@@ -159,9 +161,9 @@ export class IoThreads {
     const isFull = this.#syncCrew.threads.length === SYNC_THREADS_MAX;
     const thread = isFull ? null : this.#hire(this.#idleForSyncs, this.#syncCrew);
     if (thread === null) return false;
-    const kind = JobKind.SYNC;
-    const first = write && { position: write.position, length: write.zeroBytes, pieces: [write.pages] };
-    this.#give(thread, { kind, fd, ...first }, done);
+    const pieces = write === undefined ? NO_PIECES : [write.pages];
+    const job = { kind: JobKind.SYNC, fd, position: write?.position ?? 0, length: write?.zeroBytes ?? 0, pieces };
+    this.#give(thread, job, done);
     return true;
   }
 
@@ -242,7 +244,8 @@ export class IoThreads {
 
   #dismiss(thread: IoThread): void {
     const { threads } = thread.crew;
-    threads.splice(threads.indexOf(thread), 1);
+    threads[threads.indexOf(thread)] = threads[threads.length - 1]!;
+    threads.pop();
     thread.home.push(thread);
     if (--this.#busyCount === 0) this.#channel!.release();
   }

@@ -76,13 +76,8 @@ export interface Native {
   fsync(fd: number): number;
   /** Writes back the whole file system that `fd` lives on. */
   syncfs(fd: number): number;
-  /**
-   * The same beside the event loop: the number of the sync, for `endSyncfs`, which answers -EAGAIN while it
-   * runs and then, once, its result. The descriptor stays open until then. -ENOSYS without
-   * `capabilities.threads`, -EAGAIN when several run already.
-   */
-  beginSyncfs(fd: number): number;
-  endSyncfs(sync: number): number;
+  /** The same on a thread; the descriptor stays open meanwhile. Null: there is no thread. */
+  syncfsBeside(fd: number): Promise<number> | null;
   ftruncate(fd: number, size: number): number;
   /** `mode`: FALLOCATE_GROW (extends the size) or a combination of FALLOC_FL_*. */
   fallocate(fd: number, mode: number, position: number, length: number): number;
@@ -139,9 +134,6 @@ export interface Native {
   /** Bytes sent that the peer's system has not confirmed: they take memory here. */
   unreadBytes(socketFd: number): number;
   setReceiveBuffer(socketFd: number, bytes: number): number;
-  /** What the kernel made of it. */
-  getSendBuffer(socketFd: number): number;
-  getReceiveBuffer(socketFd: number): number;
   setNoDelay(socketFd: number, on: boolean): number;
   /** TCP_CONGESTION "reno": no timers between segments. Accepted sockets have it from their listener. */
   setReno(socketFd: number): number;
@@ -153,8 +145,6 @@ export interface Native {
   dup(fd: number): number;
   /** Closes a descriptor that `dup` or `tcpSocket` returned. */
   close(fd: number): number;
-  /** `how`: SHUTDOWN_*. */
-  shutdownSocket(socketFd: number, how: number): number;
   /** A non-blocking socket for connecting to `ip`, which has 4 or 16 bytes. */
   tcpSocket(ip: Uint8Array): number;
   /** Starts connecting, or polls the attempt: 0, -EINPROGRESS or -EALREADY while pending, or its error. */
@@ -216,8 +206,6 @@ export interface NativeCapabilities {
   readonly fallocate: boolean;
   /** CRC-32C folds with wide carry-less multiplication. */
   readonly wideCrc: boolean;
-  /** pwritev is one system call for many pieces. */
-  readonly vectoredWrite: boolean;
   /** How CRC-32C is computed: "folding", "mixed", "instruction", "table" or "javascript". */
   readonly crc: string;
 }
@@ -235,10 +223,6 @@ export const FADVISE_DONTNEED = 4;
 export const SYNC_FILE_RANGE_WAIT_BEFORE = 1;
 export const SYNC_FILE_RANGE_WRITE = 2;
 export const SYNC_FILE_RANGE_WAIT_AFTER = 4;
-
-export const SHUTDOWN_READ = 0;
-export const SHUTDOWN_WRITE = 1;
-export const SHUTDOWN_BOTH = 2;
 
 const loaded = new Map<NativeBuild, Native>();
 const failures = new Map<NativeBuild, string>();

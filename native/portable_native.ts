@@ -34,7 +34,6 @@ export class PortableNative {
     mmap: false,
     fallocate: false,
     wideCrc: false,
-    vectoredWrite: true,
     crc: "javascript",
   } as const;
 
@@ -108,12 +107,8 @@ export class PortableNative {
     return -ENOSYS;
   }
 
-  beginSyncfs(_fd: number): number {
-    return -ENOSYS;
-  }
-
-  endSyncfs(_sync: number): number {
-    return -ENOSYS;
+  syncfsBeside(): null {
+    return null;
   }
 
   ftruncate(fd: number, size: number): number {
@@ -201,14 +196,6 @@ export class PortableNative {
     return -ENOSYS;
   }
 
-  getSendBuffer(_socketFd: number): number {
-    return -ENOSYS;
-  }
-
-  getReceiveBuffer(_socketFd: number): number {
-    return -ENOSYS;
-  }
-
   setNoDelay(_socketFd: number, _on: boolean): number {
     return -ENOSYS;
   }
@@ -238,10 +225,6 @@ export class PortableNative {
   }
 
   connectSocket(_socketFd: number, _ip: Uint8Array, _port: number): number {
-    return -ENOSYS;
-  }
-
-  shutdownSocket(_socketFd: number, _how: number): number {
     return -ENOSYS;
   }
 

@@ -7,14 +7,13 @@
 #include "files.c"
 #include "sockets.c"
 #include "reactor.c"
-#include "syncs.c"
 #include "crc32c.c"
 #include "unpack.c"
 #include "io_threads.c"
 #include "node_api.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 19
+#define ABI_VERSION 20
 
 /* The handshake: the first call after loading. */
 EXPORT double mr_open(void) { return ABI_VERSION; }

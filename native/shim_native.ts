@@ -7,9 +7,9 @@ import { ReactorCalls } from "./reactor.ts";
 import type { RecordWalk } from "./record_walk.ts";
 import { type BatchScan, type RunScan, SCAN_OK, SCAN_PRODUCE, SCAN_RECORDS } from "./scan.ts";
 import type { ShimSymbols } from "./symbols.ts";
-import { DIRECT_ZERO_BYTES_MAX, IoThreads } from "./io_threads.ts";
+import { DIRECT_ZERO_BYTES_MAX, IoThreads, JobKind } from "./io_threads.ts";
 import type { DirectWrite } from "./io_threads.ts";
-import { PackedBlocks, UNPACKS_TO_MORE } from "./unpack.ts";
+import { PackedBlocks, UNPACKS_TO_MORE, UNPACK_ROOM_BYTES } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
 import { isUnavailable, noteRefusal } from "./refusals.ts";
@@ -27,12 +27,8 @@ const TCP_CONGESTION = 13;
 /** A name of four letters, as the number that lies in memory like them. */
 const RENO = new Uint32Array(new TextEncoder().encode("reno").buffer)[0]!;
 
-/** Syncs of a file system at one time: each has a thread. */
-const SYNCS_MAX = 8;
 /** Room for struct crc_tables of crc32c.c. */
 const CRC_TABLES_BYTES = 24 * 1024;
-/** ROOM in unpack.c. */
-const UNPACK_ROOM_BYTES = 4 * 1024 * 1024 + 32;
 /** The most pieces that the kernel takes in one pwritev (IOV_MAX). */
 const PIECES_MAX = 1024;
 /** What one scan writes: OUT_* in batch_scan.c. */
@@ -67,7 +63,6 @@ export class ShimNative {
     readonly mmap: boolean;
     readonly fallocate: boolean;
     readonly wideCrc: boolean;
-    readonly vectoredWrite: boolean;
     readonly crc: string;
   };
   readonly #c: ShimSymbols;
@@ -75,13 +70,10 @@ export class ShimNative {
   readonly #table = new Float64Array(PIECES_MAX * 2);
   readonly #crcMemory = new ArrayBuffer(CRC_TABLES_BYTES);
   readonly #crcTables = addressOf(this.#crcMemory);
-  /** The address of each running sync, or 0. */
-  readonly #syncs = new Float64Array(SYNCS_MAX);
   #unpackRoom: Mapping | null = null;
   #userCount = 0;
   #ioThreads: IoThreads | null = null;
-  /** Undefined until one is asked for; null: the system refused. */
-  #unpackers: UnpackThreads | null | undefined;
+  #unpackers: UnpackThreads | null = null;
   #blocks: PackedBlocks | null = null;
   readonly #scanOut = new Float64Array(new ArrayBuffer(4096), 0, SCAN_WORDS);
 
@@ -99,7 +91,6 @@ export class ShimNative {
       mmap: true,
       fallocate: true,
       wideCrc: kind === CRC_FOLDING,
-      vectoredWrite: true,
       crc: CRC_KINDS[kind]!,
     };
   }
@@ -186,8 +177,7 @@ export class ShimNative {
   release(): void {
     if (--this.#userCount > 0) return;
     this.#ioThreads?.release();
-    this.#unpackers?.close();
-    this.#unpackers = undefined;
+    this.#unpackers = null;
     this.#unpackRoom = null;
   }
 
@@ -201,21 +191,12 @@ export class ShimNative {
     return this.#c.mr_syncfs(fd);
   }
 
-  beginSyncfs(fd: number): number {
+  syncfsBeside(fd: number): Promise<number> | null {
     assertFd(fd);
-    if (!this.capabilities.threads) return -ENOSYS;
-    const sync = this.#syncs.indexOf(0);
-    const address = sync < 0 ? -EAGAIN : this.#c.mr_syncfs_begin(fd);
-    if (address < 0) return address;
-    this.#syncs[sync] = address;
-    return sync;
-  }
-
-  endSyncfs(sync: number): number {
-    assert(this.#syncs[sync]! > 0, "not a sync that was begun", sync);
-    const result = this.#c.mr_syncfs_end(this.#syncs[sync]!);
-    if (result !== -EAGAIN) this.#syncs[sync] = 0;
-    return result;
+    const threads = this.ioThreads();
+    if (threads?.prepare() !== true) return null;
+    // A thread of its own: it may take seconds.
+    return new Promise((resolve) => threads.run({ threads: [] }, 1, { kind: JobKind.SYNC_FILE_SYSTEM, fd }, resolve));
   }
 
   ftruncate(fd: number, size: number): number {
@@ -344,16 +325,6 @@ export class ShimNative {
     return this.#setOption(socketFd, SOL_SOCKET, SO_RCVBUF, bytes);
   }
 
-  getSendBuffer(socketFd: number): number {
-    assertFd(socketFd);
-    return this.#c.mr_get_option(socketFd, SOL_SOCKET, SO_SNDBUF);
-  }
-
-  getReceiveBuffer(socketFd: number): number {
-    assertFd(socketFd);
-    return this.#c.mr_get_option(socketFd, SOL_SOCKET, SO_RCVBUF);
-  }
-
   setNoDelay(socketFd: number, on: boolean): number {
     return this.#setOption(socketFd, IPPROTO_TCP, TCP_NODELAY, on ? 1 : 0);
   }
@@ -395,11 +366,6 @@ export class ShimNative {
     address.set([isV4 ? AF_INET : AF_INET6, 0, port >> 8, port & 0xff]);
     address.set(ip, isV4 ? 4 : 8);
     return this.#c.mr_connect(socketFd, address, address.length);
-  }
-
-  shutdownSocket(socketFd: number, how: number): number {
-    assertFd(socketFd);
-    return this.#c.mr_shutdown(socketFd, how);
   }
 
   copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
@@ -455,9 +421,8 @@ export class ShimNative {
   }
 
   unpackBeside(job: UnpackJob): boolean {
-    if (!this.capabilities.threads) return false;
-    if (this.#unpackers === undefined) this.#unpackers = UnpackThreads.open(this.#c);
-    return this.#unpackers !== null && this.#unpackers.take(job);
+    const threads = this.ioThreads();
+    return threads !== null && (this.#unpackers ??= new UnpackThreads(threads)).take(job);
   }
 
   #setOption(socketFd: number, level: number, name: number, value: number): number {

@@ -35,10 +35,6 @@ EXPORT double mr_unread(double socket) {
   return (double)(result < 0 ? result : value);
 }
 
-EXPORT double mr_shutdown(double socket, double how) {
-  return (double)call(SYS_SHUTDOWN, (i32)socket, (i32)how, 0, 0, 0, 0);
-}
-
 /* Of a socket that listens already, only the length of its queue changes. */
 EXPORT double mr_listen(double socket, double backlog) {
   return (double)call(SYS_LISTEN, (i32)socket, (i32)backlog, 0, 0, 0, 0);

@@ -8,7 +8,6 @@ export const SOURCES = [
   "reactor.h",
   "reactor.c",
   "tls.c",
-  "syncs.c",
   "io_threads.c",
   "crc32c.c",
   "crc32c_x86.h",

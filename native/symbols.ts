@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 19;
+export const ABI_VERSION = 20;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -39,7 +39,6 @@ export const SHIM_SYMBOLS = {
   mr_set_option: { args: ["f64", "f64", "f64", "f64"], returns: "f64" },
   mr_get_option: { args: ["f64", "f64", "f64"], returns: "f64" },
   mr_unread: { args: ["f64"], returns: "f64" },
-  mr_shutdown: { args: ["f64", "f64"], returns: "f64" },
   mr_listen: { args: ["f64", "f64"], returns: "f64" },
   mr_tcp_socket: { args: ["f64"], returns: "f64" },
   mr_connect: { args: ["f64", "ptr", "f64"], returns: "f64" },
@@ -65,8 +64,6 @@ export const SHIM_SYMBOLS = {
   mr_tls_end: { args: ["f64"], returns: "f64" },
   mr_tls_tell: { args: ["f64", "f64", "ptr", "f64"], returns: "f64" },
   mr_has_threads: { args: [], returns: "f64" },
-  mr_syncfs_begin: { args: ["f64"], returns: "f64" },
-  mr_syncfs_end: { args: ["f64"], returns: "f64" },
   mr_io_open: { args: [], returns: "f64" },
   mr_io_channel: { args: ["f64"], returns: "f64" },
   mr_io_start: { args: ["f64", "f64", "f64"], returns: "f64" },
@@ -81,11 +78,6 @@ export const SHIM_SYMBOLS = {
   mr_scan_batch_pieces: { args: ["ptr", "f64", "ptr", "f64", "f64"], returns: "f64" },
   mr_walk_records: { args: ["ptr", "ptr", "f64", "f64"], returns: "f64" },
   mr_unpack_and_walk: { args: ["ptr", "ptr", "ptr", "f64", "f64", "f64"], returns: "f64" },
-  mr_unpackers_open: { args: [], returns: "f64" },
-  mr_unpackers_channel: { args: ["f64"], returns: "f64" },
-  mr_unpackers_start: { args: ["f64", "f64", "f64"], returns: "f64" },
-  mr_unpackers_begin: { args: ["f64", "f64", "f64"], returns: "f64" },
-  mr_unpackers_close: { args: ["f64"], returns: "f64" },
   mr_copy: { args: ["ptr", "ptr", "f64", "f64"], returns: "f64" },
   mr_scan_run: { args: ["ptr", "f64", "f64", "ptr", "f64", "f64", "f64"], returns: "f64" },
 } as const;

@@ -1,4 +1,3 @@
-import { assert } from "../engine/core/base/assert.ts";
 import type { RecordWalk } from "./record_walk.ts";
 
 /** What `unpackAndWalk` tells beside the reasons of a walk: a block is not what its codec writes. */
@@ -12,21 +11,18 @@ export const BLOCK_LZ4 = 2;
 
 /** The most that a block may unpack to here: as the largest of LZ4's. */
 export const BLOCK_BYTES_MAX = 4 * 1024 * 1024;
-export const BLOCKS_MAX = 4096;
+/** ROOM in unpack.c. */
+export const UNPACK_ROOM_BYTES = BLOCK_BYTES_MAX + 32;
+const BLOCKS_MAX = 4096;
 const BLOCK_WORDS = 4;
 
 /** Where the blocks of a compressed batch lie: what its framing says, without the framing. */
 export class PackedBlocks {
   /** Start, end, kind and the most bytes of each: what native code is handed. */
-  readonly memory: Float64Array;
+  readonly memory: Float64Array = new Float64Array(BLOCKS_MAX * BLOCK_WORDS);
   count = 0;
   /** There were more, or one that is too large: the batch has to be unpacked in another way. */
   isBeyond = false;
-
-  constructor(memory = new Float64Array(BLOCKS_MAX * BLOCK_WORDS)) {
-    assert(memory.length === BLOCKS_MAX * BLOCK_WORDS, "blocks of another size", memory.length);
-    this.memory = memory;
-  }
 
   clear(): void {
     this.count = 0;

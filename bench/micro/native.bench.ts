@@ -141,7 +141,6 @@ if (native.capabilities.sendfile) {
       native.recv(pair.far, target, 0, 100);
     });
     bench("setSendBuffer", () => native.setSendBuffer(pair.near, 262_144));
-    bench("getSendBuffer", () => native.getSendBuffer(pair.near));
     bench("setNoDelay", () => native.setNoDelay(pair.near, true));
   });
 }

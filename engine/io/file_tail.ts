@@ -1,6 +1,6 @@
 import type { Soon } from "./disk.ts";
 
-/** Bytes [from, to) of a file that are in memory and not yet in the file. Readers see the file end at `to`. */
+/** Bytes [from, to) of a file that are only in memory so far. Readers see the file end at `to`. */
 export interface FileTail {
   readonly from: number;
   readonly to: number;

@@ -1,10 +1,9 @@
 import * as fs from "node:fs";
 import { release as kernelRelease } from "node:os";
 import { dirname, join } from "node:path";
-import { EAGAIN, ENOSYS, errnoName } from "../../../native/errno.ts";
+import { ENOSYS, errnoName } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
-import { pause } from "../clock.ts";
 import { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
@@ -255,11 +254,13 @@ export class NodeDisk implements Disk {
     const path = this.#lock?.path ?? "";
     this.#latch.guard(SYNC_STAGE, path);
     const fd = this.#tellingDescriptor();
-    const sync = fd === null ? -1 : this.#native.beginSyncfs(fd);
-    if (sync < 0) return false;
+    const sync = fd === null ? null : this.#native.syncfsBeside(fd);
+    if (sync === null) return false;
     const { writes } = this.#fileContext;
     const covered = writes.last;
-    const ended = this.pendingSyncs.during(this.#fileSystemSynced(sync));
+    const ended = this.pendingSyncs.during(sync).then((result) => {
+      if (result !== 0) this.#hasLostPages = true;
+    });
     this.#fileSystemSyncs.add(ended);
     await ended;
     this.#fileSystemSyncs.delete(ended);
@@ -284,12 +285,6 @@ export class NodeDisk implements Disk {
   #tellingDescriptor(): number | null {
     if (this.#lock === null || !this.#lock.isHeld || this.#hasLostPages || this.#mayBeSpread) return null;
     return tellsOfLostPages() ? this.#lock.fd : null;
-  }
-
-  async #fileSystemSynced(sync: number): Promise<void> {
-    let result: number;
-    while ((result = this.#native.endSyncfs(sync)) === -EAGAIN) await pause(SYNC_LOOK_MS);
-    if (result !== 0) this.#hasLostPages = true;
   }
 
   readAll(path: string): Uint8Array | null {
@@ -469,9 +464,6 @@ function ignore(): void {}
 
 /** What Kafka calls the file that becomes a checkpoint. */
 export const TEMPORARY_SUFFIX = ".tmp";
-
-/** How often it is looked whether the sync of a file system is over: it takes tens of milliseconds. */
-const SYNC_LOOK_MS = 1;
 
 /** Since Linux 5.8 syncfs tells of pages that could not be written, and not only of its own errors. */
 const TELLING_KERNEL = [5, 8] as const;

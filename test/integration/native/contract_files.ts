@@ -165,16 +165,17 @@ export function filesContract(native: Native): void {
       });
     });
 
+    test("a file system is synced on a thread, where there are any", async () => {
+      const fd = openSync(tmpdir(), "r");
+      expect(await native.syncfsBeside(fd)).toBe(native.capabilities.threads ? 0 : null);
+      closeSync(fd);
+    });
+
     test("syncs succeed on a file", () => {
       withFile(patternBytes(100), (fd) => {
         expect(native.fdatasync(fd)).toBe(0);
         expect(native.fsync(fd)).toBe(0);
         expect([0, -ENOSYS]).toContain(native.syncfs(fd));
-        const sync = native.beginSyncfs(fd);
-        expect(sync).toBe(native.capabilities.threads ? 0 : -ENOSYS);
-        let result = -ENOSYS;
-        if (sync >= 0) while ((result = native.endSyncfs(sync)) === -EAGAIN) Bun.sleepSync(1);
-        expect(result).toBe(native.capabilities.threads ? 0 : -ENOSYS);
         expect([0, -ENOSYS]).toContain(native.syncFileRange(fd, 0, 100, SYNC_FILE_RANGE_WRITE));
       });
     });

@@ -3,8 +3,8 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EAGAIN, ENOSYS, EPIPE } from "../../../native/errno.ts";
-import { type Native, SHUTDOWN_WRITE } from "../../../native/native.ts";
-import { type TcpPair, tcpPair } from "../../support/native/tcp_pair.ts";
+import type { Native } from "../../../native/native.ts";
+import { receiveBufferOf, sendBufferOf, tcpPair, type TcpPair } from "../../support/native/tcp_pair.ts";
 
 const FILE_BYTES = 8 << 20;
 
@@ -20,7 +20,6 @@ export function socketsContract(native: Native): void {
       expect(native.growSendBuffer(0, 1)).toBe(-ENOSYS);
       expect(native.unreadBytes(0)).toBe(-ENOSYS);
       expect(native.setNoDelay(0, true)).toBe(-ENOSYS);
-      expect(native.shutdownSocket(0, SHUTDOWN_WRITE)).toBe(-ENOSYS);
     });
     return;
   }
@@ -67,7 +66,8 @@ export function socketsContract(native: Native): void {
     });
 
     test("recv answers 0 after the peer's shutdown", () => {
-      expect(native.shutdownSocket(pair.near, SHUTDOWN_WRITE)).toBe(0);
+      pair.forget(pair.near);
+      expect(native.close(pair.near)).toBe(0);
       const buffer = new Uint8Array(10);
       let result = -EAGAIN;
       while (result === -EAGAIN) result = native.recv(pair.far, buffer, 0, 10);
@@ -90,18 +90,20 @@ export function socketsContract(native: Native): void {
     test("a peer that is gone answers EPIPE or ECONNRESET, and no signal kills us", () => {
       pair.close();
       const second = tcpPair();
-      native.shutdownSocket(second.near, SHUTDOWN_WRITE);
+      second.forget(second.far);
+      native.close(second.far);
+      while (native.send(second.near, content, 0, 10) > 0);
       expect(native.send(second.near, content, 0, 10)).toBe(-EPIPE);
       second.close();
     });
 
     test("socket options take", () => {
-      const before = native.getSendBuffer(pair.near);
+      const before = sendBufferOf(pair.near);
       expect(before).toBeGreaterThan(0);
       expect(native.setSendBuffer(pair.near, 102_400)).toBe(0);
-      expect(native.getSendBuffer(pair.near)).toBe(204_800); // the kernel doubles it
+      expect(sendBufferOf(pair.near)).toBe(204_800); // the kernel doubles it
       expect(native.setReceiveBuffer(pair.far, 65_536)).toBe(0);
-      expect(native.getReceiveBuffer(pair.far)).toBe(131_072);
+      expect(receiveBufferOf(pair.far)).toBe(131_072);
       expect(native.setNoDelay(pair.near, true)).toBe(0);
       expect(native.setNoDelay(file, true)).toBeLessThan(0);
       expect(native.setReno(pair.near)).toBe(0); // the kernel knows the name, or it would say ENOENT
@@ -115,7 +117,7 @@ export function socketsContract(native: Native): void {
       native.setReceiveBuffer(own.far, 4096);
       const room = 1024 * 1024;
       expect(native.growSendBuffer(own.near, room)).toBe(0);
-      expect(native.getSendBuffer(own.near)).toBeGreaterThan(0);
+      expect(sendBufferOf(own.near)).toBeGreaterThan(0);
       const sent = native.send(own.near, content, 0, room);
       expect(sent).toBeGreaterThan(0);
       const unread = native.unreadBytes(own.near);

@@ -50,3 +50,9 @@ export function tcpPair(): TcpPair {
     forget: (fd) => openFds.delete(fd),
   };
 }
+
+const [SOL_SOCKET, SO_SNDBUF, SO_RCVBUF] = [1, 7, 8];
+
+/** Of an end of a pair. */
+export const sendBufferOf = (fd: number) => c!.mr_get_option(fd, SOL_SOCKET, SO_SNDBUF);
+export const receiveBufferOf = (fd: number) => c!.mr_get_option(fd, SOL_SOCKET, SO_RCVBUF);

@@ -20,7 +20,7 @@ import {
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
 import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
-import { EAGAIN, ENOSYS } from "../../../native/errno.ts";
+import { ENOSYS } from "../../../native/errno.ts";
 import { SYNC_FILE_RANGE_WRITE, loadNative } from "../../../native/native.ts";
 import type { Native, NativeBuild } from "../../../native/native.ts";
 import { diskContract } from "./disk_contract.ts";
@@ -215,8 +215,8 @@ describe("NodeDisk", () => {
   });
 
   test("what somebody else's file lost in a sync of the file system is not our fault", async () => {
-    const results = [0, -EAGAIN, -5, 0];
-    const { disk, dir } = diskWith(failing({ beginSyncfs: () => 0, endSyncfs: () => results.shift()! }));
+    const results = [0, -5, 0];
+    const { disk, dir } = diskWith(failing({ syncfsBeside: () => Promise.resolve(results.shift()!) }));
     expect(await disk.syncFileSystem()).toBe(false); // without a lock nobody tells what was lost
     const lock = disk.lock(join(dir, ".lock"))!;
     expect(await disk.syncFileSystem()).toBe(true);
@@ -228,12 +228,8 @@ describe("NodeDisk", () => {
   });
 
   test("a sync of the file system beside one that fails proves nothing, whichever is looked at first", async () => {
-    const results = [[-EAGAIN, -EAGAIN, -5], [0]];
-    let begun = 0;
-    const { disk, dir } = diskWith(failing({
-      beginSyncfs: () => begun++,
-      endSyncfs: (sync: number) => results[sync]!.shift()!,
-    }));
+    const results = [Bun.sleep(2).then(() => -5), Promise.resolve(0)];
+    const { disk, dir } = diskWith(failing({ syncfsBeside: () => results.shift()! }));
     const lock = disk.lock(join(dir, ".lock"))!;
     expect(await Promise.all([disk.syncFileSystem(), disk.syncFileSystem()])).toEqual([false, false]);
     lock.release();
@@ -419,8 +415,7 @@ describe("NodeDisk", () => {
     ["covers what was written before it began", 0, ["during", "next"]],
     ["that has failed covers nothing", -5, ["before", "next"]],
   ])("a sync of the file system %s", async (_, result, left) => {
-    const results = [-EAGAIN, result];
-    const { disk, dir } = diskWith(failing({ beginSyncfs: () => 0, endSyncfs: () => results.shift()! }), 2);
+    const { disk, dir } = diskWith(failing({ syncfsBeside: () => Bun.sleep(1).then(() => result) }), 2);
     const lock = disk.lock(join(dir, ".lock"))!;
     const write = (name: string) => {
       const file = disk.file(join(dir, name));

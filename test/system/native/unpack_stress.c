@@ -15,7 +15,7 @@ extern void free(void *);
 extern int printf(const char *, ...);
 extern void abort(void);
 
-enum { ROUNDS = 200000, JOBS = 4000, SIZE_MAX = 300, PACKED_MOST = 1 << 20 };
+enum { ROUNDS = 200000, JOBS = 4000, SIZE_MAX = 300, THREADS = 8 };
 
 static u64 state = 88172645463325252UL;
 static u32 random_below(u32 below) {
@@ -59,54 +59,64 @@ static void unpack_noise(void) {
 }
 
 #if HAS_THREADS
-static void begin(double all, i32 slot, struct unpack_job *job, i32 *expected) {
-  u8 *bytes = (u8 *)(job + 1);
-  /* The result came through the kernel, which the sanitizer does not see. */
-  i32 turn = __atomic_load_n(&((struct unpackers *)(i64)all)->slots[slot].turn, __ATOMIC_ACQUIRE);
-  static u8 room[ROOM];
+static struct unpacker {
+  struct io_thread *thread;
+  struct record_walk walk;
+  struct packed_block block;
+  u8 bytes[SIZE_MAX], room[ROOM];
+  i32 expected, given, done;
+} unpackers[THREADS];
+
+static void begin(double all, struct unpacker *own) {
+  struct io_job *job = &own->thread->jobs[own->given % JOBS_A_THREAD];
+  void *pieces[4] = {&own->walk, own->bytes, &own->block, own->room};
   struct record_walk fresh = {0};
+  i32 at;
   fresh.count = 3;
   fresh.max_timestamp = fresh.min_timestamp = fresh.first_null_key = -1;
-  check(turn == 0, "a slot that works");
-  job->blocks[0].start = 0;
-  job->blocks[0].end = (double)make_noise(bytes);
-  job->blocks[0].kind = random_below(3);
-  job->blocks[0].most = UNPACKED_MAX;
-  job->walk = fresh;
-  *expected = unpack_and_walk(&job->walk, bytes, job->blocks, 1, room, NO_LIMIT);
-  job->walk = fresh;
-  mr_unpackers_begin(all, slot, 1);
+  own->block.end = (double)make_noise(own->bytes);
+  own->block.kind = random_below(3);
+  own->block.most = UNPACKED_MAX;
+  own->walk = fresh;
+  own->expected = unpack_and_walk(&own->walk, own->bytes, &own->block, 1, own->room, NO_LIMIT);
+  own->walk = fresh;
+  job->kind = IO_UNPACK;
+  job->length = 1;
+  job->piece_count = 4;
+  for (at = 0; at < 4; at++) {
+    ((double *)job->pieces)[2 * at] = (double)(i64)pieces[at];
+    ((double *)job->pieces)[2 * at + 1] = 1;
+  }
+  mr_io_submit(all, (double)(i64)own->thread, ++own->given);
 }
 #endif
 
 int main(void) {
 #if HAS_THREADS
-  double all = mr_unpackers_open();
-  i32 channel = (i32)mr_unpackers_channel(all);
-  struct unpack_job *jobs[UNPACKERS_MAX];
-  i32 expected[UNPACKERS_MAX];
-  i32 begun = 0, over = 0, slot;
+  double all = mr_io_open();
+  i32 channel = (i32)mr_io_channel(all);
+  i32 begun, over = 0, number;
   unpack_noise();
-  check(all > 0, "no channel");
   fcntl(channel, F_SETFL, 0);
-  for (slot = 0; slot < UNPACKERS_MAX; slot++) {
-    jobs[slot] = (struct unpack_job *)(i64)mr_unpackers_start(all, slot, PACKED_MOST);
-    check((i64)jobs[slot] > 0, "no thread");
-    begin(all, slot, jobs[slot], &expected[slot]);
-    begun++;
+  for (begun = 0; begun < THREADS; begun++) {
+    unpackers[begun].thread = (struct io_thread *)(i64)mr_io_start(all, begun, 0);
+    check((i64)unpackers[begun].thread > 0, "no thread");
+    begin(all, &unpackers[begun]);
   }
   while (over < begun) {
+    struct unpacker *own;
     i32 words[2];
     check(read(channel, words, sizeof words) == sizeof words, "a result");
-    slot = words[0];
-    check(slot >= 0 && slot < UNPACKERS_MAX, "a slot");
-    check(words[1] == expected[slot], "the result of another job");
+    own = &unpackers[words[0]];
+    if (mr_io_collect((double)(i64)own->thread) == own->done) continue;
+    check(own->thread->jobs[own->done++ % JOBS_A_THREAD].result == own->expected, "the result of another job");
     over++;
     if (begun == JOBS) continue;
-    begin(all, slot, jobs[slot], &expected[slot]);
+    begin(all, own);
     begun++;
   }
-  mr_unpackers_close(all);
+  for (number = 0; number < THREADS; number++) mr_io_stop((double)(i64)unpackers[number].thread);
+  mr_io_close(all);
 #endif
   printf("ok\n");
   return 0;
