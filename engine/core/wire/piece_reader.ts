@@ -94,6 +94,9 @@ export class PieceReader {
   take(length: number, headBytes: number, field: string): Uint8Array[] {
     if (length > this.#end - this.#at + this.#behind) this.#truncated(field);
     this.#need(Math.min(length, headBytes), field);
+    if (length > 0 && length <= this.#end - this.#at) {
+      return [this.#bytes.subarray(this.#at, (this.#at += length))];
+    }
     const pieces: Uint8Array[] = [];
     let missing = length;
     while (missing > 0) {

@@ -37,7 +37,7 @@ export interface JournalSettings {
   readonly idleMs: number;
   /** Memory for what the segments do not have yet. */
   readonly heldBytesMax: number;
-  /** A shorter segment is written at once: to hold its tail takes reserved blocks, and most logs are small. */
+  /** A shorter segment is written at once: a held tail needs reserved blocks, and most logs are small. */
   readonly heldFromBytes: number;
 }
 

@@ -2,8 +2,9 @@ import {
   readInt32, readInt64, readUint16, writeInt16, writeInt32, writeInt64,
 } from "../../core/base/int64.ts";
 import { assert } from "../../core/base/assert.ts";
-import { uuidFromBytes, uuidToBytes } from "../../core/base/uuid.ts";
+import { uuidFromBytes } from "../../core/base/uuid.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { writeUuid } from "../../core/wire/uuid_text.ts";
 
 /**
  * The bytes of a journal file: blocks, each written with one sync, each at the start of a page.
@@ -57,7 +58,7 @@ export interface Entry extends Place {
 export function encodePlace({ topicId, path }: Place): Uint8Array {
   const head = new Uint8Array(PATH_AT + path.length);
   writeInt16(head, PATH_BYTES_AT, path.length);
-  uuidToBytes(topicId, head, TOPIC_ID_AT);
+  writeUuid(topicId, head, TOPIC_ID_AT);
   const { read, written } = new TextEncoder().encodeInto(path, head.subarray(PATH_AT));
   assert(read === written && written === path.length, "names are of one byte a character", path);
   return head;
@@ -81,7 +82,7 @@ export function writeEntryHead(
 export function sealBlock(block: Uint8Array, length: number, use: Use, crc32c: Crc32c): void {
   writeInt32(block, 0, MAGIC);
   writeInt64(block, GENERATION_AT, use.generation);
-  uuidToBytes(use.key, block, KEY_AT);
+  writeUuid(use.key, block, KEY_AT);
   writeInt32(block, LENGTH_AT, length);
   writeInt32(block, CRC_AT, crc32c(block, GENERATION_AT, length) | 0);
 }

@@ -76,7 +76,7 @@ interface SyncInFlight {
  *  C4  after a failed sync nothing is ever durable any more: every group of now and later is rejected
  *      with the first failure, and nothing is synced again
  *  C5  syncedOffset only grows, and only to offsets that were written before their sync started
- *  C6  #files and those in flight are all files that may lag behind what is durable: the journal has the rest
+ *  C6  #files, the tail's and those in flight are all files that may lag behind what the journal has
  *
  * Owner: one Log. Concurrency: `wrote` and `touch` are synchronous; completion arrives between ticks.
  */
@@ -166,6 +166,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
 
   /** A file that is going away needs no sync. */
   forgetFile(file: DiskFile): void {
+    this.#addTailFile();
     this.#files.delete(file);
     this.#inFlight?.files.delete(file);
     if (this.#tail?.file === file) this.#tail = null;
@@ -176,14 +177,13 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   wrote(file: DiskFile, endOffset: Offset, from: number, to: number): void {
     assert(endOffset >= this.#writtenOffset, "written offset goes back", endOffset);
     this.#writtenOffset = endOffset;
-    this.#files.add(file);
     const tail = this.#tail;
     if (tail === null) {
       this.#tail = { log: this, file, from, to };
     } else if (tail.file === file && tail.to === from) {
       this.#tail = { log: this, file, from: tail.from, to };
     } else {
-      this.#mustReachFiles = true;
+      this.touchFile(file);
     }
   }
 
@@ -231,6 +231,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   async settle(): Promise<void> {
     const endOffset = this.#writtenOffset;
     const isWhole = !this.#mustReachFiles && this.#inFlight?.reachesFiles !== true;
+    this.#addTailFile();
     const files = this.#files.union(this.#inFlight?.files ?? NO_FILES);
     if (files.size === 0) return;
     if (this.#failure !== null) throw this.#failure; // closed before its files had all
@@ -263,8 +264,14 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     for (const group of groups) group.reject(this.#failure);
   }
 
+  /** Not with each write: so a journaled log changes no set from one sync to the next. */
+  #addTailFile(): void {
+    if (this.#tail !== null && !this.#files.has(this.#tail.file)) this.#files.add(this.#tail.file);
+  }
+
   #start(): void {
     assert(this.#inFlight === null, "two syncs of one log in flight");
+    this.#addTailFile();
     const files = this.#files;
     const directories = this.#directories.size === 0 ? NO_DIRECTORIES : Array.from(this.#directories);
     const reachesFiles = this.#mustReachFiles;
@@ -284,9 +291,14 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     const { endOffset, files, groups } = this.#inFlight!;
     this.#inFlight = null;
     this.#isJournaled = reached === "journal";
-    if (this.#isJournaled) for (const file of files) this.#files.add(file);
-    files.clear();
-    this.#spareFiles = files;
+    if (this.#isJournaled && this.#files.size === 0) {
+      this.#spareFiles = this.#files;
+      this.#files = files;
+    } else {
+      if (this.#isJournaled) for (const file of files) this.#files.add(file);
+      files.clear();
+      this.#spareFiles = files;
+    }
     if (this.#failure !== null) return; // rejected already
     const moved = endOffset > this.#syncedOffset;
     if (moved) this.#syncedOffset = endOffset;

@@ -37,6 +37,8 @@ export class ProducerEntry {
   coordinatorEpoch: number;
   lastTimestamp: TimestampMs;
   currentTxnFirstOffset: Offset;
+  /** The last write of its log that changed it, as ProducerState counts them. */
+  changedIn = -1;
   #window: number[] = [];
 
   constructor(
@@ -82,7 +84,7 @@ export class ProducerEntry {
 
   /** -1 when the window is empty, as after a marker that raised the epoch. */
   get lastSequence(): number {
-    return this.#window.length === 0 ? NO_SEQUENCE : this.#window.at(-COLUMNS)!;
+    return this.#window.length === 0 ? NO_SEQUENCE : this.#window[this.#window.length - COLUMNS]!;
   }
 
   /** What the next batch of the same epoch must start with: 0 when the window is empty. */
@@ -120,8 +122,8 @@ export class ProducerEntry {
     const window = this.#window;
     let at = window.length;
     if (at === WINDOW_NUMBERS) {
-      window.copyWithin(0, COLUMNS);
       at -= COLUMNS;
+      for (let to = 0; to < at; to++) window[to] = window[to + COLUMNS]!;
     }
     assert(at < WINDOW_NUMBERS, "producer window too long", at);
     window[at] = lastSequence;

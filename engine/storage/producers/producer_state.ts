@@ -62,7 +62,14 @@ interface UndeliveredEnd {
 /** The end of a write that is not done, and the entries that it changes as they were before it. */
 interface Mark {
   readonly endOffset: Offset;
-  readonly before: ReadonlyMap<number, ProducerEntry | null> | null;
+  readonly before: Undo | null;
+}
+
+/** A producer as it was before a write (null: unknown), and the others that the same write changes. */
+interface Undo {
+  readonly producerId: number;
+  readonly entry: ProducerEntry | null;
+  readonly next: Undo | null;
 }
 
 /**
@@ -89,8 +96,9 @@ export class ProducerState {
   /** Transactions about to begin here, by producer: their coordinator is being asked. */
   readonly #guards = new Map<number, VerificationGuard>();
   #endOffset: Offset = 0 as Offset;
-  /** Entries as they were at the last mark or settle; null: there was none. */
-  #before = new Map<number, ProducerEntry | null>();
+  /** Since the last mark or settle, which `#write` counts. */
+  #before: Undo | null = null;
+  #write = 0;
   /** Oldest first. */
   #marks: Mark[] = [];
   #settledEndOffset: Offset = 0 as Offset;
@@ -371,15 +379,14 @@ export class ProducerState {
 
   /** What was applied so far is written: `rollback` comes back to here (P3). */
   settle(): void {
-    if (this.#before.size > 0) this.#before.clear();
+    this.#beginWrite();
     this.#settledEndOffset = this.#endOffset;
   }
 
   /** What was applied so far goes into one write. */
   mark(): void {
-    const before = this.#before.size > 0 ? this.#before : null;
-    if (before !== null) this.#before = new Map();
-    this.#marks.push({ endOffset: this.#endOffset, before });
+    this.#marks.push({ endOffset: this.#endOffset, before: this.#before });
+    this.#beginWrite();
   }
 
   /** The oldest of those writes is done. */
@@ -389,14 +396,12 @@ export class ProducerState {
 
   /** Forgets everything since the last settle. */
   rollback(): void {
-    for (const before of [this.#before, ...this.#marks.reverse().map((mark) => mark.before ?? [])]) {
-      for (const [producerId, entry] of before) {
-        if (entry === null) this.#entries.delete(producerId);
-        else this.#entries.set(producerId, entry);
-      }
+    for (const { entry, producerId } of this.#unsettled()) {
+      if (entry === null) this.#entries.delete(producerId);
+      else this.#entries.set(producerId, entry);
     }
     this.#marks = [];
-    this.#before.clear();
+    this.#beginWrite();
     this.#endOffset = this.#settledEndOffset;
     this.#undelivered = this.#undelivered.filter((end) => end.markerOffset < this.#endOffset);
     this.#rebuildOpen();
@@ -404,11 +409,11 @@ export class ProducerState {
 
   /** Forgets producers idle for longer than the limit, unless they have a transaction open. */
   expire(nowMs: TimestampMs): number {
+    const beingWritten = new Set(Array.from(this.#unsettled(), ({ producerId }) => producerId));
     let expired = 0;
     for (const [producerId, entry] of this.#entries) {
       if (!this.#isExpired(entry.currentTxnFirstOffset, entry.lastTimestamp, nowMs)) continue;
-      // Being written at this moment.
-      if (this.#before.has(producerId) || this.#marks.some(({ before }) => before?.has(producerId))) continue;
+      if (beingWritten.has(producerId)) continue;
       this.#entries.delete(producerId);
       expired++;
     }
@@ -426,7 +431,7 @@ export class ProducerState {
   /** Starts over from a snapshot that is valid up to `endOffset`. */
   load(entries: readonly ProducerSnapshotEntry[], endOffset: Offset, nowMs: TimestampMs): void {
     this.#entries.clear();
-    this.#before.clear();
+    this.#beginWrite();
     this.#undelivered = [];
     for (const stored of entries) {
       if (this.#isExpired(stored.currentTxnFirstOffset, stored.timestamp, nowMs)) continue;
@@ -443,11 +448,24 @@ export class ProducerState {
 
   #entryForChange(producerId: number): ProducerEntry {
     const known = this.#entries.get(producerId);
-    if (!this.#before.has(producerId)) this.#before.set(producerId, known?.copy() ?? null);
-    if (known !== undefined) return known;
-    const entry = new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
-    this.#entries.set(producerId, entry);
+    if (known?.changedIn === this.#write) return known;
+    this.#before = { producerId, entry: known?.copy() ?? null, next: this.#before };
+    const entry = known ?? new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
+    if (known === undefined) this.#entries.set(producerId, entry);
+    entry.changedIn = this.#write;
     return entry;
+  }
+
+  #beginWrite(): void {
+    this.#before = null;
+    this.#write++;
+  }
+
+  /** The newest write's first. */
+  *#unsettled(): Generator<Undo, void, undefined> {
+    for (const first of [this.#before, ...this.#marks.map(({ before }) => before).reverse()]) {
+      for (let undo = first; undo !== null; undo = undo.next) yield undo;
+    }
   }
 
   #rebuildOpen(): void {
