@@ -10,7 +10,7 @@ const STORES = new SharedInstances<Store>();
 
 /** Opens a directory of this machine as `openAlone` does. All who open it in this process share one Store. */
 export function openSharedStore(options: Omit<StoreOptions, "disk">): Promise<Store> {
-  const disk = systemDisk({ readOnly: false });
+  const disk = systemDisk({ readOnly: false, isEmbedded: true });
   makeDirectories(disk, options.dir);
   const dir = disk.realPath(options.dir);
   return STORES.share(dir, {

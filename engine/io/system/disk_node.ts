@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { ENOSYS, errnoName } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
-import { Durations } from "../../core/base/durations.ts";
+import type { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
 import type {
@@ -20,6 +20,7 @@ import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
 import { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { OpenQueue } from "./open_queue.ts";
+import { SyncPace } from "./sync_pace.ts";
 
 export interface NodeDiskOptions {
   readonly native: Native;
@@ -27,6 +28,8 @@ export interface NodeDiskOptions {
   readonly descriptors: DescriptorPool;
   /** Opens nothing for writing; what would change anything throws EROFS. */
   readonly readOnly: boolean;
+  /** Until `useThreads`, a quick fsync may block the event loop: see SyncPace. */
+  readonly isEmbedded?: boolean;
 }
 
 /** The disk of this machine: data through the native shim, names through node:fs. See Disk. */
@@ -36,7 +39,7 @@ export class NodeDisk implements Disk {
   readonly #descriptors: DescriptorPool;
   readonly #readOnly: boolean;
   readonly #latch: FaultLatch;
-  readonly syncTimes = new Durations();
+  readonly syncTimes: Durations;
   readonly pendingSyncs = new PendingSyncs();
   readonly #fileContext: FileContext;
   #lock: NodeDiskLock | null = null;
@@ -53,12 +56,14 @@ export class NodeDisk implements Disk {
     this.#readOnly = options.readOnly;
     this.#latch = new FaultLatch(options.readOnly);
     this.#latch.onFault(() => this.#lock?.doubtPageCache());
+    const pace = new SyncPace(options.isEmbedded === true);
+    this.syncTimes = pace.times;
     this.#fileContext = {
       ...options,
       opens: new OpenQueue(options.descriptors),
       latch: this.#latch,
       scratch: new Scratch(),
-      pace: { lastSyncMs: Infinity, times: this.syncTimes },
+      pace,
       writes: new WriteNumbers(),
       pendingSyncs: this.pendingSyncs,
       threads: null,
@@ -74,6 +79,7 @@ export class NodeDisk implements Disk {
   }
 
   useThreads(configured: () => number | null): void {
+    this.#fileContext.pace.mayBlock = false;
     const threads = this.hasThreads ? null : this.#native.ioThreads();
     if (threads?.prepare() !== true) return;
     const mode = ioModeOf(process.env["MILLRACE_IO"]);

@@ -10,7 +10,6 @@ import {
 import type { Native } from "../../../native/native.ts";
 import type { DirectWrite } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { Durations } from "../../core/base/durations.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { FILE_CLOSED, WriteFault } from "../disk.ts";
 import type { DiskFile, Reservation, Soon } from "../disk.ts";
@@ -24,32 +23,17 @@ import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
 import type { OpenQueue } from "./open_queue.ts";
 import { TailedFile } from "../file_tail.ts";
+import type { SyncPace } from "./sync_pace.ts";
+import { WRITE_BACK_BYTES_MIN } from "./sync_pace.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
-
-/**
- * Bytes after which a file that nobody syncs is written back. Left to the kernel, gigabytes pile up and
- * then stall every writer at once. Off the loop: sync_file_range, which only starts the transfer, still
- * holds its caller up for 0.3 to 8 ms per 8 MiB (bench/micro/disk.bench.ts).
- */
-const WRITE_BACK_BYTES = 32 << 20;
 
 /**
  * What is reserved is written within so much time, or it is not reserved: so all files together never hold
  * more of the disk than they are given in that time, however many they are.
  */
 const RESERVED_MS = 10_000;
-
-/**
- * Up to so many bytes are sent on their way before a thread is woken to sync them: the device works
- * while the thread wakes up, which saves a tenth of a small sync (bench/micro/sync.bench.ts). The caller
- * pays 15 microseconds for it, and more for more.
- */
-const EARLY_BYTES_MAX = 16 * 1024;
-
-/** Unless the last sync took longer than this: where requests queue up, starting one more may wait. */
-const EARLY_SYNC_MS_MAX = 1;
 
 /** To write more than this takes a processor longer than a thread elsewhere needs to wake up. */
 const NEAR_BYTES_MAX = 256 * 1024;
@@ -69,13 +53,6 @@ export interface FileContext {
   threads: DiskThreads | null;
 }
 
-/** How fast the device answers. */
-export interface SyncPace {
-  /** What the last sync took, from call to answer; Infinity before the first. */
-  lastSyncMs: number;
-  readonly times: Durations;
-}
-
 /** A file of NodeDisk. See DiskFile. */
 export class NodeDiskFile extends TailedFile implements DiskFile {
   readonly #context: FileContext;
@@ -85,6 +62,8 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   #runStart = 0;
   #runEnd = 0;
   #isWritingBack = false;
+  /** When its last fsync began or ended, or this handle was made. */
+  #syncedMs = performance.now();
   /** While a thread opens it. */
   #opening: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
@@ -185,7 +164,13 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   #wrote(position: number, end: number): void {
     if (position !== this.#runEnd) this.#runStart = position;
     this.#runEnd = end;
-    if (end - this.#runStart >= WRITE_BACK_BYTES && !this.#isWritingBack) this.#startWriteBack();
+    const { pace } = this.#context;
+    const bytes = end - this.#runStart;
+    pace.wrote();
+    // Once in so many bytes: a small append is not worth a look at the clock.
+    if (bytes % WRITE_BACK_BYTES_MIN >= end - position || bytes < WRITE_BACK_BYTES_MIN) return;
+    if (this.#isWritingBack) return;
+    if (pace.beginsWriteBack(bytes, this.#syncedMs, performance.now())) this.#startWriteBack();
   }
 
   allocate(position: number, length: number): void {
@@ -292,25 +277,27 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
       return Promise.reject(error);
     }
     const covered = slot.lastWrite;
-    const startedMs = performance.now();
+    const startedMs = (this.#syncedMs = performance.now());
     const bytes = write?.pages.length ?? this.#runEnd - this.#runStart;
-    if (write === undefined) this.#startEarly(fd, bytes);
+    const way = pace.begin(write === undefined ? bytes : 0, startedMs);
+    if (way === "early") this.#startEarly(fd, bytes);
     this.#runStart = this.#runEnd;
     return new Promise((resolve, reject) => {
       const cohort = pendingSyncs.begin(bytes);
       const done = (error: unknown): void => {
         pendingSyncs.end(cohort, bytes);
+        pace.end(startedMs, (this.#syncedMs = performance.now()));
         if (error instanceof WriteFault) {
           descriptors.unpin(slot);
           return reject(latch.latchIfGrave(error));
         }
-        pace.lastSyncMs = performance.now() - startedMs;
-        pace.times.add(pace.lastSyncMs, startedMs + pace.lastSyncMs);
         if (error == null && covered > slot.syncedWrite) slot.syncedWrite = covered;
         descriptors.unpin(slot);
         settleSync(latch, slot.path, error, resolve, reject);
       };
-      if (write === undefined) syncBeside(native, fd, bytes, done);
+      // Timers and sockets get their turn between two inline fsyncs.
+      if (way === "inline") setImmediate(done, errorOf(native.fdatasync(fd)));
+      else if (write === undefined) syncBeside(native, fd, bytes, done);
       else this.#writeAndSync(fd, write, done);
     });
   }
@@ -320,7 +307,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     const { latch, native, threads } = this.#context;
     const isTaken = native.fdatasyncBeside(fd, (result) => {
       if (result > 0) done(new WriteFault(this.path, errnoName(-result), 0));
-      else done(result < 0 ? new NativeError("fdatasync", result) : null);
+      else done(errorOf(result));
     }, write);
     if (isTaken) return;
     const { pages, position, zeroBytes } = write;
@@ -338,8 +325,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
 
   /** A help, whose own errors say nothing: the sync behind it reports what went wrong. */
   #startEarly(fd: number, bytes: number): void {
-    const { native, pace, threads } = this.#context;
-    if (bytes === 0 || bytes > EARLY_BYTES_MAX || pace.lastSyncMs > EARLY_SYNC_MS_MAX) return;
+    const { native, threads } = this.#context;
     if (threads?.placement.isInline(performance.now()) === false) return;
     native.syncFileRange(fd, this.#runStart, bytes, SYNC_FILE_RANGE_WRITE);
   }
@@ -463,6 +449,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     this.#isWritingBack = true;
     const done = (): void => {
       this.#isWritingBack = false;
+      this.#context.pace.wroteBack(performance.now());
     };
     this.sync().then(done, done);
   }
@@ -577,10 +564,12 @@ export function unlinkIfThere(path: string): boolean {
  * loop (native/io_threads.c). Most is gained with one record under way (bench/load, durable-1).
  */
 function syncBeside(native: Native, fd: number, bytes: number, done: (error: unknown) => void): void {
-  const isTaken = bytes <= NEAR_BYTES_MAX && native.fdatasyncBeside(fd, (result) =>
-    done(result < 0 ? new NativeError("fdatasync", result) : null),
-  );
+  const isTaken = bytes <= NEAR_BYTES_MAX && native.fdatasyncBeside(fd, (result) => done(errorOf(result)));
   if (!isTaken) fs.fdatasync(fd, done);
+}
+
+function errorOf(syncResult: number): NativeError | null {
+  return syncResult < 0 ? new NativeError("fdatasync", syncResult) : null;
 }
 
 function truncateLater(latch: FaultLatch, fd: number, size: number, path: string): Promise<void> {
