@@ -1,16 +1,8 @@
-/**
- * Clusters to measure: three brokers of one kind below a controller of Apache Kafka's, on one machine. Broker 1 leads
- * what is made here, 2 and 3 follow.
- */
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
-import { KAFKA_JAVA, KAFKA_VERSION } from "../../engine/cli/bench/kafka_side.ts";
+/** Three brokers of one kind on one machine. Broker 1 leads what is made here, 2 and 3 follow. */
 import type { Client } from "../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
-import { Member, brokerProperties, restartNode, startController, startNode } from "../../test/support/programs/kafka_cluster.ts";
-import type { Controller } from "../../test/support/programs/kafka_cluster.ts";
-import { Program, freePorts } from "../../test/support/programs/process.ts";
+import { Program } from "../../test/support/programs/process.ts";
 import { connect } from "./many_partitions.ts";
 
 type Properties = Readonly<Record<string, string>>;
@@ -19,8 +11,6 @@ export const LEADER = 1;
 const REPLICAS = [LEADER, 2, 3];
 const TIMEOUT_MS = 60_000;
 const LOOK_MS = 20;
-/** A controller is not what is measured, and both kinds have the same. */
-const COMMON: Properties = { "auto.create.topics.enable": "false", "broker.heartbeat.interval.ms": "500" };
 
 process.on("exit", () => void Program.killAll());
 
@@ -34,27 +24,14 @@ export interface ClusterBroker {
   stop(): Promise<void>;
 }
 
-type Start = (dir: string, controller: Controller, id: number, properties: Properties) => Promise<ClusterBroker>;
-
 /** Owner: whoever started it; `stop` it. Its data are below the folder that was given. */
 export class BenchCluster {
   readonly name: string;
   readonly brokers: readonly ClusterBroker[];
-  readonly #controller: Controller | null;
 
-  static async start(kind: "millrace" | "kafka", dir: string, properties: Properties): Promise<BenchCluster> {
-    const start: Start = kind === "kafka" ? startKafkaBroker : startMillraceBroker;
-    const own = join(dir, kind);
-    mkdirSync(own);
-    const controller = await startController(own, COMMON);
-    const brokers = await Promise.all(REPLICAS.map((id) => start(own, controller, id, { ...COMMON, ...properties })));
-    return new BenchCluster(kind === "kafka" ? `kafka ${KAFKA_VERSION}` : "millrace", brokers, controller);
-  }
-
-  protected constructor(name: string, brokers: readonly ClusterBroker[], controller: Controller | null) {
+  protected constructor(name: string, brokers: readonly ClusterBroker[]) {
     this.name = name;
     this.brokers = brokers;
-    this.#controller = controller;
   }
 
   get leader(): ClusterBroker {
@@ -98,7 +75,6 @@ export class BenchCluster {
 
   async stop(): Promise<void> {
     for (const broker of this.brokers) await broker.stop();
-    await this.#controller?.kafka.kill();
   }
 
   async #ask(what: (client: Client) => Promise<void>): Promise<void> {
@@ -109,26 +85,4 @@ export class BenchCluster {
       client.close();
     }
   }
-}
-
-async function startMillraceBroker(dir: string, controller: Controller, id: number, properties: Properties): Promise<ClusterBroker> {
-  const member = await Member.create(dir, controller, id, properties);
-  await member.start();
-  return member;
-}
-
-async function startKafkaBroker(dir: string, controller: Controller, id: number, properties: Properties): Promise<ClusterBroker> {
-  const [port] = freePorts(1) as [number];
-  const node = [join(dir, `broker-${id}`), brokerProperties(controller, id, port, properties), { javaOptions: KAFKA_JAVA }] as const;
-  let kafka = await startNode(...node);
-  return {
-    port,
-    get pid() {
-      return kafka.pid;
-    },
-    start: async () => {
-      kafka = await restartNode(...node);
-    },
-    stop: () => kafka.stop(),
-  };
 }

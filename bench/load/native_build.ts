@@ -12,7 +12,7 @@ const SOURCE_DIRS = ["floors", "load"] as const;
 const FLAGS = ["-O3", "-march=native", "-pthread", "-Wall", "-Wno-unused-function"] as const;
 
 export type Program =
-  | "produce" | "fetch" | "fdatasync" | "pwrite" | "touch_memory" | "evict" | "generator"
+  | "produce" | "fetch" | "fdatasync" | "touch_memory" | "evict" | "generator"
   | "tls_generator" | "tls_handshakes";
 
 export function cacheDir(): string {

@@ -207,18 +207,6 @@ export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
     { "connections": 10, "in-flight": 100, "coalesce": 100 },
     ahead("requestsPerSecond", 4, 0.2),
   ),
-  small(
-    "small-10x10-single",
-    "one 100 B record a request, 10 connections, 10 in flight each, a write a request",
-    { "connections": 10, "in-flight": 10 },
-    [],
-  ),
-  small(
-    "open-10k",
-    "10,000 requests a second of one 1 KB record, open loop, 10 connections",
-    { "connections": 10, "in-flight": 100, "rate": 10_000, "batch-bytes": 1100, "value-bytes": RECORD },
-    [],
-  ),
   fetch(
     "fetch-1m",
     "1 MiB answers from the page cache, one consumer",

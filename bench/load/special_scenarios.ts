@@ -1,9 +1,7 @@
 /** Scenarios that are not slices of a network load. */
 import { BESIDE_SCENARIOS, runBesideScenario } from "./beside_scenario.ts";
-import { runClusterScenario } from "./cluster_scenario.ts";
 import { runCodecsScenario } from "./codecs_scenario.ts";
 import { runEmbeddedScenario } from "./embedded_scenario.ts";
-import { EMBED_SCENARIOS, runEmbedScenario } from "./embed_scenario.ts";
 import { GROW_SCENARIOS, runGrowScenario } from "./grow_scenario.ts";
 import { runHeapScenario } from "./heap_scenario.ts";
 import { runLatencyScenario } from "./latency_scenario.ts";
@@ -12,7 +10,6 @@ import { runLifeScenario } from "./life_scenario.ts";
 import { runPausesScenario } from "./pauses_scenario.ts";
 import type { Outcome } from "./report.ts";
 import { runPartitionsScenario } from "./partitions_scenario.ts";
-import { runStartScenario } from "./start_scenario.ts";
 
 export interface SpecialScenario {
   readonly name: string;
@@ -21,11 +18,6 @@ export interface SpecialScenario {
 }
 
 export const SPECIAL_SCENARIOS: readonly SpecialScenario[] = [
-  {
-    name: "start",
-    about: "exec of bun to ready on an existing data directory; idle memory",
-    run: runStartScenario,
-  },
   {
     name: "partitions",
     about: "ten thousand partitions: to make, to fill, to stop, to start again, and their memory",
@@ -67,11 +59,6 @@ export const SPECIAL_SCENARIOS: readonly SpecialScenario[] = [
     run: runCodecsScenario,
   },
   {
-    name: "cluster",
-    about: "three brokers: a follower's cost, acks=all, and a follower that missed a GiB (Java)",
-    run: runClusterScenario,
-  },
-  {
     name: "pauses",
     about: "stalls of the event loop at 70 % load",
     run: runPausesScenario,
@@ -80,10 +67,5 @@ export const SPECIAL_SCENARIOS: readonly SpecialScenario[] = [
     name: scenario.name,
     about: scenario.about,
     run: (options: RunOptions) => runGrowScenario(scenario, options),
-  })),
-  ...EMBED_SCENARIOS.map((scenario) => ({
-    name: scenario.name,
-    about: scenario.about,
-    run: (options: RunOptions) => runEmbedScenario(scenario, options),
   })),
 ];

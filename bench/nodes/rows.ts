@@ -4,7 +4,7 @@ import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_p
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { ask, eventually } from "../../test/support/node/nodes.ts";
 import { deleteTopic } from "../load/admin.ts";
-import { STEADY, bringBack, failUnlessWhole, load } from "../load/cluster_scenario.ts";
+import { STEADY, bringBack, failUnlessWhole, load } from "./catch_up.ts";
 import type { Goal } from "../load/lines.ts";
 import { processCpuSeconds, processMemory, touchMemory } from "../load/machine.ts";
 import { oneRecord } from "../load/many_partitions.ts";

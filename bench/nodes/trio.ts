@@ -93,7 +93,7 @@ export class Trio extends BenchCluster {
   }
 
   private constructor(name: string, dir: string, nodes: readonly TrioNode[]) {
-    super(name, nodes, null);
+    super(name, nodes);
     this.dir = dir;
     this.nodes = nodes;
   }

@@ -15,7 +15,7 @@ const ended = process.argv[2] === "serve"
 
 /**
  * Bun collects garbage as soon as its first module has ended. For a broker that would be while the first
- * clients wait, and take 6 ms of theirs (bench/load, scenario "start").
+ * clients wait, and take 6 ms of theirs (bench/load, scenario "life").
  */
 export const mayCollect = Promise.race([
   ended,

@@ -10,7 +10,7 @@ export interface PartRules {
 
 /**
  * LaterPart: keeps what a broker's sources `require` out of serve.js, half of all code, and puts it into
- * later.js. A start reads and holds that much less (bench/load, scenario "start").
+ * later.js. A start reads and holds that much less (bench/load, scenario "life").
  *
  *   serve.js   modules = { "engine/storage/log/log.ts": () => ({ Log }), ... }      lent
  *      |       require("./handlers/join_group.ts")   ->   require("./later.js")["..."]()

@@ -1,0 +1,67 @@
+/** Loads with acks=all, and a follower that comes back after it missed a gibibyte. */
+import { quantile } from "../../engine/cli/bench/statistics.ts";
+import { deleteTopic } from "../load/admin.ts";
+import type { BenchCluster } from "../load/clusters.ts";
+import { generatorCommand, measureWith } from "../load/generator.ts";
+import { touchMemory } from "../load/machine.ts";
+import type { Measured } from "../load/measurement.ts";
+import { SteadyProducer } from "../load/steady_producer.ts";
+
+const BATCH_BYTES = 2 ** 18;
+const ALL = -1;
+const AWAY_BATCHES = 4096;
+
+export const STEADY = { topic: "steady", rate: 200, recordBytes: 1024 };
+/** The producer alone, before the follower comes back. */
+const ALONE_MS = 5_000;
+
+interface Return {
+  /** From its start until it is in sync. */
+  readonly inSyncSeconds: number;
+  /** Of this, until it said that it serves. */
+  readonly startSeconds: number;
+  readonly p99AloneMs: number;
+  readonly p99BesideMs: number;
+}
+
+export function load(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
+  const { pid, port } = cluster.leader;
+  return measureWith(generatorCommand({ port, pid, topic, acks: ALL, ...settings }));
+}
+
+function bulk(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
+  return load(cluster, topic, { "batch-bytes": BATCH_BYTES, "in-flight": 5, ...settings });
+}
+
+export function failUnlessWhole({ errors, firstProblem }: Measured): void {
+  if ((errors ?? 0) > 0) throw new Error(`${errors} errors: ${firstProblem}`);
+}
+
+export async function bringBack(cluster: BenchCluster, round: number): Promise<Return> {
+  const away = cluster.followers.at(-1)!;
+  const topic = `missed-${round}`;
+  await cluster.createTopic(topic, {});
+  touchMemory();
+  await away.stop();
+  failUnlessWhole(await bulk(cluster, topic, { count: AWAY_BATCHES }));
+  const producer = await SteadyProducer.start(cluster.leader.port, STEADY.topic, STEADY.rate, STEADY.recordBytes);
+  try {
+    await Bun.sleep(ALONE_MS / 5); // its first requests are slower
+    const aloneMs = performance.now();
+    await Bun.sleep(ALONE_MS);
+    const startedMs = performance.now();
+    const serving = away.start().then(() => performance.now());
+    await Promise.all([serving, cluster.untilInSync(topic)]);
+    const inSyncMs = performance.now();
+    const p99 = async (fromMs: number, toMs: number) => quantile(await producer.latenciesMs(fromMs, toMs), 0.99);
+    return {
+      inSyncSeconds: (inSyncMs - startedMs) / 1_000,
+      startSeconds: (await serving - startedMs) / 1_000,
+      p99AloneMs: await p99(aloneMs, startedMs),
+      p99BesideMs: await p99(startedMs, inSyncMs),
+    };
+  } finally {
+    producer.stop();
+    await deleteTopic(cluster.leader.port, topic);
+  }
+}
