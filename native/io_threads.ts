@@ -162,8 +162,8 @@ export class IoThreads {
     const thread = isFull ? null : this.#hire(this.#idleForSyncs, this.#syncCrew);
     if (thread === null) return false;
     const pieces = write === undefined ? NO_PIECES : [write.pages];
-    const job = { kind: JobKind.SYNC, fd, position: write?.position ?? 0, length: write?.zeroBytes ?? 0, pieces };
-    this.#give(thread, job, done);
+    const length = write?.zeroBytes ?? 0;
+    this.#give(thread, { kind: JobKind.SYNC, fd, position: write?.position ?? 0, length, pieces }, done);
     return true;
   }
 

@@ -195,8 +195,8 @@ export class ShimNative {
     assertFd(fd);
     const threads = this.ioThreads();
     if (threads?.prepare() !== true) return null;
-    // A thread of its own: it may take seconds.
-    return new Promise((resolve) => threads.run({ threads: [] }, 1, { kind: JobKind.SYNC_FILE_SYSTEM, fd }, resolve));
+    const crew = { threads: [] }; // of its own: it may take seconds
+    return new Promise((resolve) => threads.run(crew, 1, { kind: JobKind.SYNC_FILE_SYSTEM, fd }, resolve));
   }
 
   ftruncate(fd: number, size: number): number {

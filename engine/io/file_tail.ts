@@ -1,5 +1,3 @@
-import type { Soon } from "./disk.ts";
-
 /** Bytes [from, to) of a file that are only in memory so far. Readers see the file end at `to`. */
 export interface FileTail {
   readonly from: number;
@@ -7,7 +5,7 @@ export interface FileTail {
   /** At least one and at most `length` bytes. They are valid until the caller returns to the event loop. */
   viewAt(position: number, length: number): Uint8Array;
   /** Puts all that it has by now into the file. Fails with a DiskFault, and keeps the bytes then. */
-  writeOut(): Soon<void>;
+  writeOut(): Promise<void> | void;
 }
 
 /** TailedFile: the reads of a DiskFile, which go on in its tail where the file's own bytes end. */

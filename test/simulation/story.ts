@@ -35,6 +35,7 @@ import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import { World } from "./world.ts";
 import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
+import { JOURNAL_DEFAULTS } from "../../engine/storage/journal/journal.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -100,6 +101,10 @@ const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 
 /** Rejects with Violation, or whatever else must not happen. */
 export async function runStory(options: StoryOptions): Promise<StoryReport> {
+  // No property says this, and a story's load would seldom make a journal, or hold a segment's tail in memory.
+  const journal = { ...JOURNAL_DEFAULTS };
+  if (options.seed % 3 === 0) Object.assign(JOURNAL_DEFAULTS, { sharingLogsMin: 1, sharedSyncsMin: 0, heldFromBytes: 0 });
+  using _restored = { [Symbol.dispose]: () => void Object.assign(JOURNAL_DEFAULTS, journal) };
   const story = new Story(options);
   const unheard: unknown[] = [];
   const hear = (error: unknown) => unheard.push(error);

@@ -87,7 +87,7 @@ export class WriteBehind implements TailHolder, TailOwner {
     const tail = new HeldTail(this, file, position);
     file.tail = tail;
     this.#tails.set(file, tail);
-    this.#stopSweeping ??= this.#clock.every(SWEEP_MS, () => this.#sweep());
+    this.#sweepLater();
     return tail;
   }
 
@@ -100,10 +100,13 @@ export class WriteBehind implements TailHolder, TailOwner {
     if (!tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
   }
 
+  #sweepLater(): void {
+    this.#stopSweeping ??= this.#clock.after(SWEEP_MS, () => this.#sweep());
+  }
+
   #sweep(): void {
+    this.#stopSweeping = null;
     if (this.#tails.size === 0 || this.#disk.fault !== null) {
-      this.#stopSweeping!();
-      this.#stopSweeping = null;
       this.#spareChunks = [];
       return;
     }
@@ -111,6 +114,7 @@ export class WriteBehind implements TailHolder, TailOwner {
       if (tail.fault !== null && ++tail.failedSweeps > FAILED_SWEEPS_MAX) return this.#latch(tail.fault);
       this.#write(tail, tail.to);
     }
+    this.#sweepLater();
   }
 
   /** Acknowledged records that cannot reach their segment are as grave as a failed fsync. */

@@ -23,6 +23,7 @@ import {
   microtasks,
   readValues,
 } from "../../support/log_harness.ts";
+import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 
 interface Model {
   /** By topic, in order. */
@@ -39,6 +40,15 @@ const FIRST = topicIdOf("first");
 const SECOND = topicIdOf("second");
 
 const open = (disk: Disk) => openDirectory({ disk, journal: EAGER_JOURNAL });
+
+/** As a serving node, which holds the tails of its segments in memory. */
+function openServing(disk: Disk): OpenedDirectory {
+  const opened = open(disk);
+  (disk as SimulatedDisk).whileWorking = () => null;
+  disk.useThreads(() => null);
+  return opened;
+}
+
 const hasJournal = (disk: Disk) => disk.isDirectory(`${DATA}/${JOURNAL_DIRECTORY}`);
 
 function logsOf({ directory }: OpenedDirectory, reborn: Uuid): Map<string, Log> {
@@ -57,8 +67,8 @@ async function round(opened: OpenedDirectory, model: Model, logs: Map<string, Lo
   await Promise.all(pending);
 }
 
-async function workload(disk: Disk, model: Model): Promise<void> {
-  const opened = open(disk);
+async function workload(disk: Disk, model: Model, start: typeof open): Promise<void> {
+  const opened = start(disk);
   let logs = logsOf(opened, FIRST);
   const old = new Map([...logs].filter(([topic]) => topic !== "reborn"));
   for (let number = 0; number < 12; number++) await round(opened, model, old, `1-${number}`);
@@ -71,6 +81,7 @@ async function workload(disk: Disk, model: Model): Promise<void> {
   model.acknowledged["reborn"] = 0;
   logs.get("reborn")!.discard();
   opened.directory.deleteLog("reborn", 0);
+  await opened.directory.deletionsDone();
   logs = logsOf(opened, SECOND);
   model.reborn = SECOND;
   for (let number = 0; number < 3; number++) await round(opened, model, logs, `2-${number}`);
@@ -88,7 +99,7 @@ async function workload(disk: Disk, model: Model): Promise<void> {
   expect(await opened.directory.close()).toBe(true);
   expect(hasJournal(disk)).toBe(false);
 
-  const second = open(disk);
+  const second = start(disk);
   logs = logsOf(second, SECOND);
   for (let number = 0; number < 6; number++) await round(second, model, logs, `3-${number}`);
 }
@@ -107,12 +118,12 @@ async function verify(opened: OpenedDirectory, model: Model, disk: Disk): Promis
   expect(problems.filter((problem) => !problem.includes("-stray: not in use"))).toEqual([]);
 }
 
-test("a power cut at every point of a journal's life", async () => {
+test.each([["embedded", open], ["serving", openServing]])("a power cut at every point of a journal's life, %s", async (_, start) => {
   const report = await enumerateCrashes<Model, OpenedDirectory>({
     makeDisk: formattedDisk,
     makeModel: () => ({ sent: {}, acknowledged: {}, reborn: FIRST }),
     copyModel: (model) => structuredClone(model),
-    workload,
+    workload: (disk, model) => workload(disk, model, start),
     recover: open,
     verify,
     variants: crashVariants(5, 3),

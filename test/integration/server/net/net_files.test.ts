@@ -220,7 +220,7 @@ describe.each(REACTOR_NETS)("%s", (netName, net) => {
     const borrow = (): number => {
       throw new DiskFault("read", "closed", FILE_CLOSED);
     };
-    const { listener, served } = serve(net, () => ({ isResident: () => true, borrow }) as unknown as DiskFile);
+    const { listener, served } = serve(net, () => ({ tail: null, isResident: () => true, borrow }) as unknown as DiskFile);
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     await Bun.connect({ hostname: "127.0.0.1", port: listener.port, socket: { data() {}, close: () => resolve() } });
     await ended;

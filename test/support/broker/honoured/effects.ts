@@ -158,7 +158,7 @@ export const EFFECTS: readonly Effect[] = [
   { properties: { "max.incremental.fetch.session.cache.slots": "0" }, ask: hasFetchSession, usual: true, then: false },
   { properties: { "max.request.partition.size.limit": "1" }, ask: described, usual: null, then: { topicName: "plain", partitionIndex: 1 } },
   { properties: { "offset.metadata.max.bytes": "3" }, ask: committed, usual: 0, then: 12 },
-  { properties: { "memory.budget.bytes": "20000000" }, ask: hasRequestMemory(10_000_000), usual: false, then: true },
+  { properties: { "memory.budget.bytes": "20000000" }, ask: hasRequestMemory(8_750_000), usual: false, then: true },
   { properties: { "queued.max.request.bytes": "5000" }, ask: hasRequestMemory(5_000), usual: false, then: true },
   { properties: { "socket.request.max.bytes": "2000" }, ask: largeRequest, usual: true, then: false },
   { properties: { "telemetry.max.bytes": "77" }, ask: telemetry, usual: 1_048_576, then: 77 },

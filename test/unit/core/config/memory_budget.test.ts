@@ -7,8 +7,8 @@ const MIB = 1024 * 1024;
 const parse = (properties: Record<string, string>) => parseBrokerConfig(new Map(Object.entries(properties)));
 
 test.each([[32, 16], [512, 128], [65_536, 1_024], [Infinity, 1_024]])("with %d MiB of memory the budget is %d MiB", (machine, total) => {
-  const { dedupeBytes, requestBytes, responseBytes, totalBytes, unpackedBytes } = planMemory(parse({}).config!, machine * MIB);
-  expect([totalBytes, requestBytes + responseBytes + 2 * unpackedBytes + dedupeBytes]).toEqual([total * MIB, total * MIB]);
+  const { dedupeBytes, requestBytes, responseBytes, tailBytes, totalBytes, unpackedBytes } = planMemory(parse({}).config!, machine * MIB);
+  expect([totalBytes, requestBytes + tailBytes + responseBytes + 2 * unpackedBytes + dedupeBytes]).toEqual([total * MIB, total * MIB]);
 });
 
 test("a budget that was meant as megabytes is refused", () => {

@@ -13,6 +13,7 @@ async function read(missingFrom: number, missingTo: number): Promise<{ cold: num
   const cold: number[] = [];
   const isResident = (at: number, length: number) => at + length <= Math.max(readTo, missingFrom) || at >= missingTo;
   const file = {
+    tail: null,
     size: () => FILE_BYTES,
     isResident,
     warm: (at: number, length: number) => Promise.resolve().then(() => void (readTo = Math.max(readTo, at + length))),

@@ -24,7 +24,7 @@ class CountingDisk {
   async syncDirectoryLater(): Promise<void> {}
 
   newFile(): DiskFile {
-    return { sync: async () => void this.fileByFile++ } as Partial<DiskFile> as DiskFile;
+    return { tail: null, sync: async () => void this.fileByFile++ } as Partial<DiskFile> as DiskFile;
   }
 }
 

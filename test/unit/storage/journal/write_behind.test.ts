@@ -1,0 +1,153 @@
+import { expect, test } from "bun:test";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import { DiskFault } from "../../../../engine/core/model/errors.ts";
+import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
+import { journaledRuns } from "../../../../engine/storage/journal/journal_replay.ts";
+import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
+import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
+import {
+  EAGER_JOURNAL, appended, codecs, makeBatch, microtasks, outcomeOf, readValues,
+} from "../../../support/log_harness.ts";
+
+const COMMIT = { flushMode: "commit" } as const;
+const SEGMENT = `${DATA}/t-0/00000000000000000000.log`;
+const JOURNAL = `${DATA}/millrace.journal`;
+const LARGE = { ...EAGER_JOURNAL, entryBytesMax: 128 * 1024, fileBytes: 8 << 20, fileBytesMax: 8 << 20 };
+
+/** A log of a serving node whose next append goes to the journal. */
+async function world(settings: Partial<JournalSettings> = {}, topic = "t") {
+  const disk = formattedDisk();
+  const opened = openDirectory({ disk, journal: { ...LARGE, ...settings } });
+  disk.whileWorking = () => null;
+  disk.useThreads();
+  const log = opened.log(topic, 0, COMMIT);
+  const sent: string[] = [];
+  const send = async (bytes = 10) => {
+    const value = `${sent.length}`.padEnd(bytes, ".");
+    const { settled } = appended(log, makeBatch([value]));
+    opened.clock.endTick();
+    await settled;
+    sent.push(value);
+  };
+  await send();
+  await send();
+  const writes = { count: 0, areRefused: false };
+  disk.plan = ({ kind, path }) => {
+    if (kind !== "write" || !path.endsWith(".log")) return "go";
+    writes.count++;
+    return writes.areRefused ? "ENOSPC" : "go";
+  };
+  const pass = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 100) {
+      opened.clock.advance(100);
+      await microtasks();
+    }
+  };
+  return { ...opened, disk, log, pass, send, sent, writes };
+}
+
+const valuesOn = (disk: SimulatedDisk) => readValues(openDirectory({ disk }).log("t", 0, COMMIT));
+
+/** As Kafka would find them. */
+function valuesWithoutJournal(disk: SimulatedDisk): string[] {
+  disk.removeTree(JOURNAL);
+  return valuesOn(disk);
+}
+
+test("a batch is acknowledged and readable without a write to its segment, and survives kill -9 and a power cut", async () => {
+  const { disk, log, send, sent, writes } = await world();
+  for (const bytes of [10, 40_000, 100_000, 10]) await send(bytes);
+  expect(writes.count).toBe(0);
+  expect(readValues(log)).toEqual(sent);
+  expect(valuesOn(disk.kill())).toEqual(sent);
+  expect(valuesOn(disk.crash({}))).toEqual(sent);
+});
+
+test("the segment follows in pieces of 1 MiB, and has the rest after 200 ms", async () => {
+  const { disk, log, pass, send, sent, writes } = await world();
+  for (let count = 0; count < 25; count++) await send(100_000);
+  expect(writes.count).toBe(2);
+  expect(readValues(log)).toEqual(sent);
+  await pass(200);
+  expect(writes.count).toBe(3);
+  expect(valuesWithoutJournal(disk.kill())).toEqual(sent);
+});
+
+test("the journal, which keeps Kafka out, goes only when the segment is durable", async () => {
+  const { disk, pass, send, sent } = await world({ idleMs: 10 });
+  await send();
+  await pass(100);
+  await microtasks();
+  expect(disk.exists(JOURNAL)).toBe(false);
+  expect(valuesWithoutJournal(disk.crash({}))).toEqual(sent);
+});
+
+test.each([["without memory", { heldBytesMax: 0 }, "t"], ["in an internal topic", {}, "__t"]])(
+  "%s, each batch is written before its ack",
+  async (_, settings, topic) => {
+    const { send, writes } = await world(settings, topic);
+    await send();
+    expect(writes.count).toBe(1);
+  },
+);
+
+test("a change to flush.mode=os acknowledges nothing that is only in memory", async () => {
+  const { clock, disk, log } = await world();
+  disk.holdSyncs = true;
+  const { settled } = appended(log, makeBatch(["x".repeat(20_000)]));
+  log.configure({ ...LOG_CONFIG_DEFAULTS, flushMode: "os" });
+  clock.endTick();
+  expect(await outcomeOf(settled)).toBe("pending");
+  disk.releaseSyncs();
+  await settled;
+});
+
+test("a directory that is set aside has all its records", async () => {
+  const { directory, disk, send, sent } = await world();
+  await send();
+  directory.setAside("t", 0);
+  disk.rename(`${DATA}/${disk.list(DATA).find((name) => name.endsWith("-stray"))}`, `${DATA}/t-0`);
+  expect(valuesWithoutJournal(disk.kill())).toEqual(sent);
+});
+
+test("while the segment refuses held records, they stay readable and new ones are rejected", async () => {
+  const { disk, log, pass, send, sent, writes } = await world();
+  await send(5_000);
+  writes.areRefused = true;
+  await pass(5_000);
+  expect(await outcomeOf(send())).toBeInstanceOf(DiskFault);
+  expect(readValues(log)).toEqual(sent);
+  expect(valuesOn(disk.crash({}))).toEqual(sent);
+  writes.areRefused = false;
+  await send();
+  await pass(3_000);
+  expect([disk.fault, disk.exists(JOURNAL)]).toEqual([null, false]);
+  expect(valuesOn(disk.crash({}))).toEqual(sent);
+});
+
+test("after 30 s of that the disk has failed, and the journal stays for the next start", async () => {
+  const { directory, disk, log, pass, send, sent, writes } = await world();
+  await send(5_000);
+  writes.areRefused = true;
+  await pass(31_000);
+  expect(disk.fault).toMatchObject({ path: SEGMENT, systemCode: "ENOSPC" });
+  expect(readValues(log)).toEqual(sent);
+  expect(await directory.close()).toBe(false);
+  expect(valuesOn(disk.kill())).toEqual(sent);
+});
+
+test("a read-only log opens with all that was acknowledged, and goes on in the file", async () => {
+  const { disk, log, pass, send } = await world();
+  await send(40_000);
+  await send();
+  const place = { disk, codecs, dir: DATA, topic: "t", partition: 0, topicId: topicIdOf("t") };
+  expect<number>(new ReadOnlyLog(place).logEndOffset).toBe(2);
+  const reader = new ReadOnlyLog({ ...place, journaled: journaledRuns(disk, DATA, "t-0/") });
+  reader.refresh();
+  expect(reader.logEndOffset).toBe(log.logEndOffset);
+  await send();
+  await pass(200);
+  reader.refresh();
+  expect(reader.logEndOffset).toBe(log.logEndOffset);
+});
