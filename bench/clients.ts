@@ -15,7 +15,7 @@ import { clientRows } from "./release/table.ts";
 
 const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
   --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)
-  --rounds N         rounds that count (default 5), after --warm-rounds N (default 2)
+  --rounds N         rounds that count (default 10), after --warm-rounds N (default 2)
   --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
   --vs DIR           another checkout of Millrace, in place of Apache Kafka
   --set KEY=VALUE    a property of Millrace's; may be repeated
@@ -26,7 +26,7 @@ const text = { type: "string" } as const;
 const { positionals: names, values: flags } = parseArgs({
   allowPositionals: true,
   options: {
-    "nodes": { ...text, multiple: true, default: ["1", "3"] }, "rounds": { ...text, default: "5" },
+    "nodes": { ...text, multiple: true, default: ["1", "3"] }, "rounds": { ...text, default: "10" },
     "warm-rounds": { ...text, default: "2" }, "records": text, "vs": text, "set": { ...text, multiple: true, default: [] },
     "publish": { type: "boolean" }, "to": text, "json": { type: "boolean" }, "help": { type: "boolean" },
   },
@@ -72,7 +72,7 @@ if (flags.publish === true || flags.to !== undefined) {
     tookSeconds: Math.round(performance.now() / 1_000),
     lines: [],
     notes: [],
-    details: { rows: [...kept, ...rows].toSorted((one, other) => one.nodes - other.nodes) },
+    details: { rows: [...rows, ...kept].toSorted((one, other) => one.nodes - other.nodes) },
   });
   writeRelease(release, folder);
   renderRelease(release, flags.to ?? null);

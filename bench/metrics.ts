@@ -17,9 +17,9 @@ import { processCpuSeconds, processMemory } from "./load/machine.ts";
 import { figuresOf } from "./load/measurement.ts";
 import type { Figures } from "./load/measurement.ts";
 import type { Stalls } from "./load/stall_probe.ts";
-import { bootstrapMedian } from "./load/statistics.ts";
 import { newDir, startMillrace } from "./load/targets.ts";
 import type { BrokerOptions, Target } from "./load/targets.ts";
+import { inRounds, ratioOf } from "./pairs.ts";
 
 const PARTITIONS = 10_000;
 const GROUPS = 1_000;
@@ -109,14 +109,10 @@ async function cost(): Promise<void> {
     { "mode": "fetch", "connections": 10, "batches": STORED_BATCHES },
     { "mode": "produce", "connections": 10, "in-flight": 10, "coalesce": 10 },
   ] as Record<string, string | number>[]) {
-    const rounds: Map<Target, Figures>[] = [];
-    for (let round = -WARMING_ROUNDS; round < Number(values.rounds); round++) {
-      const pair = new Map<Target, Figures>();
-      for (const broker of round % 2 === 0 ? [plain, measured] : [measured, plain]) pair.set(broker, await slice(broker, settings));
-      if (round >= 0) rounds.push(pair);
-    }
+    const plan = { rounds: Number(values.rounds), warmRounds: () => WARMING_ROUNDS };
+    const [scraped, alone] = await inRounds([measured, plain], plan, (broker) => slice(broker, settings));
     for (const figure of ["requestsPerSecond", "cpuUsPerRequest"] as const) {
-      const { high, low, median } = bootstrapMedian(rounds.map((pair) => pair.get(measured)![figure] / pair.get(plain)![figure]), 1);
+      const { high, low, median } = ratioOf(scraped!.map((one) => one[figure]), alone!.map((one) => one[figure]));
       console.log(`${settings["mode"]}, ${figure}, with / without: ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`);
     }
   }

@@ -11,6 +11,7 @@ import { bundledEntry, newDir } from "./load/targets.ts";
 import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
 import { EVENTS, type Figure, LOADS, type Row, START, WARMING } from "./nodes/rows.ts";
 import { type Kind, Trio } from "./nodes/trio.ts";
+import { inRounds } from "./pairs.ts";
 
 const ROW_NAMES = [START, ...LOADS, ...EVENTS].map(({ name }) => name);
 const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
@@ -59,19 +60,18 @@ function print({ goal, label, unit }: Figure, ours: number[], theirs: number[], 
 async function takeSamples(row: Row): Promise<Samples> {
   const samples: Samples = { millrace: [], kafka: [] };
   const countOf = (side: Kind["name"]) => (row === START ? 1 : Number(flags.samples ?? row.samples[side]));
-  for (let index = 0; index < countOf("millrace"); index++) {
-    for (const [side, trio] of [...trios].filter(([name]) => index < countOf(name))) {
-      try {
-        const values = await row.sample(trio, index);
-        samples[side].push(values);
-        tell(`${row.name}, ${side}: ${values.map(shortNumber).join("  ")}`);
-      } catch (error) {
-        tell(`${row.name}, ${side} FAILED: ${(error as Error).message}\n${trio.nodes.map(({ log }) => log.slice(-600)).join("\n")}`);
-        process.exitCode = 1;
-      }
-      await trio.makeWhole();
+  await inRounds([...trios], { rounds: countOf("millrace") }, async ([side, trio], index) => {
+    if (index >= countOf(side)) return;
+    try {
+      const values = await row.sample(trio, index);
+      samples[side].push(values);
+      tell(`${row.name}, ${side}: ${values.map(shortNumber).join("  ")}`);
+    } catch (error) {
+      tell(`${row.name}, ${side} FAILED: ${(error as Error).message}\n${trio.nodes.map(({ log }) => log.slice(-600)).join("\n")}`);
+      process.exitCode = 1;
     }
-  }
+    await trio.makeWhole();
+  });
   return samples;
 }
 

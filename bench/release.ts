@@ -1,5 +1,5 @@
 /**
- * The figures of a release: every row of the table in docs/benchmarks.md, Millrace beside Apache Kafka 4.3.1 and the floors. Wants
+ * The figures of a release: every row of the table in bench/results, Millrace beside Apache Kafka 4.3.1 and the floors. Wants
  * a machine that does nothing else, a C compiler, Java, and Maven or Kafka's jars ($KAFKA_LIB).
  *
  *   bun bench/release.ts [--minutes 25] [--only SCENARIO,SCENARIO]
@@ -8,7 +8,7 @@
  *   bun bench/release.ts --quick --to DIR    an indication on a busy machine: nothing is thrown out
  *
  * Writes bench/results/VERSION.json (every slice), VERSION.md (every figure) and *.svg, and puts the
- * short table into docs/benchmarks.md, a few figures into README.md; with --to all of it into DIR. Rows that are not asked for keep the figures they had;
+ * plots into docs/benchmarks.md, a few figures into README.md; with --to all of it into DIR. Rows that are not asked for keep the figures they had;
  * a row that fails says why in the tables, and the others are measured all the same.
  */
 import { mkdirSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * The installed package on Node.js and Deno, in pairs with Bun. The source of docs/benchmarks.md, "Node.js and Deno".
+ * The installed package on Node.js and Deno, in pairs with Bun. The source of docs/costs.md, "Node.js and Deno".
  *
  *   bun bench/runtimes.ts [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
  *
@@ -20,6 +20,7 @@ import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "./load/network_run.ts";
 import { NETWORK_SCENARIOS } from "./load/scenarios.ts";
 import { newDir, removeDir } from "./load/targets.ts";
 import { markdownTable } from "./release/markdown.ts";
+import { inRounds, ratioOf } from "./pairs.ts";
 
 /** Measures once. */
 type Slice = () => Promise<number>;
@@ -84,21 +85,13 @@ const ROWS: readonly Row[] = [
   { title: "Import to a ready `testBroker`, ms", prepare: (runtime: Runtime) => () => child(runtime, "ready") },
 ].filter(({ title }) => new RegExp(values.only ?? "", "i").test(title));
 
-/** Each side once a round, in changing order. */
-async function inTurns(slices: readonly Slice[]): Promise<number[][]> {
-  const results = slices.map((): number[] => []);
-  for (let round = 0; round < rounds; round++) {
-    for (const [at, slice] of round % 2 === 0 ? slices.entries() : [...slices.entries()].reverse()) results[at]!.push(await slice());
-  }
-  return results;
-}
-
 async function measureRow(row: Row) {
   const slices: Slice[] = [];
   for (const runtime of RUNTIMES) slices.push(await row.prepare(runtime));
-  const results = await inTurns([...slices, ...row.sqlite === undefined ? [] : OTHER_RUNTIMES.map(row.sqlite)]);
+  if (row.sqlite !== undefined) slices.push(...OTHER_RUNTIMES.map(row.sqlite));
+  const results = await inRounds(slices, { rounds }, (slice) => slice());
   await Program.killAll();
-  const ratio = (at: number, other: readonly number[] | undefined) => other && median(results[at]!.map((one, round) => one / other[round]!));
+  const ratio = (at: number, other: readonly number[] | undefined) => other && ratioOf(results[at]!, other).median;
   return RUNTIMES.map(({ name }, at) => ({
     runtime: name,
     median: median(results[at]!),

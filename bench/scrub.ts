@@ -19,6 +19,7 @@ import { figuresOf } from "./load/measurement.ts";
 import type { Figures } from "./load/measurement.ts";
 import { bootstrapMedian } from "./load/statistics.ts";
 import { startMillrace } from "./load/targets.ts";
+import { inRounds, ratioOf } from "./pairs.ts";
 
 const MIB = 1 << 20;
 const HISTORY_BATCHES = 65_536;
@@ -76,16 +77,17 @@ async function slice(mibPerSecond: number): Promise<Slice> {
   return { ...figuresOf(measured), scrubbedMibPerSecond };
 }
 
-function report(rounds: readonly ReadonlyMap<number, Slice>[]): void {
+function report(slices: readonly (readonly Slice[])[]): void {
+  const valuesOf = (rate: number, figure: keyof Slice): number[] => slices[SCRUB_RATES.indexOf(rate)]!.map((one) => one[figure]);
   for (const scrubRate of SCRUB_RATES) {
-    const medianOf = (figure: keyof Slice): number => bootstrapMedian(rounds.map((round) => round.get(scrubRate)![figure]), 1).median;
-    const ratioOf = (figure: keyof Slice): string => {
-      const { high, low, median } = bootstrapMedian(rounds.map((round) => round.get(scrubRate)![figure] / round.get(0)![figure]), 1);
+    const medianOf = (figure: keyof Slice): number => bootstrapMedian(valuesOf(scrubRate, figure), 1).median;
+    const ratioText = (figure: keyof Slice): string => {
+      const { high, low, median } = ratioOf(valuesOf(scrubRate, figure), valuesOf(0, figure));
       return scrubRate === 0 ? "" : `, with / without ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`;
     };
     console.log(scrubRate === 0 ? "no scrub" : `scrub limited to ${scrubRate} MiB/s`);
     console.log(`  verified ${medianOf("scrubbedMibPerSecond").toFixed(1)} MiB/s`);
-    for (const figure of ["p50Us", "p99Us"] as const) console.log(`  ${figure} ${medianOf(figure).toFixed(0)}${ratioOf(figure)}`);
+    for (const figure of ["p50Us", "p99Us"] as const) console.log(`  ${figure} ${medianOf(figure).toFixed(0)}${ratioText(figure)}`);
   }
 }
 
@@ -95,15 +97,10 @@ try {
   await measureWith(generatorCommand({
     pid, port, "mode": "produce", "topic": "history", "count": HISTORY_BATCHES, "batch-bytes": HISTORY_BATCH_BYTES, "in-flight": 64,
   }));
-  for (const scrubRate of SCRUB_RATES.toReversed()) await slice(scrubRate);
-  const rounds: Map<number, Slice>[] = [];
-  for (let index = 0; index < Number(values.rounds); index++) {
-    const round = new Map<number, Slice>();
-    for (const scrubRate of index % 2 === 0 ? SCRUB_RATES : SCRUB_RATES.toReversed()) round.set(scrubRate, await slice(scrubRate));
-    rounds.push(round);
-    process.stderr.write(`round ${index + 1} of ${values.rounds}\n`);
-  }
-  report(rounds);
+  report(await inRounds(SCRUB_RATES, { rounds: Number(values.rounds), warmRounds: () => 1 }, (scrubRate, round) => {
+    if (scrubRate === 0) process.stderr.write(`round ${round + 1} of ${values.rounds}\n`);
+    return slice(scrubRate);
+  }));
 } finally {
   await broker.stop();
 }

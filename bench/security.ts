@@ -5,7 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import { bundledEntry } from "./load/targets.ts";
-import type { Run } from "./security/pairs.ts";
+import type { Run } from "./security/sides.ts";
 import { acls, handshakes, start, tls } from "./security/speed.ts";
 import { strangers } from "./security/strangers.ts";
 

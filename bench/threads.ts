@@ -19,7 +19,8 @@ import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "./load/network_run.ts";
 import { startMillrace } from "./load/targets.ts";
 import type { Target } from "./load/targets.ts";
 import { markdownTable } from "./release/markdown.ts";
-import { KEYS, load, median } from "./security/pairs.ts";
+import { KEYS, load, median } from "./security/sides.ts";
+import { inRounds, ratioOf } from "./pairs.ts";
 
 interface Row {
   readonly title: string;
@@ -73,16 +74,13 @@ async function measure(row: Row, topic: string, sides: readonly Side[], rounds: 
     if (batches !== undefined) await load({ ...side, port }, { ...settings, "mode": "produce", "count": batches, "connections": 1, "in-flight": 8 });
     await slice(side, WARM_MS);
   }
-  const slices = sides.map((): Figures[] => []);
-  for (let round = 0; round < rounds; round++) {
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) slices[sides.indexOf(side)]!.push(await slice(side, SLICE_MS));
-  }
+  const slices = await inRounds(sides, { rounds }, (side) => slice(side, SLICE_MS));
   for (const { target } of sides) await deleteTopic(target.port, topic);
   return slices;
 }
 
 function cellsOf({ batchBytes, title }: Row, [threads, other]: Figures[][]): string[] {
-  const ratio = (metric: keyof Figures) => median(threads!.map((one, round) => one[metric] / other![round]![metric]));
+  const ratio = (metric: keyof Figures) => ratioOf(threads!.map((one) => one[metric]), other!.map((one) => one[metric])).median;
   const [loopUs, allUs] = (["loopUsPerRequest", "cpuUsPerRequest"] as const).map((metric) => median(threads!.map((one) => one[metric])));
   const projected = (cores: number): string => {
     const perSecond = 1e6 * Math.min(1 / loopUs!, Math.min(cores, THREADS_MAX) / allUs!);

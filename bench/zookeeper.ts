@@ -14,6 +14,7 @@ import type { Reply } from "../test/support/zookeeper/client.ts";
 import { Ensemble } from "../test/support/zookeeper/ensemble.ts";
 import { bundledEntry } from "./load/targets.ts";
 import { markdownTable } from "./release/markdown.ts";
+import { inRounds } from "./pairs.ts";
 
 type Figures = Record<string, number>;
 
@@ -111,14 +112,12 @@ ours.entry = bundledEntry();
 const results = new Map<string, [number[], number[]]>();
 
 async function measure(title: string, rounds: number, slice: (ensemble: Ensemble) => Promise<Figures>): Promise<void> {
-  for (let round = 1; round <= rounds; round++) {
-    console.error(`${title}: round ${round} of ${rounds}`);
-    for (const [side, ensemble] of [ours, apache].entries()) {
-      for (const [name, figure] of Object.entries(await slice(ensemble))) {
-        results.set(name, results.get(name) ?? [[], []]).get(name)![side]!.push(figure);
-      }
+  await inRounds([...[ours, apache].entries()], { rounds }, async ([side, ensemble], round) => {
+    if (side === 0) console.error(`${title}: round ${round + 1} of ${rounds}`);
+    for (const [name, figure] of Object.entries(await slice(ensemble))) {
+      results.set(name, results.get(name) ?? [[], []]).get(name)![side]!.push(figure);
     }
-  }
+  });
 }
 
 const rounds = Number(values.rounds);

@@ -5,6 +5,7 @@ import type { Side } from "./sides.ts";
 import type { ClientRow, Sample } from "./table.ts";
 import { RECORD_BYTES, figureIn } from "./tools.ts";
 import type { ClientTool, Job } from "./tools.ts";
+import { inRounds } from "../pairs.ts";
 
 const RUN_MS_MAX = 300_000;
 
@@ -12,7 +13,7 @@ export interface ClientsRun {
   readonly nodes: number;
   readonly records: number;
   readonly rounds: number;
-  /** Rounds before these: a JVM compiles for about a minute. Millrace gets only the first. */
+  /** Rounds before these: a JVM compiles for about a minute. Millrace gets only one. */
   readonly warmRounds: number;
   readonly sides: readonly Side[];
   readonly tools: readonly ClientTool[];
@@ -21,29 +22,32 @@ export interface ClientsRun {
 
 /** In each round every side gets every client, on topics of its own. A consumer reads what its producer wrote. */
 export async function measureClients(run: ClientsRun): Promise<ClientRow[]> {
-  const { nodes, records, rounds, sides, tell, tools, warmRounds } = run;
-  const rows = tools.map(({ title, unit }) => ({
-    title, unit, nodes, sides: sides.map(({ name, peer }) => ({ name, peer, samples: [] as Sample[] })),
+  const { nodes, rounds, sides, tools } = run;
+  const warmRounds = ({ peer }: Side): number => (peer === null ? run.warmRounds : Math.min(1, run.warmRounds));
+  const taken = await inRounds(sides, { rounds, warmRounds }, (side, round) => takeRound(run, side, round));
+  return tools.map((tool) => ({
+    title: tool.title, unit: tool.unit, nodes,
+    sides: sides.map(({ name, peer }, at) => ({ name, peer, samples: taken[at]!.map((round) => round.get(tool)!) })),
   }));
-  for (let round = -warmRounds; round < rounds; round++) {
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-      if (round < 0 && round > -warmRounds && side.peer !== null) continue;
-      for (const [family, own] of Map.groupBy(tools, (tool) => tool.family)) {
-        const job = { servers: side.servers, topic: `${family}-${round + warmRounds}`, partitions: PARTITIONS, records };
-        await side.createTopic(job.topic);
-        touchMemory();
-        for (const tool of own) {
-          const sample = await takeSample(tool, job, side);
-          const cpu = `${shortNumber(sample.cpuSecondsPerGib)} CPU-s/GiB`;
-          tell(`${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +
-            `${shortNumber(sample.value)} ${tool.unit}, ${cpu}`);
-          if (round >= 0) rows[tools.indexOf(tool)]!.sides[sides.indexOf(side)]!.samples.push(sample);
-        }
-        await side.deleteTopic(job.topic);
-      }
+}
+
+async function takeRound(run: ClientsRun, side: Side, round: number): Promise<Map<ClientTool, Sample>> {
+  const { records, rounds, tell, tools, warmRounds } = run;
+  const samples = new Map<ClientTool, Sample>();
+  for (const [family, own] of Map.groupBy(tools, (tool) => tool.family)) {
+    const servers = family === "tls" ? side.tlsServers : side.servers;
+    const job = { servers, topic: `${family}-${round + warmRounds}`, partitions: PARTITIONS, records };
+    await side.createTopic(job.topic);
+    touchMemory();
+    for (const tool of own) {
+      const sample = await takeSample(tool, job, side);
+      tell(`${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +
+        `${shortNumber(sample.value)} ${tool.unit}, ${shortNumber(sample.cpuSecondsPerGib)} CPU-s/GiB`);
+      samples.set(tool, sample);
     }
+    await side.deleteTopic(job.topic);
   }
-  return rows;
+  return samples;
 }
 
 async function takeSample(tool: ClientTool, job: Job, { pids }: Side): Promise<Sample> {

@@ -3,9 +3,10 @@ import { Trio } from "../nodes/trio.ts";
 import { kafkaKind, millraceKind } from "../nodes/kinds.ts";
 import type { Kind } from "../nodes/trio.ts";
 import { createTopic, deleteTopic } from "../load/admin.ts";
-import { bundledEntry, newDir, startKafka, startMillrace } from "../load/targets.ts";
-import type { Target } from "../load/targets.ts";
+import { bundledEntry, newDir } from "../load/targets.ts";
 import { SIDE_NAMES } from "./table.ts";
+import { KEYS, startSecured } from "../security/sides.ts";
+import type { SecuredTarget } from "../security/sides.ts";
 
 export const PARTITIONS = 6;
 
@@ -14,6 +15,7 @@ export interface Side {
   /** The side that its ratios are taken to; null: it is one of those. */
   readonly peer: string | null;
   readonly servers: string;
+  readonly tlsServers: string;
   readonly pids: readonly number[];
   createTopic(name: string): Promise<void>;
   deleteTopic(name: string): Promise<void>;
@@ -33,9 +35,8 @@ type Brokers = Omit<Side, "name" | "peer">;
 const COMMON = { "log.segment.delete.delay.ms": "100" };
 
 export async function startSides({ nodes, otherEntry, properties }: SidesOptions): Promise<Side[]> {
-  const options = { dirRoot: null, environment: {}, bunArguments: [], properties: COMMON };
   const millrace = async (entry: string, flush: "commit" | "os", own: SidesOptions["properties"]) => (nodes === 1
-    ? single(await startMillrace({ ...options, entry, flush, properties: { ...COMMON, ...own } }))
+    ? single(await startSecured({ entry, flush }, "millrace", "SSL", { ...COMMON, ...own }))
     : trio(millraceKind(entry, { "flush.mode": flush, ...own })));
   const entry = process.env["MILLRACE_ENTRY"] ?? bundledEntry(newDir(null, "bundle"));
   const sides: Side[] = [];
@@ -45,14 +46,15 @@ export async function startSides({ nodes, otherEntry, properties }: SidesOptions
     if (otherEntry !== undefined) sides.push({ name: peer, peer: null, ...await millrace(otherEntry, flush, {}) });
   }
   if (otherEntry !== undefined) return sides;
-  const kafka = nodes === 1 ? single(await startKafka({ ...options, flush: "os" })) : await trio(await kafkaKind());
+  const kafka = nodes === 1 ? single(await startSecured({ entry }, "kafka", "SSL", COMMON)) : await trio(await kafkaKind());
   return [...sides, { name: SIDE_NAMES.kafka, peer: null, ...kafka }];
 }
 
-function single(target: Target): Brokers {
+function single(target: SecuredTarget): Brokers {
   const { pid, port } = target;
   return {
     servers: `127.0.0.1:${port}`,
+    tlsServers: `127.0.0.1:${target.securedPort}`,
     pids: [pid],
     createTopic: (name) => createTopic(port, { name, partitions: PARTITIONS, configs: {} }),
     deleteTopic: (name) => deleteTopic(port, name),
@@ -61,10 +63,11 @@ function single(target: Target): Brokers {
 }
 
 async function trio(kind: Kind): Promise<Brokers> {
-  const cluster = await Trio.format(kind);
+  const cluster = await Trio.format({ ...kind, properties: { ...KEYS, ...kind.properties } });
   await cluster.makeWhole();
   return {
     servers: cluster.nodes.map(({ port }) => `127.0.0.1:${port}`).join(),
+    tlsServers: cluster.tlsPorts.map((port) => `127.0.0.1:${port}`).join(),
     pids: cluster.nodes.map(({ pid }) => pid),
     createTopic: (name) => cluster.spread(name, PARTITIONS).then(() => cluster.makeWhole()),
     deleteTopic: (name) => deleteTopic(cluster.leader.port, name),

@@ -1,7 +1,7 @@
 import { INTERVAL_COUNT_MIN, median } from "../../engine/cli/bench/statistics.ts";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
-import { bootstrapMedian } from "../load/statistics.ts";
 import { markdownTable } from "../release/markdown.ts";
+import { ratioOf } from "../pairs.ts";
 
 export interface Sample {
   /** What the client printed. */
@@ -34,14 +34,14 @@ export function medianOf({ samples }: SideSamples, figure: keyof Sample): number
   return median(samples.map((sample) => sample[figure]));
 }
 
-/** Medians, and the median of each round's ratio to the peer. */
+/** Medians, and their ratios to the peer's. */
 export function clientsTable(rows: readonly ClientRow[]): string {
   return markdownTable(HEAD, rows.flatMap(({ nodes, sides, title, unit }) => [
-    [`**${title}, ${nodes === 1 ? "one node" : "three nodes"}**`, "", "", "", "", ""],
+    [`**${title}, ${nodes === 1 ? "one node" : "three nodes"}**, ${sides[0]!.samples.length} rounds`, "", "", "", "", ""],
     ...sides.map((side) => {
       const peer = sides.find(({ name }) => name === side.peer);
       const ratio = (figure: keyof Sample) =>
-        bootstrapMedian(side.samples.map((sample, round) => sample[figure] / peer!.samples[round]![figure]), 1);
+        ratioOf(side.samples.map((sample) => sample[figure]), peer!.samples.map((sample) => sample[figure]));
       const result = peer === undefined ? null : ratio("value");
       const interval = result === null || side.samples.length < INTERVAL_COUNT_MIN
         ? "" : ` (95%: ${result.low.toFixed(2)} to ${result.high.toFixed(2)})`;

@@ -2,6 +2,7 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDir } from "../load/native_build.ts";
+import { certificatePath } from "../../test/support/certificates.ts";
 
 export const RECORD_BYTES = 1024;
 const END_TO_END_RECORDS = 5_000;
@@ -34,7 +35,22 @@ export interface Installed {
   readonly payloads: string;
 }
 
-export const TOOL_NAMES = ["java-producer", "java-consumer", "java-latency", "rdkafka-producer", "rdkafka-consumer"];
+export const TOOL_NAMES = [
+  "java-producer", "java-consumer", "java-latency", "rdkafka-producer", "rdkafka-consumer", "tls-producer", "tls-consumer",
+  "zstd-producer",
+];
+
+const TLS = ["security.protocol=SSL", "ssl.truststore.type=PEM", `ssl.truststore.location=${certificatePath("authority")}`];
+
+/** One of Kafka's tools with further client properties. */
+function variant(tool: ClientTool, family: string, about: string, properties: readonly string[]): ClientTool {
+  // The producer takes a list after one flag, and the consumer one flag for each.
+  const flags = tool.name === "java-producer"
+    ? ["--command-property", ...properties]
+    : properties.flatMap((property) => ["--command-property", property]);
+  const name = tool.name.replace("java", family);
+  return { ...tool, family, name, title: `${tool.title}, ${about}`, command: (job) => [...tool.command(job), ...flags] };
+}
 
 export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[] {
   const java = (name: string): string[] => ["java", "-Xmx512m", "-cp", jars, `org.apache.kafka.tools.${name}`];
@@ -73,6 +89,9 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       ],
     },
   ];
+  const [producer, consumer] = [tools[0]!, tools[1]!];
+  tools.push(variant(producer, "tls", "TLS", TLS), variant(consumer, "tls", "TLS", TLS));
+  tools.push(variant(producer, "zstd", "zstd", ["compression.type=zstd"]));
   return tools.filter(({ family }) => family !== "rdkafka" || rdkafka !== null);
 }
 

@@ -18,6 +18,7 @@ import { median } from "../../engine/cli/bench/statistics.ts";
 import { bootstrapMedian } from "./statistics.ts";
 import type { Target } from "./targets.ts";
 import { warm } from "./warming.ts";
+import { inRounds } from "../pairs.ts";
 
 const BATCH_BYTES = 2 ** 20;
 const QUICK_ROUNDS = 3;
@@ -168,19 +169,18 @@ async function takeRounds(brokers: readonly Target[], beside: Beside, size: Size
   const wanted = Math.max(Math.min(QUICK_ROUNDS, rounds), Math.round(rounds * beside.roundsShare));
   const results = brokers.map(({ name }) => ({ name, rounds: [] as Round[] }));
   const counting = (): number => countingRounds(results, rule)[0]!.rounds.length;
-  for (let round = 0; counting() < wanted && round < wanted * beside.attempts; round++) {
-    for (const [index, broker] of brokers.entries()) {
-      if (beside.isCold) touchMemory();
-      const taken = await takeRound(broker, beside, size);
-      results[index]!.rounds.push(taken);
-      options.log(
-        `  ${broker.name} ${round} p99 ${shortNumber(taken.alone.latencyUs.p99)} us alone, ` +
-          `${shortNumber(taken.beside.latencyUs.p99)} us beside readers of ` +
-          `${shortNumber(taken.readers.megabytesPerSecond ?? Number.NaN)} MB/s, ` +
-          `steal ${taken.alone.stealSeconds} and ${taken.beside.stealSeconds} s`,
-      );
-    }
-  }
+  const plan = { rounds: wanted * beside.attempts, isEnough: () => counting() >= wanted };
+  await inRounds([...brokers.entries()], plan, async ([index, broker], round) => {
+    if (beside.isCold) touchMemory();
+    const taken = await takeRound(broker, beside, size);
+    results[index]!.rounds.push(taken);
+    options.log(
+      `  ${broker.name} ${round} p99 ${shortNumber(taken.alone.latencyUs.p99)} us alone, ` +
+        `${shortNumber(taken.beside.latencyUs.p99)} us beside readers of ` +
+        `${shortNumber(taken.readers.megabytesPerSecond ?? Number.NaN)} MB/s, ` +
+        `steal ${taken.alone.stealSeconds} and ${taken.beside.stealSeconds} s`,
+    );
+  });
   return results;
 }
 

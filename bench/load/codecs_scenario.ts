@@ -20,6 +20,7 @@ import type { RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
 import { newDir, removeDir } from "./targets.ts";
 import type { Target } from "./targets.ts";
+import { inRounds } from "../pairs.ts";
 
 const CODECS = [Codec.none, Codec.gzip, Codec.snappy, Codec.lz4, Codec.zstd]
   .map((codec) => ({ codec, name: codecName(codec)! }));
@@ -66,19 +67,14 @@ export async function runCodecsScenario(options: RunOptions): Promise<Outcome> {
     const files = writeBatches(dir);
     // What a broker does for the first time still has to be compiled.
     await takeSlice(target, files[0]!, options);
-    for (let round = 0; round < Math.max(1, Math.round(options.rounds * ROUNDS_SHARE)); round++) {
-      const slices = new Array<Measured>(files.length);
-      // The other way round each time: who comes first finds the machine as others left it.
-      const order = round % 2 === 0 ? [...files.keys()] : [...files.keys()].reverse();
-      for (const index of order) {
-        const measured = await takeSlice(target, files[index]!, options);
-        const { name } = CODECS[index]!;
-        if ((measured.errors ?? 0) > 0) throw new Error(`${name}: ${measured.firstProblem}`);
-        slices[index] = measured;
-        options.log(`  ${round} ${name}: ${shortNumber(figuresOf(measured).megabytesPerSecond)} MB/s`);
-      }
-      rounds.push(slices);
-    }
+    const plan = { rounds: Math.max(1, Math.round(options.rounds * ROUNDS_SHARE)) };
+    await inRounds([...files.entries()], plan, async ([index, file], round) => {
+      const measured = await takeSlice(target, file, options);
+      const { name } = CODECS[index]!;
+      if ((measured.errors ?? 0) > 0) throw new Error(`${name}: ${measured.firstProblem}`);
+      (rounds[round] ??= [])[index] = measured;
+      options.log(`  ${round} ${name}: ${shortNumber(figuresOf(measured).megabytesPerSecond)} MB/s`);
+    });
   } finally {
     removeDir(dir);
     if (options.pool === null) await pool.stop();

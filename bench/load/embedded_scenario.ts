@@ -13,6 +13,7 @@ import { touchMemory } from "./machine.ts";
 import type { RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
 import { newDir, removeDir } from "./targets.ts";
+import { inRounds } from "../pairs.ts";
 
 const WORKS = [
   { title: "append, awaited one by one", work: "single", durable: false },
@@ -70,17 +71,12 @@ async function followLines(rounds: number, options: RunOptions): Promise<Line[]>
 
 export async function runEmbeddedScenario(options: RunOptions): Promise<Outcome> {
   const stores = Object.keys(STORES) as StoreName[];
-  const found = WORKS.map(() => stores.map((): number[] => []));
   const rounds = Math.max(1, Math.round(options.rounds * ROUNDS_SHARE));
-  for (let round = 0; round < rounds; round++) {
-    for (const [row, work] of WORKS.entries()) {
-      for (const [column, store] of stores.entries()) {
-        const { cpuNs, recordsPerSecond } = await slice(store, work, options);
-        found[row]![column]!.push(recordsPerSecond);
-        options.log(`  ${round} ${work.title}, ${store}: ${shortNumber(recordsPerSecond)} records/s, ${shortNumber(cpuNs)} ns each`);
-      }
-    }
-  }
+  const found = await Array.fromAsync(WORKS, (work) => inRounds(stores, { rounds }, async (store, round) => {
+    const { cpuNs, recordsPerSecond } = await slice(store, work, options);
+    options.log(`  ${round} ${work.title}, ${store}: ${shortNumber(recordsPerSecond)} records/s, ${shortNumber(cpuNs)} ns each`);
+    return recordsPerSecond;
+  }));
   const rows = WORKS.map(({ title }, row) => ({ title, recordsPerSecond: found[row]!.map(median) }));
   const table: EmbeddedTable = { stores, rows };
   const lines = rows.map(({ title, recordsPerSecond }) => lineOf({

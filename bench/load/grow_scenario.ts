@@ -16,6 +16,7 @@ import { BROKER_PROPERTIES } from "./network_run.ts";
 import type { RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
 import type { Target } from "./targets.ts";
+import { inRounds } from "../pairs.ts";
 
 /** Cost a request in microseconds, at each size. */
 export interface GrowthCurve {
@@ -130,17 +131,13 @@ const SESSION: Growth = {
 
 async function curveOf(growth: Growth, targets: readonly Target[], options: RunOptions): Promise<GrowthCurve> {
   for (const target of targets) await growth.prepare(target);
-  const costs = targets.map(() => growth.sizes.map((): number[] => []));
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const [at, size] of growth.sizes.entries()) {
-      for (const [index, target] of targets.entries()) {
-        const cost = await growth.costUs(target, size, options);
-        costs[index]![at]!.push(cost);
-        options.log(`  ${size} ${growth.xTitle}, ${target.name}: ${shortNumber(cost)} us a request`);
-      }
-    }
-  }
-  const [millrace, kafka = null] = costs.map((own) => own.map(median));
+  const sides = growth.sizes.flatMap((size) => targets.map((target) => ({ size, target })));
+  const costs = await inRounds(sides, { rounds: ROUNDS }, async ({ size, target }) => {
+    const cost = await growth.costUs(target, size, options);
+    options.log(`  ${size} ${growth.xTitle}, ${target.name}: ${shortNumber(cost)} us a request`);
+    return cost;
+  });
+  const [millrace, kafka = null] = targets.map((target) => costs.filter((_, at) => sides[at]!.target === target).map(median));
   const { title, xTitle, sizes } = growth;
   return { title, xTitle, sizes, millrace: millrace!, kafka };
 }

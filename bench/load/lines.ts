@@ -74,13 +74,17 @@ export function linesOf(
   goals: readonly Goal[],
   seed: number,
 ): Line[] {
+  // Only whole pairs count, so that a ratio is that of the figures beside it.
+  const isPaired = ({ round }: Slice): boolean => slices.every((slice) =>
+    slice.round !== round || slice.thrownOut === null || ![names.millrace, names.kafka].includes(slice.target));
+  const paired = slices.filter(isPaired);
   const middle = (name: string | null, figure: keyof Figures): number | null => {
-    const own = slices.filter((slice) => slice.target === name && slice.thrownOut === null);
+    const own = paired.filter((slice) => slice.target === name && slice.thrownOut === null);
     return own.length === 0 ? null : known(median(own.map(({ measured }) => figuresOf(measured)[figure])));
   };
   const ratio = (peer: string | null, figure: keyof Figures): Interval | null => {
     if (peer === null) return null;
-    const interval = pairedRatio(slices, [names.millrace, peer], figure, seed);
+    const interval = pairedRatio(paired, [names.millrace, peer], figure, seed);
     return Number.isFinite(interval.median) ? interval : null;
   };
   return figures.map((figure) => lineOf({

@@ -15,6 +15,7 @@ import { newDir, removeDir, startBunFloor, startFloor, startKafka, startMillrace
 import { SCENARIO_WARMUP_MS } from "./broker_pool.ts";
 import type { BrokerPool } from "./broker_pool.ts";
 import { warm } from "./warming.ts";
+import { inRounds } from "../pairs.ts";
 
 export interface RunOptions {
   readonly rounds: number;
@@ -200,19 +201,15 @@ class NetworkRun {
     const { rounds, durationMs } = this.#options;
     for (const lane of this.#lanes) await this.#warm(lane);
     const deadline = performance.now() + this.#options.secondsMax * 1000;
-    let complete = 0;
-    for (let round = 0; complete < rounds && round < rounds * ATTEMPTS_PER_ROUND; round++) {
-      if (performance.now() > deadline) break;
-      let whole = true;
-      for (const lane of this.#lanes) {
-        if (this.#scenario.touchesMemory) touchMemory(this.#options.warmupMs + durationMs);
-        const slice = await this.#measure(lane, round);
-        this.#slices.push(slice);
-        this.#options.log(sliceLine(slice, this.#options.rule.processors));
-        whole &&= slice.thrownOut === null;
-      }
-      if (whole) complete++;
-    }
+    const isEnough = (taken: readonly (readonly Slice[])[]): boolean => performance.now() > deadline ||
+      taken[0]!.filter((_, round) => taken.every((slices) => slices[round]!.thrownOut === null)).length >= rounds;
+    await inRounds(this.#lanes, { rounds: rounds * ATTEMPTS_PER_ROUND, isEnough }, async (lane, round) => {
+      if (this.#scenario.touchesMemory) touchMemory(this.#options.warmupMs + durationMs);
+      const slice = await this.#measure(lane, round);
+      this.#slices.push(slice);
+      this.#options.log(sliceLine(slice, this.#options.rule.processors));
+      return slice;
+    });
     return this.#slices;
   }
 

@@ -1,7 +1,7 @@
 import type { Interval } from "../../engine/cli/bench/statistics.ts";
 import { figuresOf } from "./measurement.ts";
 import type { Figures, Slice } from "./measurement.ts";
-import { bootstrapMedian } from "./statistics.ts";
+import { ratioOf } from "../pairs.ts";
 
 /** Ratio of two targets within each round in which both slices count. */
 export function pairedRatio(
@@ -10,14 +10,15 @@ export function pairedRatio(
   metric: keyof Figures,
   seed: number,
 ): Interval {
-  const ratios: number[] = [];
+  const values: [number[], number[]] = [[], []];
   for (const ours of slices) {
     if (ours.target !== pair[0] || ours.thrownOut !== null) continue;
     const other = slices.find(
       (slice) => slice.target === pair[1] && slice.round === ours.round && slice.thrownOut === null,
     );
     if (other === undefined) continue;
-    ratios.push(figuresOf(ours.measured)[metric] / figuresOf(other.measured)[metric]);
+    values[0].push(figuresOf(ours.measured)[metric]);
+    values[1].push(figuresOf(other.measured)[metric]);
   }
-  return bootstrapMedian(ratios, seed);
+  return ratioOf(...values, seed);
 }

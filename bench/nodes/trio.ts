@@ -65,19 +65,24 @@ export class TrioNode implements ClusterBroker {
 export class Trio extends BenchCluster {
   readonly dir: string;
   readonly nodes: readonly TrioNode[];
+  /** For clients; none unless the properties name a key store. */
+  readonly tlsPorts: readonly number[];
 
   /** Nothing runs yet. The folder goes when this process ends. */
   static async format(kind: Kind, directories = [""]): Promise<Trio> {
     const dir = newDir(null, kind.name);
     const [ports, controllerPorts] = [freePorts(IDS.length), freePorts(IDS.length)];
+    const tlsPorts = "ssl.keystore.location" in kind.properties ? freePorts(IDS.length) : [];
     const nodes = await Promise.all(IDS.map(async (id, index) => {
       const file = join(dir, `${id}.properties`);
+      const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]}`;
       writeFileSync(file, formatProperties(Object.entries({
         "process.roles": "broker,controller",
         "node.id": String(id),
         "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
         "controller.listener.names": "CONTROLLER",
-        "listeners": `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}`,
+        "listeners": `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
         "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
         "min.insync.replicas": "2",
         "auto.create.topics.enable": "false",
@@ -89,13 +94,14 @@ export class Trio extends BenchCluster {
       await mustRun(kind.format(file));
       return new TrioNode(kind, id, ports[index]!, file);
     }));
-    return new Trio(kind.name, dir, nodes);
+    return new Trio(kind.name, dir, nodes, tlsPorts);
   }
 
-  private constructor(name: string, dir: string, nodes: readonly TrioNode[]) {
+  private constructor(name: string, dir: string, nodes: readonly TrioNode[], tlsPorts: readonly number[]) {
     super(name, nodes);
     this.dir = dir;
     this.nodes = nodes;
+    this.tlsPorts = tlsPorts;
   }
 
   /** The next in the circle. */

@@ -1,4 +1,4 @@
-/** A release's figures as Markdown: the short table for docs/benchmarks.md, and one with every line. */
+/** A release's figures as Markdown: a section of docs/benchmarks.md, and a table with every line. */
 import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
 import { clientsTable } from "../clients/table.ts";
@@ -15,60 +15,19 @@ export function isCpu({ figure }: Line): boolean {
   return figure.startsWith("cpu");
 }
 
-/** The line that a measurement is about, those with goals of their own, and the processor time beside the first. */
-function shownLines({ lines }: Measurement): { shown: readonly Line[]; cpu: Line | null } {
-  const others = lines.filter((line) => !isCpu(line));
-  return {
-    shown: others.filter((line, index) => index === 0 || line.verdicts.length > 0),
-    cpu: lines.find(isCpu) ?? null,
-  };
-}
-
 export function valueText(value: number | null, unit: string): string {
   if (value === null) return "-";
   return unit.startsWith("/") ? `${shortNumber(value)}${unit}` : `${shortNumber(value)} ${unit}`;
 }
 
-function ratioText(line: Line | null): string {
-  return line?.toKafka === undefined || line?.toKafka === null ? "-" : `${shortNumber(line.toKafka.median)} x`;
-}
-
 const FAILURE_MAX = 100;
-const SHORT_HEAD = ["", "Millrace", "Apache Kafka", "Millrace / Kafka", "CPU time / Kafka's"];
-
-export function shortTable(release: Release): string {
-  const rows = GROUPS.flatMap((group) => {
-    const own = measuredRows(release, group).flatMap(([row, measurement]) => shortRows(row, measurement));
-    return own.length === 0 ? [] : [[`**${group.title}**`, "", "", "", ""], ...own];
-  });
-  return markdownTable(SHORT_HEAD, rows);
-}
-
-function shortRows(row: Row, measurement: Measurement): string[][] {
-  if (measurement.failure !== undefined) return [[row.title, failureText(measurement.failure), "-", "-", "-"]];
-  const { shown, cpu } = shownLines(measurement);
-  const isDisturbed = measurement.notes.includes(DISTURBED);
-  return shown.map((line, index) => {
-    const beside = index === 0 ? cpu : null;
-    const isRatio = line.unit === "x";
-    const title = shown.length === 1 && !isRatio ? row.title : `${row.title}: ${line.label}`;
-    const asides = [...(line.aside === undefined ? [] : [line.aside]), ...(isDisturbed ? ["noisy run"] : [])];
-    return [
-      [title, ...asides].join(", "),
-      valueText(line.millrace, line.unit),
-      valueText(line.kafka, line.unit),
-      isRatio ? "" : ratioText(line),
-      beside === null ? "" : ratioText(beside),
-    ];
-  });
-}
 
 /** In a cell of a table. */
 function failureText(failure: string): string {
   return `not measured: ${failure.replaceAll("|", "/").slice(0, FAILURE_MAX)}`;
 }
 
-/** Plots, the short table, the embedded log, and where all that was measured; `folder` is where its files lie. */
+/** Real clients, plots, the embedded log, and where all that was measured; `folder` is where its files lie. */
 export function figuresText(release: Release, plots: readonly string[], folder: string): string {
   const images = plots.map((name) => {
     const about = name.replace(".svg", "").replaceAll("-", " ");
@@ -81,7 +40,7 @@ export function figuresText(release: Release, plots: readonly string[], folder: 
     "### Load generator",
   ];
   const machine = machineLine(release, Object.values(generated), folder);
-  const parts = [...first, images.join("\n"), shortTable(release), embeddedTable(release), machine];
+  const parts = [...first, images.join("\n"), embeddedTable(release), machine];
   return parts.filter((part) => part !== "").join("\n\n");
 }
 
@@ -126,7 +85,7 @@ export function longTable(release: Release): string {
       ...(failure === undefined ? [] : [[row.title, failureText(failure), "-", "-", "-", "-", "-"]]),
       ...lines.map((line, index) => [
         index === 0 ? row.title : "",
-        line.label,
+        line.aside === undefined ? line.label : `${line.label}, ${line.aside}`,
         valueText(line.millrace, line.unit),
         valueText(line.kafka, line.unit),
         interval(line.toKafka),

@@ -9,8 +9,8 @@ import { STRANGERS } from "../../test/support/broker/strangers.ts";
 import type { Stranger } from "../../test/support/broker/strangers.ts";
 import { identityProvider } from "../../test/support/identity_provider.ts";
 import { newDir } from "../load/targets.ts";
-import { SLICE_MS, load, median, newTopic, startSecured } from "./pairs.ts";
-import type { Run, SecuredTarget } from "./pairs.ts";
+import { SLICE_MS, load, median, newTopic, startSecured } from "./sides.ts";
+import type { Run, SecuredTarget } from "./sides.ts";
 
 const HELD = 1_000;
 const STRANGERS_A_SECOND = 500;

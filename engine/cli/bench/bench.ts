@@ -53,7 +53,7 @@ Batches are encoded once, so requests differ in little more than their correlati
 at the same time share one write. A run creates topics named millrace-bench-*, checks the acknowledged
 count against what is stored, and deletes them. The broker needs disk space for everything written.
 
-The load generator is single-threaded; docs/benchmarks.md lists its limits. "generator" in the report is its
+The load generator is single-threaded; docs/bench.md lists its limits. "generator" in the report is its
 CPU usage: near 1, the generator is the bottleneck. (An open loop busy-waits between closely spaced
 requests, so its usage is always high.)
 

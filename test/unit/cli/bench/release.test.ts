@@ -14,7 +14,7 @@ import { processorsTable } from "../../../../bench/release/processors.ts";
 import { pageChanges } from "../../../../bench/release/render.ts";
 import { ROWS, WHOLE_MINUTES } from "../../../../bench/release/rows.ts";
 import { releasePlots } from "../../../../bench/release/plots.ts";
-import { embeddedTable, figuresText, longTable, putBetweenMarks, shortTable } from "../../../../bench/release/table.ts";
+import { embeddedTable, figuresText, longTable, putBetweenMarks } from "../../../../bench/release/table.ts";
 import { FACTS } from "./load_results.ts";
 
 const NAMES = { millrace: "millrace", kafka: "kafka 4.3.1", floor: "floor produce" };
@@ -144,9 +144,8 @@ describe("a release", () => {
     const failed = { ...about, scenario: "produce-1m", lines: [], failure: "a connection ended | or so" };
     const release = withMeasurement(RELEASE, failed);
     const cells = "not measured: a connection ended / or so |";
-    expect(shortTable(release)).toContain(`| 1 MiB batches | ${cells} - | - | - |\n`);
-    expect(longTable(release)).toContain(cells);
-    expect(shortTable(release)).toContain("| 100 connections, one in flight | 300/s |");
+    expect(longTable(release)).toContain(`| 1 MiB batches | ${cells} - | - | - | - | - |\n`);
+    expect(longTable(release)).toContain("| 100 connections, one in flight | requests | 250/s |");
   });
 
   test("tells how much is left by how long the rows before took", () => {
@@ -155,10 +154,9 @@ describe("a release", () => {
     expect(progressLine(rows, 1, 1200)).toContain("[2 of 3, about 100 min left] s1: t");
   });
 
-  test("has a short table of medians, and a long one with intervals and the baseline; neither shows goals", () => {
-    expect(shortTable(RELEASE)).toEndWith("| 100 connections, one in flight | 300/s | 100/s | 2.5 x | 0.417 x |");
-    expect(longTable(RELEASE)).toContain("| requests | 300/s | 100/s | 2.5 (2 - 3) | 400/s | 0.625 (0.5 - 0.75) |\n");
-    expect(shortTable(RELEASE) + longTable(RELEASE)).not.toMatch(/goal|missed|at least/);
+  test("has a table whose ratios are those of its figures, with intervals and without goals", () => {
+    expect(longTable(RELEASE)).toContain("| requests | 250/s | 100/s | 2.5 (2 - 3) | 400/s | 0.625 (0.5 - 0.75) |\n");
+    expect(longTable(RELEASE)).not.toMatch(/goal|missed|at least/);
   });
 
   test("is drawn: Kafka in the middle, latencies and growth where they were measured", () => {
@@ -192,7 +190,7 @@ describe("a release", () => {
   test("has a few headlines, of what was measured", () => {
     const line = { ...RELEASE.measurements["small-100x1"]!.lines[0]!, figure: "idleMib", unit: "MiB" };
     const release = withMeasurement(RELEASE, { ...measurement([]), scenario: "life", lines: [line] });
-    expect(headlineTable(release).split("\n").slice(2)).toEqual(["| memory, idle | 300 MiB | 100 MiB |"]);
+    expect(headlineTable(release).split("\n").slice(2)).toEqual(["| memory, idle | 250 MiB | 100 MiB |"]);
   });
 
   test("finds its place in a page, and refuses one without", () => {

@@ -10,6 +10,7 @@ import { pairedRatio } from "../load/paired_ratio.ts";
 import { bootstrapMedian } from "../load/statistics.ts";
 import { startKafka, startMillrace } from "../load/targets.ts";
 import type { BrokerOptions, Target } from "../load/targets.ts";
+import { inRounds } from "../pairs.ts";
 
 export interface Run {
   readonly rounds: number;
@@ -38,12 +39,14 @@ export const SLICE_MS = 600;
 
 export const KEYS = { "ssl.keystore.type": "PEM", "ssl.keystore.location": certificatePath("server") };
 
-export function brokerOptions({ entry }: Run, properties: Properties): BrokerOptions {
-  return { flush: "os", dirRoot: null, environment: {}, bunArguments: [], entry, properties };
+type Build = Pick<Run, "entry"> & Partial<Pick<BrokerOptions, "flush">>;
+
+export function brokerOptions({ entry, flush = "os" }: Build, properties: Properties): BrokerOptions {
+  return { flush, dirRoot: null, environment: {}, bunArguments: [], entry, properties };
 }
 
 export async function startSecured(
-  run: Run,
+  run: Build,
   kind: "millrace" | "kafka",
   protocol: "SSL" | "SASL_SSL",
   properties: Properties = {},
@@ -92,15 +95,10 @@ export async function inPairs(
   sides: readonly Side[],
   measure: (side: Side) => Promise<Measured>,
 ): Promise<void> {
-  const slices: Slice[] = [];
-  // Rounds below 0 do not count: Java takes that long to compile.
-  for (let round = -3 * run.rounds; round < run.rounds; round++) {
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-      if (round < -3 && side.target.name === "millrace") continue;
-      const measured = await measure(side);
-      if (round >= 0) slices.push({ target: side.name, round, measured, thrownOut: null });
-    }
-  }
+  // Java takes that long to compile.
+  const warmRounds = ({ target }: Side): number => (target.name === "millrace" ? 3 : 3 * run.rounds);
+  const slices = (await inRounds(sides, { rounds: run.rounds, warmRounds }, async (side, round): Promise<Slice> =>
+    ({ target: side.name, round, measured: await measure(side), thrownOut: null }))).flat();
   for (const { name } of sides) {
     const own = slices.filter(({ target }) => target === name).map(({ measured }) => figuresOf(measured));
     run.tell(`${row}: ${name}`, Object.fromEntries(metrics.map((metric) => [metric, median(own.map((one) => one[metric]))])));

@@ -1,0 +1,46 @@
+/** Paired runs: every benchmark that compares sides takes its rounds and its ratios from here. */
+import { median, quantile } from "../engine/cli/bench/statistics.ts";
+import type { Interval } from "../engine/cli/bench/statistics.ts";
+
+const RESAMPLES = 4000;
+
+export interface Rounds<Side, Sample> {
+  readonly rounds: number;
+  /** Rounds before these, whose samples are dropped. They have numbers below 0. */
+  readonly warmRounds?: (side: Side) => number;
+  /** Ends the run early. Asked before each round, with the samples so far. */
+  readonly isEnough?: (samples: readonly (readonly Sample[])[]) => boolean;
+}
+
+/** By side, then by round. The order alternates, because a side finds the machine as the last one left it. */
+export async function inRounds<Side, Sample>(
+  sides: readonly Side[],
+  { isEnough, rounds, warmRounds = () => 0 }: Rounds<Side, Sample>,
+  measure: (side: Side, round: number) => Promise<Sample>,
+): Promise<Sample[][]> {
+  const samples = sides.map((): Sample[] => []);
+  const order = [...sides.entries()];
+  for (let round = 0 - Math.max(...sides.map(warmRounds)); round < rounds && isEnough?.(samples) !== true; round++) {
+    for (const [at, side] of round % 2 === 0 ? order : order.toReversed()) {
+      if (round < -warmRounds(side)) continue;
+      const sample = await measure(side, round);
+      if (round >= 0) samples[at]!.push(sample);
+    }
+  }
+  return samples;
+}
+
+/**
+ * The quotient of the two medians, so that it agrees with the figures beside it. Its 95% interval comes from
+ * resampling whole rounds, so a slowdown that hit both sides cancels out.
+ */
+export function ratioOf(ours: readonly number[], theirs: readonly number[], seed = 1): Interval {
+  const rounds = [...ours.keys()].filter((round) => Number.isFinite(ours[round]! / theirs[round]!));
+  const quotient = (chosen: readonly number[]): number =>
+    median(chosen.map((round) => ours[round]!)) / median(chosen.map((round) => theirs[round]!));
+  let draws = 0;
+  const draw = (): number => rounds[Bun.hash.xxHash32(String(draws++), seed) % rounds.length]!;
+  const resampled = Array.from({ length: RESAMPLES }, () => quotient(rounds.map(draw)));
+  const [low, high] = [quantile(resampled, 0.025), quantile(resampled, 0.975)];
+  return { median: quotient(rounds), low, high, count: rounds.length };
+}
