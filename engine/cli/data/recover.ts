@@ -13,6 +13,7 @@ import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts
 import { UsageError } from "../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
+import type { Logger } from "../../io/logger.ts";
 
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {
@@ -30,8 +31,10 @@ If there is no journal, it changes nothing.`,
 function recover(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   const named = namedDirectories("recover", flags, positionals);
   for (const given of named) checkFormatted(systemDisk({ readOnly: true }), given);
+  const nodeDirs = named.map((given) => resolve(given));
   for (const given of named) {
-    const hasJournal = recoverOne(systemDisk({ readOnly: false }), resolve(given));
+    const logger = { ...SILENT_LOGGER, warn: (message: string) => terminal.out(`${given}: ${message}\n`) };
+    const hasJournal = recoverOne(systemDisk({ readOnly: false }), resolve(given), nodeDirs, logger);
     const outcome = hasJournal ? "the journal was replayed and removed" : "there is no journal";
     terminal.out(`${given}: ${outcome}\n`);
   }
@@ -47,14 +50,15 @@ function checkFormatted(disk: Disk, given: string): void {
 }
 
 /** Whether there was a journal. */
-function recoverOne(disk: Disk, dir: string): boolean {
+function recoverOne(disk: Disk, dir: string, nodeDirs: readonly string[], logger: Logger): boolean {
   const hasJournal = disk.isDirectory(`${dir}/${JOURNAL_DIRECTORY}`);
   if (hasJournal) {
     const [clock, random, codecs] = [new SystemClock(), new SystemRandom(), new NativeCodecs()];
     LogDirectory.open({
       dir,
       environment: createLogEnvironment({ disk, clock, random, codecs }),
-      logger: SILENT_LOGGER,
+      logger,
+      nodeDirs,
       settings: DIRECTORY_SETTINGS_DEFAULTS,
       expected: { clusterId: null, nodeId: null },
     }).abandon(true);

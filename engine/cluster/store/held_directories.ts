@@ -34,7 +34,8 @@ export interface Held {
  * first. Throws as LogDirectory.open.
  */
 export function holdAll(holding: Holding): Held {
-  const { directory: first, environment } = holdDirectory(holding);
+  const nodeDirs = [holding, ...holding.others ?? []].map(({ dir }) => dir);
+  const { directory: first, environment } = holdDirectory(holding, nodeDirs);
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
   const others: MemberDirectory[] = [];
   const leftOut: LeftOut[] = [];
@@ -47,7 +48,7 @@ export function holdAll(holding: Holding): Held {
         if (places.some((place) => place.dir === dir)) {
           throw new DataDirectoryError("FOREIGN", `log.dirs names ${dir} twice`);
         }
-        const held = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } });
+        const held = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } }, nodeDirs);
         others.push({ directory: held.directory, disk });
         places.push({ dir, disk });
       } catch (error) {
@@ -100,10 +101,13 @@ export interface Holding {
 }
 
 /** The directory, for this process alone, and what its logs share. */
-function holdDirectory(holding: Holding): { directory: LogDirectory; environment: LogEnvironment } {
+function holdDirectory(
+  holding: Holding,
+  nodeDirs: readonly string[],
+): { directory: LogDirectory; environment: LogEnvironment } {
   const { clock, codecs, config, configNow, dir, disk, expected, hasPeers = false, logger, random } = holding;
   const { tailBytes, unpackedBytes } = memoryBudget(config);
-  const heldBytesMax = tailBytes / (1 + (holding.others?.length ?? 0));
+  const heldBytesMax = tailBytes / nodeDirs.length;
   const syncer = new Journal({ disk, dir, clock, random, settings: { heldBytesMax } });
   const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
   const environment = createLogEnvironment({
@@ -111,7 +115,8 @@ function holdDirectory(holding: Holding): { directory: LogDirectory; environment
     unpackedBytesMax: unpackedBytes,
   });
   const settings = directorySettings(config);
-  return { environment, directory: LogDirectory.open({ dir, environment, logger, settings, expected }) };
+  const directory = LogDirectory.open({ dir, environment, logger, settings, expected, nodeDirs });
+  return { environment, directory };
 }
 
 /** Makes the directory and those above it. */

@@ -58,6 +58,8 @@ export interface LogDirectoryOptions {
   readonly logger: Logger;
   readonly settings: DirectorySettings;
   readonly expected: ExpectedIdentity;
+  /** All data directories of the node, for `replayJournal`. */
+  readonly nodeDirs?: readonly string[] | undefined;
 }
 
 /** "none": the directory is new. */
@@ -153,7 +155,7 @@ export class LogDirectory {
       delayMs: options.settings.fileDeleteDelayMs,
       onLeft: (path) => this.#unused.set(path, UNUSED_KINDS.delete),
     });
-    this.#replayJournal();
+    this.#replayJournal(options.nodeDirs);
     this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger);
     const marker = this.#takeMarker();
     this.wasCleanlyClosed = marker !== null;
@@ -778,10 +780,14 @@ export class LogDirectory {
     if (fault !== null) throw fault;
   }
 
-  #replayJournal(): void {
-    const report = replayJournal(this.#disk, this.dir);
+  #replayJournal(nodeDirs: LogDirectoryOptions["nodeDirs"]): void {
+    const report = replayJournal(this.#disk, this.dir, undefined, nodeDirs);
     if (report === null) return;
-    const { entries, restoredBytes, skippedEntries } = report;
+    const { corruptBlocks, entries, restoredBytes, skippedEntries } = report;
+    if (corruptBlocks !== undefined) {
+      const text = "the journal has corrupt blocks: records that only they had are lost";
+      this.#logger.warn(text, { dir: this.dir, corruptBlocks });
+    }
     this.#logger.info("journal replayed", { dir: this.dir, entries, restoredBytes, skippedEntries });
   }
 

@@ -12,6 +12,9 @@ const RESUME_SHARE = 1.25;
  */
 const COPYING_SHARE = 0.5;
 
+/** Of the space well above the floor: evenly loaded logs all reserve at the same time. */
+const RESERVABLE_SHARE = 0.25;
+
 /**
  * Closes the gate of appends while the file system has too little room left, so that indexes, checkpoints and
  * metadata still can be written and the broker lives on: fetching, deleting and retention go on, and
@@ -57,6 +60,7 @@ export class SpaceGuard {
   }
 
   #judge(free: number): void {
+    this.#gate.reservableBytes = (free - 2 * this.#gate.neededBytes) * RESERVABLE_SHARE;
     this.#gate.isExhausted = free < this.#floorBytes * (1 - COPYING_SHARE);
     if (!this.isLow && free < this.#floorBytes) {
       this.#gate.reason = `the disk is nearly full: ${free} bytes are left in ${this.#dir}`;

@@ -110,6 +110,11 @@ export function readBlock(bytes: Uint8Array, crc32c: Crc32c): Block | null {
   return { generation: readInt64(bytes, GENERATION_AT), key: uuidFromBytes(bytes, KEY_AT), length };
 }
 
+/** Whether the header, which may be that of a corrupt block, names this use. */
+export function isOfUse(header: Uint8Array, { generation, key }: Use): boolean {
+  return readInt64(header, GENERATION_AT) === generation && uuidFromBytes(header, KEY_AT) === key;
+}
+
 /** The entries of a block that `readBlock` found whole. `bytes` are views. */
 export function* readEntries(block: Uint8Array, length: number): Generator<Entry, void, undefined> {
   for (let at = BLOCK_HEADER_BYTES; at < length; ) {

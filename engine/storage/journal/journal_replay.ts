@@ -1,14 +1,13 @@
 import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
-import { scans } from "../../io/scans.ts";
 import { JOURNAL_DIRECTORY, parsePartitionDirectory } from "../log/directory_names.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../log/partition_metadata.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
 import { SHARED_SYNC_MIN } from "../segment/syncer.ts";
-import { PAGE_BYTES, blockLength, pagesUpTo, readBlock, readEntries } from "./journal_format.ts";
-import type { Block, Entry, Place } from "./journal_format.ts";
+import { JournalReader } from "./journal_reader.ts";
+import type { Entry } from "./journal_format.ts";
 import { JournaledRun } from "../segment/journaled_run.ts";
-import { DiskFault } from "../../core/model/errors.ts";
+import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 
 export interface ReplayReport {
   readonly entries: number;
@@ -16,6 +15,8 @@ export interface ReplayReport {
   readonly restoredBytes: number;
   /** Entries of logs that are gone. */
   readonly skippedEntries: number;
+  /** Absent: none. */
+  readonly corruptBlocks?: number;
 }
 
 /**
@@ -24,12 +25,14 @@ export interface ReplayReport {
  * may be interrupted anywhere and repeated.
  *
  * An entry goes only where its log still is: a directory of the same topic id, a segment file of the same
- * name. Names are on the device before a journal tells of a file, so what is missing was deleted.
+ * name. Names are on the device before a journal tells of a file, so what is missing was deleted, unless
+ * it is in one of the node's `otherDirs`: that is a DataDirectoryError, and the journal stays.
  */
 export function replayJournal(
   disk: Disk,
   dir: string,
   sharedFrom = SHARED_SYNC_MIN,
+  otherDirs: readonly string[] = [],
 ): ReplayReport | null {
   const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
   if (!disk.isDirectory(journalDir)) return null;
@@ -41,9 +44,30 @@ export function replayJournal(
     use.close();
   }
   replay.settle(sharedFrom);
+  for (const other of otherDirs) refuseMoved(disk, dir, other, replay.lastSkipped.values());
   disk.removeTree(journalDir);
   disk.syncDirectory(dir);
-  return replay.report;
+  const corruptBlocks = uses.reduce((sum, use) => sum + use.corruptBlocks, 0);
+  return { ...replay.report, ...(corruptBlocks > 0 && { corruptBlocks }) };
+}
+
+/** The broker retires the journal before it moves a log, but an operator after a crash does not. */
+function refuseMoved(disk: Disk, dir: string, otherDir: string, skipped: IteratorObject<Entry>): void {
+  const there = new Replay(disk.sibling(), otherDir);
+  const folderOf = ({ path }: Entry): string => path.split("/")[0]!;
+  // A replica that was deleted here may have been created anew over there.
+  const wasDeleted = (entry: Entry): boolean =>
+    disk.list(dir).some((name) => name.startsWith(`${folderOf(entry)}.`));
+  try {
+    const moved = skipped.find((entry) => there.lacks(entry) && !wasDeleted(entry));
+    if (moved === undefined) return;
+    const what = `${otherDir}/${folderOf(moved)} lacks records that are in the journal of ${dir}`;
+    throw new DataDirectoryError("DAMAGED", `${what}. Move it back, and run \`millrace recover\` first`);
+  } catch (error) {
+    if (!(error instanceof DiskFault)) throw error; // a directory that cannot be read stays offline
+  } finally {
+    there.close();
+  }
 }
 
 /**
@@ -89,48 +113,9 @@ function unlessGone<Result>(read: () => Result): Result | null {
   }
 }
 
-/** Reads the blocks of one use of a journal file, up to the first that is not whole or not of that use. */
-class JournalReader {
-  readonly #file: DiskFile;
-  #bytes = new Uint8Array(PAGE_BYTES);
-  readonly #first: Block | null;
-
-  constructor(disk: Disk, path: string) {
-    this.#file = disk.file(path);
-    this.#first = this.#read(0);
-  }
-
-  /** -1: it is void. */
-  get generation(): number {
-    return this.#first?.generation ?? -1;
-  }
-
-  *entries(): Generator<Entry, void, undefined> {
-    const first = this.#first;
-    for (let at = 0; ; ) {
-      const block = this.#read(at);
-      if (block === null || block.generation !== first?.generation || block.key !== first.key) return;
-      yield* readEntries(this.#bytes, block.length);
-      at += pagesUpTo(block.length);
-    }
-  }
-
-  close(): void {
-    this.#file.close();
-  }
-
-  #read(position: number): Block | null {
-    const count = this.#file.read(this.#bytes, 0, PAGE_BYTES, position);
-    const length = blockLength(this.#bytes.subarray(0, count));
-    if (length === null) return null;
-    if (length > this.#bytes.length) this.#bytes = new Uint8Array(pagesUpTo(length));
-    if (length > PAGE_BYTES || length > count) this.#file.read(this.#bytes, 0, length, position);
-    const native = scans();
-    return readBlock(this.#bytes, native.crc32c);
-  }
-}
-
 class Replay {
+  /** By path. */
+  readonly lastSkipped = new Map<string, Entry>();
   readonly #disk: Disk;
   readonly #dir: string;
   /** By path and topic id; null: gone. */
@@ -159,6 +144,7 @@ class Replay {
     this.#entries++;
     if (file === null) {
       this.#skippedEntries++;
+      this.lastSkipped.set(entry.path, { ...entry, bytes: bytes.slice() });
       return;
     }
     if (this.lacks(entry)) this.#restoredBytes += bytes.length;
@@ -190,7 +176,7 @@ class Replay {
     }
   }
 
-  #fileOf(place: Place): DiskFile | null {
+  #fileOf(place: Entry): DiskFile | null {
     const key = `${place.topicId} ${place.path}`;
     let file = this.#files.get(key);
     if (file === undefined) {
@@ -200,7 +186,7 @@ class Replay {
     return file;
   }
 
-  #isThere({ topicId, path }: Place): boolean {
+  #isThere({ bytes, path, position, topicId }: Entry): boolean {
     const [directoryName = "", fileName = "", ...rest] = path.split("/");
     const file = parseSegmentFileName(fileName);
     const isLog = file?.kind === LOG_SUFFIX && file.state === "";
@@ -209,6 +195,14 @@ class Replay {
     if (topicId === METADATA_TOPIC_ID) return true; // never deleted, never made anew
     const stored = this.#disk.readAll(`${this.#dir}/${directoryName}/${PARTITION_METADATA_FILE}`);
     const metadata = stored === null ? null : parsePartitionMetadata(stored);
-    return metadata !== null && metadata.ok && metadata.value.topicId === topicId;
+    if (metadata?.ok === true) return metadata.value.topicId === topicId;
+    // Operators remove that file. The log is known by the batches of its first entry then.
+    const [log, found] = [this.#disk.file(`${this.#dir}/${path}`), new Uint8Array(bytes.length)];
+    try {
+      log.read(found, 0, found.length, position);
+      return Buffer.compare(found, bytes) === 0;
+    } finally {
+      log.close();
+    }
   }
 }

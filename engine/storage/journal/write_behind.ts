@@ -8,7 +8,6 @@ import type { TailHolder } from "../segment/syncer.ts";
 import { CHUNK_BYTES, HeldTail } from "./held_tail.ts";
 import type { TailOwner } from "./held_tail.ts";
 
-/** A write ends at a multiple of this, so that no page is written twice. */
 const PIECE_BYTES = 1 << 20;
 /** How long other processes may have to wait until a segment file has an acknowledged record. */
 const SWEEP_MS = 200;
@@ -21,6 +20,7 @@ const FAILED_SWEEPS_MAX = 30_000 / SWEEP_MS;
  *  W1  `file.tail` is set exactly while bytes of that file are held
  *  W2  held bytes are dropped unwritten only once the disk has latched or the journal has stopped: then the
  *      journal stays, and the next start replays it
+ *  W3  a write ends where a batch does: recovery takes a part of one for damage
  *
  * Owner: one Journal.
  */
@@ -49,8 +49,7 @@ export class WriteBehind implements TailHolder, TailOwner {
     for (const piece of pieces) tail.add(piece);
     // Many busy logs share the memory in smaller pieces.
     const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : PIECE_BYTES;
-    const end = to - (to % pieceBytes);
-    if (end > tail.from) this.#write(tail, end);
+    if (to - tail.from >= pieceBytes) this.#write(tail);
     return true;
   }
 
@@ -96,8 +95,8 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#tails.delete(file);
   }
 
-  #write(tail: HeldTail, end: number): void {
-    if (!tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
+  #write(tail: HeldTail): void {
+    if (!tail.isWriting) void attempt(() => tail.writeOut(), throwUnlessFault);
   }
 
   #sweepLater(): void {
@@ -112,7 +111,7 @@ export class WriteBehind implements TailHolder, TailOwner {
     }
     for (const tail of this.#tails.values()) {
       if (tail.fault !== null && ++tail.failedSweeps > FAILED_SWEEPS_MAX) return this.#latch(tail.fault);
-      this.#write(tail, tail.to);
+      this.#write(tail);
     }
     this.#sweepLater();
   }

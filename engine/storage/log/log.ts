@@ -204,7 +204,7 @@ export class Log {
       endOffset,
       queue: this.#queue,
       // Tools and backups read internal logs from their files, and count on them to be the most recent.
-      tails: this.topic.startsWith("__") ? {} : environment.syncer,
+      tails: this.topic.startsWith("__") ? { gate: environment.gate, syncer: {} } : environment,
       remember: () => this.#aids.remember(),
     });
   }

@@ -2,7 +2,7 @@ import { RunScan, SCAN_FULL, SCAN_OK, SCAN_PARTIAL } from "../../../native/scan.
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { scans } from "../../io/scans.ts";
 import { LOG_START_FILE, parseOffsetCheckpoint } from "./checkpoint_file.ts";
@@ -66,12 +66,18 @@ export class ReadOnlyLog {
   #swapped: ReadonlySet<Offset> = new Set();
   /** It had a directory, and has it no more. */
   #isGone = false;
+  /** A segment does not fit the journal. At the start, that is the mark of a power loss. */
+  #hasConflict = false;
 
   constructor(options: ReadOnlyLogOptions) {
     this.#options = options;
     this.#journaled = new Map(options.journaled);
     this.dir = `${options.dir}/${partitionDirectoryName(options.topic, options.partition)}`;
     this.refresh();
+    if (!this.#hasConflict) return;
+    this.close();
+    const advice = "start its owner, or run `millrace recover`";
+    throw new DataDirectoryError("DAMAGED", `${this.dir} has records only in the journal: ${advice}`);
   }
 
   get isGone(): boolean {
@@ -115,6 +121,7 @@ export class ReadOnlyLog {
     const isKnown = file.tail === run;
     file.tail = null;
     const rest = isKnown && stored(1)[0] === 0 ? run : run.restBeside(stored(run.bytes.length));
+    this.#hasConflict ||= rest === "conflict";
     if (typeof rest === "string") this.#journaled.delete(file.path);
     else this.#journaled.set(file.path, (file.tail = rest));
   }

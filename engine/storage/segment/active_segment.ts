@@ -298,7 +298,7 @@ export class ActiveSegment implements ReadableSegment {
     const { accounts, from, to } = write;
     if (this.#hasRemains) yield* this.#cut();
     if (this.#lacksAborted(write)) yield* persist(this.#txnIndex!, accounts.txnEntries, this.files.txnIndex);
-    if (this.#wantsBlocks(write, journal, isDeviceBusy)) yield* this.#allocate(to);
+    if (this.#wantsBlocks(write, journal, isDeviceBusy)) yield* this.#allocate(to, journal);
     if (!this.#hold(write, journal)) {
       yield* this.#writeOutTail();
       yield* step.write(this.files.log, this.#piecesOf(write, journal !== null), from);
@@ -335,7 +335,7 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   #holderFor({ from, to }: SegmentWrite, journal: TailSource | null): TailHolder | null {
-    return this.#settings.syncsBeforeAck ? journal?.holderFor?.(from, to) ?? null : null;
+    return this.#settings.syncsBeforeAck ? journal?.syncer.holderFor?.(from, to) ?? null : null;
   }
 
   *#writeOutTail(): Steps {
@@ -581,13 +581,13 @@ export class ActiveSegment implements ReadableSegment {
     const { reserve, segmentBytes } = this.#settings;
     if (reserve === "nothing" || endBytes <= this.#allocatedBytes) return false;
     if (reserve === "segment") return true;
-    if (journal !== null) return this.#holderFor(write, journal) !== null;
+    if (journal !== null) return journal.gate.reservableBytes > 0 && this.#holderFor(write, journal) !== null;
     if (reserve === "steps") return endBytes >= RESERVE_FROM_BYTES;
     return !isDeviceBusy && this.#room.isDue(endBytes, segmentBytes);
   }
 
   /** Reserves blocks ahead: a sync of a file that does not grow costs less. */
-  *#allocate(endBytes: number): Steps {
+  *#allocate(endBytes: number, journal: TailSource | null): Steps {
     const { reserve, segmentBytes } = this.#settings;
     const { log } = this.files;
     const from = this.#allocatedBytes;
@@ -595,6 +595,7 @@ export class ActiveSegment implements ReadableSegment {
     const more = Math.min(RESERVE_BYTES_MAX, Math.max(RESERVE_BYTES_MIN, endBytes));
     const wanted = reserve === "segment" ? segmentBytes : Math.min(endBytes + more, segmentBytes);
     const end = Math.max(endBytes, wanted);
+    if (journal !== null) journal.gate.reservableBytes -= end - from;
     try {
       yield* step.allocate(log, from, end - from);
       this.#allocatedBytes = end;

@@ -19,6 +19,8 @@ export interface AppendGate {
   isExhausted: boolean;
   /** With this much free space the gate is open. Caches leave it alone. */
   neededBytes: number;
+  /** What logs may still reserve for write-behind, until free space is measured again. */
+  reservableBytes: number;
 }
 
 /** What all logs of one data directory share. Made once, by whoever opens the directory. */
@@ -83,7 +85,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     tailWriter: new TailWriter(options.clock),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
-    gate: { reason: null, isExhausted: false, neededBytes: 0 },
+    gate: { reason: null, isExhausted: false, neededBytes: 0, reservableBytes: Infinity },
     suspects: new Suspects(options.clock),
     stall: new StallWatch(options.disk, options.clock),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),

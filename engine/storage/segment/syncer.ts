@@ -96,7 +96,11 @@ export interface Syncer {
   stop(): void;
 }
 
-export type TailSource = Pick<Syncer, "holderFor">;
+/** What a segment needs for write-behind. */
+export interface TailSource {
+  readonly syncer: Pick<Syncer, "holderFor">;
+  readonly gate: { reservableBytes: number };
+}
 
 /** The same as a promise, for those who ask now and then. */
 export function synced(syncer: Syncer, job: SyncJob): Promise<Reached> {

@@ -1,6 +1,6 @@
 /** What clients and other processes see of records that are only in a broker's memory and its journal. */
 import { expect, test } from "bun:test";
-import { cpSync } from "node:fs";
+import { cpSync, existsSync, renameSync } from "node:fs";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { openLog } from "../../../engine/embed/open_log.ts";
@@ -8,7 +8,7 @@ import { command, newPaths, restored, startNode } from "../../support/backup/wor
 import { native, readBytes } from "../../support/log_harness.ts";
 
 const path = newPaths();
-const TOPICS = { t: 1, u: 1, v: 1, w: 1 };
+const TOPICS = { t: 1, u: 1, v: 1, w: 1, x: 1, y: 1, z: 1, a: 1 };
 type Node = Awaited<ReturnType<typeof startNode>>;
 
 /** Appends until a part of "t" is in its file, and several chunks are not and are not being written. */
@@ -50,4 +50,17 @@ test.skipIf(!native.capabilities.threads)("after kill -9, a backup and a read-on
   await command("backup", killed, backups);
   await using copy = await restored(backups, path());
   expect(Bun.deepEquals(copy.values("t"), acknowledged)).toBe(true);
+}, 60_000);
+
+test.skipIf(!native.capabilities.threads)("a partition that was moved away from its journal stops the start until it is back", async () => {
+  const [dirs, killed] = [[path(), path()], [path(), path()]];
+  await using node = await startNode(dirs, TOPICS);
+  await hold(node);
+  dirs.forEach((dir, at) => cpSync(dir, killed[at]!, { recursive: true }));
+  const [home, away] = (existsSync(`${killed[0]}/t-0`) ? killed : killed.toReversed()).map((dir) => `${dir}/t-0`);
+  renameSync(home!, away!);
+  await expect(startNode(killed)).rejects.toThrow("Move it back");
+  renameSync(away!, home!);
+  await using again = await startNode(killed);
+  expect(Bun.deepEquals(again.values("t"), node.values("t"))).toBe(true);
 }, 60_000);

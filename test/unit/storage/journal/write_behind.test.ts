@@ -5,7 +5,7 @@ import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulat
 import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
 import { journaledRuns } from "../../../../engine/storage/journal/journal_replay.ts";
 import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
-import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
+import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import {
   EAGER_JOURNAL, appended, codecs, makeBatch, microtasks, outcomeOf, readValues,
 } from "../../../support/log_harness.ts";
@@ -150,4 +150,47 @@ test("a read-only log opens with all that was acknowledged, and goes on in the f
   await pass(200);
   reader.refresh();
   expect(reader.logEndOffset).toBe(log.logEndOffset);
+});
+
+test("kill -9 finds no part of a batch in the segment", async () => {
+  const { disk, send, writes } = await world({ heldBytesMax: 256 * 1024 });
+  while (writes.count === 0) await send(20_000);
+  const killed = disk.kill();
+  killed.removeTree(JOURNAL);
+  const bytes = killed.readAll(SEGMENT)!;
+  const { activeBytes } = openDirectory({ disk: killed }).log("t", 0, COMMIT);
+  expect(bytes.subarray(activeBytes).some((byte) => byte !== 0)).toBe(false);
+});
+
+test("no blocks are reserved for a tail while the disk is short of space", async () => {
+  const { directory, disk, log, send } = await world();
+  disk.freeBytes = () => 200 << 20;
+  directory.space.look();
+  await send(100_000);
+  expect(disk.fileSize(SEGMENT)).toBe(log.activeBytes);
+});
+
+test("a replay knows a log by its records when partition.metadata was removed", async () => {
+  const { disk, send, sent } = await world();
+  await send();
+  const killed = disk.kill();
+  killed.remove(`${DATA}/t-0/partition.metadata`);
+  expect(valuesOn(killed)).toEqual(sent);
+});
+
+test("a replay goes on behind a corrupt block, and warns of it", async () => {
+  const { disk, send, sent } = await world();
+  await send();
+  const [killed, logger] = [disk.kill(), new RecordingLogger()];
+  killed.flip(`${JOURNAL}/0`, 100, 1);
+  expect(readValues(openDirectory({ disk: killed, logger }).log("t", 0, COMMIT))).toEqual(sent);
+  expect(logger.lines.join()).toContain("warn the journal has corrupt blocks");
+});
+
+test("a read-only log refuses a segment that a power cut has left shorter than the journal", async () => {
+  const { disk: before, send } = await world();
+  await send(40_000);
+  const disk = before.crash({});
+  const place = { disk, codecs, dir: DATA, topic: "t", partition: 0, topicId: topicIdOf("t") };
+  expect(() => new ReadOnlyLog({ ...place, journaled: journaledRuns(disk, DATA) })).toThrow("millrace recover");
 });
