@@ -49,7 +49,8 @@ export class WriteBehind implements TailHolder, TailOwner {
     for (const piece of pieces) tail.add(piece);
     // Many busy logs share the memory in smaller pieces.
     const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : PIECE_BYTES;
-    if (to - tail.from >= pieceBytes) this.#write(tail);
+    // Not the newest batches: the journal cannot complete them yet, should a kill tear the write.
+    if (from - tail.from >= pieceBytes) this.#write(tail, from);
     return true;
   }
 
@@ -95,8 +96,8 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#tails.delete(file);
   }
 
-  #write(tail: HeldTail): void {
-    if (!tail.isWriting) void attempt(() => tail.writeOut(), throwUnlessFault);
+  #write(tail: HeldTail, end: number = tail.to): void {
+    if (!tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
   }
 
   #sweepLater(): void {
