@@ -62,8 +62,8 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   #runStart = 0;
   #runEnd = 0;
   #isWritingBack = false;
-  /** When its last fsync began or ended, or this handle was made. */
-  #syncedMs = performance.now();
+  /** Since when that run has had WRITE_BACK_BYTES_MIN. */
+  #longSinceMs = 0;
   /** While a thread opens it. */
   #opening: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
@@ -169,8 +169,9 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     pace.wrote();
     // Once in so many bytes: a small append is not worth a look at the clock.
     if (bytes % WRITE_BACK_BYTES_MIN >= end - position || bytes < WRITE_BACK_BYTES_MIN) return;
-    if (this.#isWritingBack) return;
-    if (pace.beginsWriteBack(bytes, this.#syncedMs, performance.now())) this.#startWriteBack();
+    const nowMs = performance.now();
+    if (position - this.#runStart < WRITE_BACK_BYTES_MIN) this.#longSinceMs = nowMs;
+    if (!this.#isWritingBack && pace.beginsWriteBack(bytes, this.#longSinceMs, nowMs)) this.#startWriteBack();
   }
 
   allocate(position: number, length: number): void {
@@ -277,7 +278,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
       return Promise.reject(error);
     }
     const covered = slot.lastWrite;
-    const startedMs = (this.#syncedMs = performance.now());
+    const startedMs = performance.now();
     const bytes = write?.pages.length ?? this.#runEnd - this.#runStart;
     const way = pace.begin(write === undefined ? bytes : 0, startedMs);
     if (way === "early") this.#startEarly(fd, bytes);
@@ -286,7 +287,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
       const cohort = pendingSyncs.begin(bytes);
       const done = (error: unknown): void => {
         pendingSyncs.end(cohort, bytes);
-        pace.end(startedMs, (this.#syncedMs = performance.now()));
+        pace.end(startedMs, performance.now());
         if (error instanceof WriteFault) {
           descriptors.unpin(slot);
           return reject(latch.latchIfGrave(error));

@@ -55,9 +55,9 @@ export class SyncPace {
     if (this.#running > 0) this.#wasAlone = false;
   }
 
-  /** For a file with WRITE_BACK_BYTES_MIN or more since `syncedMs`. True: fsync it, then call `wroteBack`. */
-  beginsWriteBack(bytes: number, syncedMs: number, nowMs: number): boolean {
-    const pauseMs = nowMs - Math.max(syncedMs, this.#writtenBackMs);
+  /** For a file that has had WRITE_BACK_BYTES_MIN since `sinceMs`. True: fsync it, then call `wroteBack`. */
+  beginsWriteBack(bytes: number, sinceMs: number, nowMs: number): boolean {
+    const pauseMs = nowMs - Math.max(sinceMs, this.#writtenBackMs);
     if (bytes < WRITE_BACK_BYTES_MAX && pauseMs < WRITE_BACK_PAUSE_MS) return false;
     this.#writtenBackMs = Infinity;
     return true;

@@ -45,7 +45,8 @@ function nodeDisk(build: NativeBuild | undefined): DiskUnderTest {
     disk,
     readOnly,
     dir,
-    release() {
+    async release() {
+      while (disk.pendingSyncs.pendingBytes > 0) await Bun.sleep(1); // a writeback
       expect(descriptors.pinned).toBe(0);
       expect(descriptors.count).toBe(0); // every test closes what it opened
     },

@@ -11,7 +11,7 @@ export interface DiskUnderTest {
   readonly dir: string;
   /** A second disk on the same files that must change nothing; absent where there is no such thing. */
   readonly readOnly?: Disk;
-  release(): void;
+  release(): Promise<void> | void;
 }
 
 const text = (value: string) => new TextEncoder().encode(value);
