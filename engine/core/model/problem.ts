@@ -6,6 +6,7 @@ export const PROBLEM_LEVELS = {
   disk_failed: "error",
   disk_stalled: "error",
   disk_nearly_full: "error",
+  segment_not_written: "error",
   partition_unreadable: "error",
   log_damaged: "error",
   topic_not_supported: "error",

@@ -247,10 +247,11 @@ export class LogDirectory {
   *problems(): Generator<Problem, void, undefined> {
     const { fault } = this.#disk;
     if (fault !== null) yield { kind: "disk_failed", reason: fault.message, path: fault.path };
-    const { stall } = this.#environment;
+    const { stall, syncer } = this.#environment;
     if (stall.reason !== null) yield { kind: "disk_stalled", reason: stall.reason, path: this.dir };
     const { reason } = this.space;
     if (reason !== null) yield { kind: "disk_nearly_full", reason, path: this.dir };
+    yield* syncer.problems?.() ?? [];
     for (const { failure, partition, topic } of this.#entries()) {
       if (failure !== null) yield { kind: "partition_unreadable", reason: failure.message, topic, partition };
     }

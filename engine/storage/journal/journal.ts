@@ -3,6 +3,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { scans } from "../../io/scans.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
 import { FileSyncer } from "../segment/syncer.ts";
@@ -141,6 +142,10 @@ export class Journal implements Syncer {
     const { entryBytesMax, heldFromBytes } = this.#settings;
     const isJournaled = this.#pair !== null && to - from <= entryBytesMax;
     return isJournaled && to >= heldFromBytes && this.#options.disk.hasThreads ? this.#writeBehind : null;
+  }
+
+  problems(): Iterable<Problem> {
+    return this.#writeBehind.problems();
   }
 
   sync(job: SyncJob, waiter: SyncWaiter): void {

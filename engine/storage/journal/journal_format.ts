@@ -107,7 +107,12 @@ export function readBlock(bytes: Uint8Array, crc32c: Crc32c): Block | null {
   const length = blockLength(bytes);
   if (length === null || length > bytes.length) return null;
   if ((crc32c(bytes, GENERATION_AT, length) | 0) !== readInt32(bytes, CRC_AT)) return null;
-  return { generation: readInt64(bytes, GENERATION_AT), key: uuidFromBytes(bytes, KEY_AT), length };
+  return { ...useOf(bytes), length };
+}
+
+/** What the header says, which may be that of a corrupt block. */
+export function useOf(header: Uint8Array): Use {
+  return { generation: readInt64(header, GENERATION_AT), key: uuidFromBytes(header, KEY_AT) };
 }
 
 /** Whether the header, which may be that of a corrupt block, names this use. */

@@ -1,6 +1,7 @@
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import {
+  BLOCK_BYTES_MAX,
   BLOCK_HEADER_BYTES,
   PAGE_BYTES,
   blockLength,
@@ -8,20 +9,26 @@ import {
   pagesUpTo,
   readBlock,
   readEntries,
+  useOf,
 } from "./journal_format.ts";
-import type { Block, Entry } from "./journal_format.ts";
+import type { Block, Entry, Use } from "./journal_format.ts";
 
-/** Reads the blocks of one use of a journal file, up to the first that is torn or not of that use. */
+/** Reads the blocks of one use of a journal file. It skips corrupt ones, and ends at a torn one. */
 export class JournalReader {
   corruptBlocks = 0;
   readonly #file: DiskFile;
   #bytes = new Uint8Array(PAGE_BYTES);
   #position = 0;
-  readonly #first: Block | null;
+  readonly #first: Block | null = null;
 
   constructor(disk: Disk, path: string) {
     this.#file = disk.file(path);
-    this.#first = this.#next(null);
+    const header = new Uint8Array(BLOCK_HEADER_BYTES);
+    this.#file.read(header, 0, header.length, 0);
+    if (header.every((byte) => byte === 0)) return;
+    this.#first = this.#next(useOf(header));
+    // Without the first header, the reader cannot tell this use from an earlier one that must not be replayed.
+    if (this.#first === null && blockLength(header) === null) this.corruptBlocks++;
   }
 
   /** -1: it is void. */
@@ -30,7 +37,7 @@ export class JournalReader {
   }
 
   *entries(): Generator<Entry, void, undefined> {
-    for (let block = this.#first; block !== null; block = this.#next(this.#first)) {
+    for (let block = this.#first; block !== null; block = this.#next(block)) {
       yield* readEntries(this.#bytes, block.length);
     }
   }
@@ -39,26 +46,39 @@ export class JournalReader {
     this.#file.close();
   }
 
-  #next(use: Block | null): Block | null {
-    if (!this.#load() || (use !== null && !isOfUse(this.#bytes, use))) return null;
-    const block = readBlock(this.#bytes, scans().crc32c);
+  #next(use: Use): Block | null {
+    const position = this.#position;
+    const block = this.#load(position, use);
     if (block !== null) return block;
     // A block is written only once the one before is durable, so one with a successor is not the torn end.
-    const header = this.#bytes.slice(0, BLOCK_HEADER_BYTES);
-    const successor = this.#load() ? readBlock(this.#bytes, scans().crc32c) : null;
-    if (successor === null || !isOfUse(header, successor)) return null;
+    const successorAt = this.#findAfter(position, use);
+    if (successorAt === null) return null;
+    // The owner of the directory may have written both blocks in the meantime.
+    const completed = this.#load(position, use);
+    if (completed !== null) return completed;
     this.corruptBlocks++;
-    return successor;
+    return this.#load(successorAt, use);
   }
 
-  /** Reads the next block, unchecked. False: none begins here. */
-  #load(): boolean {
-    const count = this.#file.read(this.#bytes, 0, PAGE_BYTES, this.#position);
+  /** The length in a corrupt header means nothing, so the reader tries every page that a block could span. */
+  #findAfter(position: number, use: Use): number | null {
+    const pages = new Uint8Array(BLOCK_BYTES_MAX + BLOCK_HEADER_BYTES);
+    const count = this.#file.read(pages, 0, pages.length, position);
+    for (let at = PAGE_BYTES; at + BLOCK_HEADER_BYTES <= count; at += PAGE_BYTES) {
+      if (isOfUse(pages.subarray(at), use) && this.#load(position + at, use) !== null) return position + at;
+    }
+    return null;
+  }
+
+  /** Reads the block at `position`, and moves behind it. Null: no whole block of this use begins there. */
+  #load(position: number, use: Use): Block | null {
+    const count = this.#file.read(this.#bytes, 0, PAGE_BYTES, position);
     const length = blockLength(this.#bytes.subarray(0, count));
-    if (length === null) return false;
+    if (length === null || !isOfUse(this.#bytes, use)) return null;
     if (length > this.#bytes.length) this.#bytes = new Uint8Array(pagesUpTo(length));
-    if (length > count) this.#file.read(this.#bytes, 0, length, this.#position);
-    this.#position += pagesUpTo(length);
-    return true;
+    if (length > count) this.#file.read(this.#bytes, 0, length, position);
+    const block = readBlock(this.#bytes, scans().crc32c);
+    if (block !== null) this.#position = position + pagesUpTo(length);
+    return block;
   }
 }

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { SYNC_STAGE } from "../../io/disk_fault.ts";
@@ -65,6 +66,12 @@ export class WriteBehind implements TailHolder, TailOwner {
     // A thread may still read the chunks, so they are not reused.
     this.#heldBytes -= tail.chunks.splice(0).length * CHUNK_BYTES;
     this.#forget(file);
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    for (const { fault, file: { path } } of this.#tails.values()) {
+      if (fault instanceof DiskFault) yield { kind: "segment_not_written", reason: fault.message, path };
+    }
   }
 
   stop(): void {

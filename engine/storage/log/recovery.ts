@@ -4,6 +4,7 @@ import { assert } from "../../core/base/assert.ts";
 import { decide } from "../../core/base/decision_table.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { scans } from "../../io/scans.ts";
 import { ActiveSegment } from "../segment/active_segment.ts";
@@ -473,11 +474,13 @@ class LogRecovery {
   ): void {
     const { path } = segment.file;
     const { validBytes, fileBytes } = outcome;
-    if (isLast && isZero(segment.file, validBytes, fileBytes)) {
+    const writtenBytes = isLast ? endOfWritten(segment.file, validBytes, fileBytes) : fileBytes;
+    if (isLast && writtenBytes === validBytes) {
       this.#notes.push(`${path}: ${fileBytes - validBytes} preallocated bytes truncated, never written`);
       return;
     }
-    this.#truncatedBytes += fileBytes - validBytes;
+    // A batch may end with a few zeros of its own.
+    this.#truncatedBytes += (fileBytes - writtenBytes < BATCH_HEADER_BYTES ? fileBytes : writtenBytes) - validBytes;
     this.#notes.push(
       `${path}: truncated at byte ${validBytes} of ${fileBytes}, ` +
         `next offset ${segment.nextOffset}: ${reason}`,
@@ -563,14 +566,14 @@ class LogRecovery {
 
 const ZERO_CHUNK_BYTES = 64 * 1024;
 
-/** Whether bytes [start, end) are all zero: reserved for batches that were never written. */
-function isZero(file: DiskFile, start: number, end: number): boolean {
+/** Where the zeros at the end of [start, end) begin: they were reserved for batches that were never written. */
+function endOfWritten(file: DiskFile, start: number, end: number): number {
   const chunk = new Uint8Array(Math.min(ZERO_CHUNK_BYTES, end - start));
-  for (let at = start; at < end; ) {
-    const count = file.read(chunk, 0, Math.min(chunk.length, end - at), at);
-    for (let index = 0; index < count; index++) if (chunk[index] !== 0) return false;
-    if (count === 0) return true;
-    at += count;
+  for (let to = end; to > start; to -= chunk.length) {
+    const from = Math.max(start, to - chunk.length);
+    let count = file.read(chunk, 0, to - from, from);
+    while (count > 0 && chunk[count - 1] === 0) count--;
+    if (count > 0) return from + count;
   }
-  return true;
+  return start;
 }

@@ -3,6 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { Turn, endOfTick } from "../../io/turn.ts";
 import { DiskFault } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 
 /**
  * What one log needs on the device: bytes already written to `files`, and entries of `directories`.
@@ -84,6 +85,7 @@ export interface Syncer {
   readonly journaled?: Readonly<Journaled>;
   /** For a write of bytes [from, to) of a journaled log's segment. Null: it goes to the file. */
   holderFor?(from: number, to: number): TailHolder | null;
+  problems?(): Iterable<Problem>;
   sync(job: SyncJob, waiter: SyncWaiter): void;
   /**
    * Before bytes that were synced give way to others at the same place of a file of the same name: no crash

@@ -3,6 +3,7 @@ import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.t
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
+import { PAGE_BYTES } from "../../../../engine/storage/journal/journal_format.ts";
 import { journaledRuns } from "../../../../engine/storage/journal/journal_replay.ts";
 import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
@@ -112,15 +113,17 @@ test("a directory that is set aside has all its records", async () => {
 });
 
 test("while the segment refuses held records, they stay readable and new ones are rejected", async () => {
-  const { disk, log, pass, send, sent, writes } = await world();
+  const { directory, disk, log, pass, send, sent, writes } = await world();
   await send(5_000);
   writes.areRefused = true;
   await pass(5_000);
+  expect([...directory.problems()]).toMatchObject([{ kind: "segment_not_written", path: SEGMENT }]);
   expect(await outcomeOf(send())).toBeInstanceOf(DiskFault);
   expect(readValues(log)).toEqual(sent);
   expect(valuesOn(disk.crash({}))).toEqual(sent);
   writes.areRefused = false;
   await send();
+  expect([...directory.problems()]).toEqual([]);
   await pass(3_000);
   expect([disk.fault, disk.exists(JOURNAL)]).toEqual([null, false]);
   expect(valuesOn(disk.crash({}))).toEqual(sent);
@@ -178,13 +181,35 @@ test("a replay knows a log by its records when partition.metadata was removed", 
   expect(valuesOn(killed)).toEqual(sent);
 });
 
-test("a replay goes on behind a corrupt block, and warns of it", async () => {
-  const { disk, send, sent } = await world();
+test.each([
+  ["an entry of the first block", 100], ["the magic of the first block", 0], ["the length of the first block", 33],
+  ["the magic of a later block", PAGE_BYTES], ["the key of a later block", PAGE_BYTES + 20],
+])("a replay goes on behind corruption in %s, and warns of it", async (_, position) => {
+  const { disk, pass, send, sent } = await world();
+  await send();
+  await pass(200);
   await send();
   const [killed, logger] = [disk.kill(), new RecordingLogger()];
-  killed.flip(`${JOURNAL}/0`, 100, 1);
+  killed.flip(`${JOURNAL}/0`, position, 1);
   expect(readValues(openDirectory({ disk: killed, logger }).log("t", 0, COMMIT))).toEqual(sent);
   expect(logger.lines.join()).toContain("warn the journal has corrupt blocks");
+});
+
+test("a replay warns when the first header is destroyed", async () => {
+  const { disk } = await world();
+  const [killed, logger] = [disk.kill(), new RecordingLogger()];
+  killed.file(`${JOURNAL}/0`).write([new Uint8Array(512).fill(7)], 0);
+  openDirectory({ disk: killed, logger });
+  expect(logger.lines.join()).toContain("warn the journal has corrupt blocks");
+});
+
+test("recovery counts the torn bytes that it truncates, and not the space reserved behind them", async () => {
+  const { disk, log, pass, send } = await world();
+  await send(40_000);
+  await pass(200);
+  const killed = disk.kill();
+  killed.file(SEGMENT).write([new Uint8Array(30).fill(7)], log.activeBytes);
+  expect(openDirectory({ disk: killed }).log("t", 0, COMMIT).recovery.truncatedBytes).toBe(30);
 });
 
 test("a read-only log refuses a segment that a power cut has left shorter than the journal", async () => {
