@@ -33,10 +33,6 @@ EXPORT double mr_fadvise(double fd, double position, double length, double advic
   return (double)call(SYS_FADVISE, (i32)fd, (i64)position, (i64)length, (i32)advice, 0, 0);
 }
 
-EXPORT double mr_sync_file_range(double fd, double position, double length, double flags) {
-  return (double)call(SYS_SYNC_FILE_RANGE, (i32)fd, (i64)position, (i64)length, (i32)flags, 0, 0);
-}
-
 EXPORT double mr_cachestat(double fd, double position, double length) {
   struct {
     u64 position, length;

@@ -5,10 +5,6 @@
  *
  * A job, with its descriptor and its pieces, is the thread's from `mr_io_submit` until `mr_io_collect` has
  * counted it. A thread starts with its first job and stays until `mr_io_stop`: it sleeps in between.
- *
- * To wake a thread on a processor that sleeps takes ten times as long as on the one at hand, on a virtual
- * machine above all (3 and 35 us). So while the event loop has time to sleep, threads that fsync follow it to
- * its processor, which it leaves to them; a loop that has more to do finds them elsewhere.
  */
 #include "threads.c"
 
@@ -24,18 +20,8 @@ enum {
 
 #if HAS_THREADS
 
-/* Processors that there may be: as many as the kernel's own table has. */
-#define PROCESSORS_MAX 1024
-struct processors {
-  u64 bits[PROCESSORS_MAX / 64];
-};
-
 #define NO_LIMIT (1L << 62)
-#define ANYWHERE -1
 #define CLOCK_MONOTONIC 1
-#define CLOCK_THREAD_CPUTIME_ID 3
-/* Of the time between two syncs: a loop that worked longer than that is busy. */
-#define BUSY_PERCENT 50
 
 struct io_job {
   double kind, fd, position, length, flags, piece_count, result, unused;
@@ -48,47 +34,22 @@ struct io_thread {
   /* Counts since the start; a job's place is its count modulo JOBS_A_THREAD. */
   u32 given, done;
   i32 is_asleep, has_rung, is_quitting;
-  i32 number, is_for_syncs;
+  i32 number;
   i32 channel; /* the end that threads write to */
-  i32 id;      /* the thread's, once it runs */
-  i32 place;   /* the processor that it is bound to, or ANYWHERE */
   thread_id thread;
   const struct io_threads *shared;
 };
 
 struct io_threads {
   i32 ends[2];
-  i64 time, worked; /* when the last sync began, and what the event loop had worked until then, in ns */
-  struct processors all;
   struct crc_tables tables;
   u8 zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
 };
 
-static i64 read_clock(i32 clock) {
+static i64 read_clock(void) {
   i64 now[2] = {0, 0};
-  call(SYS_CLOCK_GETTIME, clock, (i64)now, 0, 0, 0, 0);
+  call(SYS_CLOCK_GETTIME, CLOCK_MONOTONIC, (i64)now, 0, 0, 0, 0);
   return now[0] * 1000000000 + now[1];
-}
-
-/* The processor where the next sync should run, seen from the event loop. */
-static i32 find_place(struct io_threads *threads) {
-  i64 time = read_clock(CLOCK_MONOTONIC);
-  i64 worked = read_clock(CLOCK_THREAD_CPUTIME_ID);
-  i32 is_busy = (worked - threads->worked) * 100 > (time - threads->time) * BUSY_PERCENT;
-  u32 processor = PROCESSORS_MAX;
-  threads->time = time;
-  threads->worked = worked;
-  if (!is_busy) call(SYS_GETCPU, (i64)&processor, 0, 0, 0, 0, 0);
-  return processor < PROCESSORS_MAX ? (i32)processor : ANYWHERE;
-}
-
-static void move_to(struct io_threads *threads, struct io_thread *thread, i32 place) {
-  struct processors one = {{0}};
-  i32 id = __atomic_load_n(&thread->id, __ATOMIC_RELAXED);
-  if (id == 0 || place == thread->place) return;
-  if (place != ANYWHERE) one.bits[place / 64] = 1UL << place % 64;
-  call(SYS_SCHED_SETAFFINITY, id, sizeof one, (i64)(place == ANYWHERE ? &threads->all : &one), 0, 0, 0);
-  thread->place = place;
 }
 
 #if defined(__x86_64__)
@@ -116,9 +77,9 @@ static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 
 }
 
 static i64 write_timed(struct io_job *job, const struct piece *pieces) {
-  i64 began = read_clock(CLOCK_MONOTONIC);
+  i64 began = read_clock();
   i64 result = call(SYS_PWRITEV, (i32)job->fd, (i64)pieces, (i32)job->piece_count, (i64)job->position, 0, 0);
-  job->out[0] = (double)(read_clock(CLOCK_MONOTONIC) - began) / 1e6;
+  job->out[0] = (double)(read_clock() - began) / 1e6;
   return result;
 }
 
@@ -184,8 +145,7 @@ static void *run_io_thread(void *given) {
   struct io_thread *thread = given;
   i32 words[2] = {thread->number, 0};
   u32 done;
-  name_thread(thread->is_for_syncs ? "sync" : "io");
-  __atomic_store_n(&thread->id, (i32)call(SYS_GETTID, 0, 0, 0, 0, 0, 0), __ATOMIC_RELAXED);
+  name_thread("io");
   for (done = 0;; done++) {
     struct io_job *job = &thread->jobs[done % JOBS_A_THREAD];
     while (LOAD(thread->given) == done) {
@@ -212,7 +172,6 @@ EXPORT double mr_io_open(void) {
   if (result < 0) return (double)result;
   result = open_channel(threads->ends);
   if (result == 0) {
-    call(SYS_SCHED_GETAFFINITY, 0, sizeof threads->all, (i64)&threads->all, 0, 0, 0);
     mr_crc_prepare((double)(i64)&threads->tables, 0);
     return (double)(i64)threads;
   }
@@ -233,16 +192,14 @@ EXPORT double mr_io_channel(double address) {
 }
 
 /* The address of a new thread, which is that of its ring, or -errno. It says `number` on the channel. */
-EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
+EXPORT double mr_io_start(double address, double number) {
 #if HAS_THREADS
   i64 result = (i64)mr_map_memory(sizeof(struct io_thread));
   struct io_thread *thread = (struct io_thread *)result;
   if (result < 0) return (double)result;
   thread->number = (i32)number;
-  thread->is_for_syncs = is_for_syncs != 0;
   thread->shared = (struct io_threads *)(i64)address;
   thread->channel = thread->shared->ends[1];
-  thread->place = ANYWHERE;
   result = start_thread(&thread->thread, run_io_thread, thread);
   if (result == 0) return (double)(i64)thread;
   call(SYS_MUNMAP, (i64)thread, sizeof *thread, 0, 0, 0, 0);
@@ -253,11 +210,9 @@ EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
 }
 
 /* Jobs up to this count are in the thread's ring. */
-EXPORT double mr_io_submit(double address, double thread_address, double given) {
+EXPORT double mr_io_submit(double thread_address, double given) {
 #if HAS_THREADS
-  struct io_threads *threads = (struct io_threads *)(i64)address;
   struct io_thread *thread = (struct io_thread *)(i64)thread_address;
-  if (thread->is_for_syncs) move_to(threads, thread, find_place(threads));
   STORE(thread->given, (u32)(i64)given);
   if (EXCHANGE(thread->is_asleep, 0)) call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
 #endif

@@ -83,8 +83,6 @@ export interface Native {
   fallocate(fd: number, mode: number, position: number, length: number): number;
   /** `advice`: FADVISE_*. Length 0 means to the end. */
   fadvise(fd: number, position: number, length: number, advice: number): number;
-  /** `flags`: SYNC_FILE_RANGE_*. Starts (or waits for) write-back; makes nothing durable. */
-  syncFileRange(fd: number, position: number, length: number, flags: number): number;
   /**
    * Pages of the range in the page cache (Linux 6.5). Counts pages still being read: after a warming
    * read it is exact, after fadvise(WILLNEED) it promises too much.
@@ -219,10 +217,6 @@ export const FADVISE_RANDOM = 1;
 export const FADVISE_SEQUENTIAL = 2;
 export const FADVISE_WILLNEED = 3;
 export const FADVISE_DONTNEED = 4;
-
-export const SYNC_FILE_RANGE_WAIT_BEFORE = 1;
-export const SYNC_FILE_RANGE_WRITE = 2;
-export const SYNC_FILE_RANGE_WAIT_AFTER = 4;
 
 const loaded = new Map<NativeBuild, Native>();
 const failures = new Map<NativeBuild, string>();

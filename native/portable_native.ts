@@ -127,10 +127,6 @@ export class PortableNative {
     return -ENOSYS;
   }
 
-  syncFileRange(_fd: number, _position: number, _length: number, _flags: number): number {
-    return -ENOSYS;
-  }
-
   cachestat(_fd: number, _position: number, _length: number): number {
     return -ENOSYS;
   }

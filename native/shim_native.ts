@@ -219,13 +219,6 @@ export class ShimNative {
     return this.#c.mr_fadvise(fd, position, length, advice);
   }
 
-  syncFileRange(fd: number, position: number, length: number, flags: number): number {
-    assertFd(fd);
-    assertCount(position);
-    assertCount(length);
-    return this.#c.mr_sync_file_range(fd, position, length, flags);
-  }
-
   cachestat(fd: number, position: number, length: number): number {
     assertFd(fd);
     assertCount(position);

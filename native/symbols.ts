@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 20;
+export const ABI_VERSION = 21;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -22,7 +22,6 @@ export const SHIM_SYMBOLS = {
   mr_ftruncate: { args: ["f64", "f64"], returns: "f64" },
   mr_fallocate: { args: ["f64", "f64", "f64", "f64"], returns: "f64" },
   mr_fadvise: { args: ["f64", "f64", "f64", "f64"], returns: "f64" },
-  mr_sync_file_range: { args: ["f64", "f64", "f64", "f64"], returns: "f64" },
   mr_cachestat: { args: ["f64", "f64", "f64"], returns: "f64" },
   mr_mount_id: { args: ["f64"], returns: "f64" },
   mr_resident_nowait: { args: ["f64", "f64", "f64"], returns: "f64" },
@@ -66,8 +65,8 @@ export const SHIM_SYMBOLS = {
   mr_has_threads: { args: [], returns: "f64" },
   mr_io_open: { args: [], returns: "f64" },
   mr_io_channel: { args: ["f64"], returns: "f64" },
-  mr_io_start: { args: ["f64", "f64", "f64"], returns: "f64" },
-  mr_io_submit: { args: ["f64", "f64", "f64"], returns: "f64" },
+  mr_io_start: { args: ["f64", "f64"], returns: "f64" },
+  mr_io_submit: { args: ["f64", "f64"], returns: "f64" },
   mr_io_collect: { args: ["f64"], returns: "f64" },
   mr_io_stop: { args: ["f64"], returns: "f64" },
   mr_io_close: { args: ["f64"], returns: "f64" },

@@ -109,7 +109,6 @@ group("files", () => {
   bench("fsync of nothing", () => native.fsync(fd));
   bench("syncfs of nothing", () => native.syncfs(fd));
   bench("fadvise WILLNEED 1 MiB", () => native.fadvise(fd, 0, MIB, 3));
-  bench("syncFileRange of nothing", () => native.syncFileRange(fd, 0, MIB, 2));
   bench("cachestat over 1 MiB", () => native.cachestat(fd, 0, MIB));
   bench("residentNowait over 1 MiB", () => native.residentNowait(fd, 0, MIB));
   bench("isResident over 64 KiB", () => native.isResident(fd, 0, 64 * KIB));

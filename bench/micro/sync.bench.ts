@@ -1,6 +1,6 @@
 /**
  * What a sync of an active file costs, by the state of the blocks that were written, and what it costs to
- * have it made off the loop, by the runtime's threads or by ours, with and without starting the transfer first.
+ * have it made off the loop, by the runtime's threads or by ours.
  * Short slices in random order; the fastest slice, the quartile and the median.
  *
  *   bun bench/micro/sync.bench.ts [seconds] [directory]
@@ -8,7 +8,7 @@
 import { closeSync, fdatasync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FALLOCATE_GROW, SYNC_FILE_RANGE_WRITE, loadNative } from "../../native/native.ts";
+import { FALLOCATE_GROW, loadNative } from "../../native/native.ts";
 import { ZerosAhead } from "../../engine/storage/segment/zeros_ahead.ts";
 
 const native = loadNative();
@@ -78,10 +78,6 @@ class Lane {
 const onLoop: Wait = (fd) => void native.fdatasync(fd);
 const offLoop: Wait = (fd) => new Promise<void>((resolve) => fdatasync(fd, () => resolve()));
 const ownThread: Wait = (fd) => new Promise<void>((resolve) => void native.fdatasyncBeside(fd, () => resolve()));
-const early = (wait: Wait): Wait => (fd, from, to) => {
-  native.syncFileRange(fd, from, to - from, SYNC_FILE_RANGE_WRITE);
-  return wait(fd, from, to);
-};
 
 const lanes: Lane[] = [];
 for (const bytes of [1100, 16 * 1024, 64 * 1024]) {
@@ -91,10 +87,8 @@ for (const bytes of [1100, 16 * 1024, 64 * 1024]) {
 }
 for (const bytes of [1100, 16 * 1024]) {
   lanes.push(new Lane("off the loop", "written", bytes, offLoop));
-  lanes.push(new Lane("the same, early", "written", bytes, early(offLoop)));
   if (!native.capabilities.threads) continue;
   lanes.push(new Lane("own thread", "written", bytes, ownThread));
-  lanes.push(new Lane("the same, early", "written", bytes, early(ownThread)));
 }
 
 try {

@@ -227,8 +227,6 @@ export interface DiskFile {
    * must stay as they are until the promise is settled. One at a time, and no other write meanwhile.
    */
   writeDurably(write: DirectWrite): Promise<void>;
-  /** Drops the range from the page cache as far as it is clean: for benchmarks and cold tests. */
-  dropCache(position: number, length: number): void;
   /** Whether reading the range would not wait for the disk. True where that cannot be told. */
   isResident(position: number, length: number): boolean;
   /** Reads the range into the page cache, off the loop. */

@@ -1,12 +1,7 @@
 import * as fs from "node:fs";
 import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
-import {
-  FADVISE_DONTNEED,
-  FALLOC_FL_KEEP_SIZE,
-  FALLOCATE_GROW,
-  SYNC_FILE_RANGE_WRITE,
-} from "../../../native/native.ts";
+import { FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DirectWrite } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
@@ -24,7 +19,7 @@ import { openDataFile, openDataFileOn } from "./open_data_file.ts";
 import type { OpenQueue } from "./open_queue.ts";
 import { TailedFile } from "../file_tail.ts";
 import type { SyncPace } from "./sync_pace.ts";
-import { WRITE_BACK_BYTES_MIN } from "./sync_pace.ts";
+import { DirtyRun } from "./sync_pace.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -35,8 +30,8 @@ const WARM_STEP_BYTES = 1 << 20;
  */
 const RESERVED_MS = 10_000;
 
-/** To write more than this takes a processor longer than a thread elsewhere needs to wake up. */
-const NEAR_BYTES_MAX = 256 * 1024;
+/** Larger fsyncs go to the runtime's thread pool, so that small ones do not wait behind them. */
+const SMALL_SYNC_BYTES_MAX = 256 * 1024;
 
 /** What the files of one NodeDisk share. */
 export interface FileContext {
@@ -58,12 +53,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   readonly #context: FileContext;
   readonly #slot: DescriptorSlot;
   readonly #maps = new Set<MappedFile>();
-  /** Consecutive writes since the last sync whose write-back was not started yet. */
-  #runStart = 0;
-  #runEnd = 0;
-  #isWritingBack = false;
-  /** Since when that run has had WRITE_BACK_BYTES_MIN. */
-  #longSinceMs = 0;
+  readonly #run = new DirtyRun();
   /** While a thread opens it. */
   #opening: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
@@ -142,7 +132,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     if (!isInline) return this.#writeBeside(threads, pieces, position);
     this.write(pieces, position);
     const endedMs = performance.now();
-    threads.placement.wrote(this.#runEnd - position, endedMs - beganMs, endedMs);
+    threads.placement.wrote(this.#run.end - position, endedMs - beganMs, endedMs);
   }
 
   #writeBeside(threads: DiskThreads, pieces: readonly Uint8Array[], position: number): Promise<void> {
@@ -161,17 +151,12 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     });
   }
 
+  /** The write itself went well: when its writeback fails, whoever comes next meets the latch. */
   #wrote(position: number, end: number): void {
-    if (position !== this.#runEnd) this.#runStart = position;
-    this.#runEnd = end;
     const { pace } = this.#context;
-    const bytes = end - this.#runStart;
-    pace.wrote();
-    // Once in so many bytes: a small append is not worth a look at the clock.
-    if (bytes % WRITE_BACK_BYTES_MIN >= end - position || bytes < WRITE_BACK_BYTES_MIN) return;
-    const nowMs = performance.now();
-    if (position - this.#runStart < WRITE_BACK_BYTES_MIN) this.#longSinceMs = nowMs;
-    if (!this.#isWritingBack && pace.beginsWriteBack(bytes, this.#longSinceMs, nowMs)) this.#startWriteBack();
+    if (!pace.wrote(this.#run, position, end)) return;
+    const done = (): void => pace.wroteBack(this.#run);
+    this.sync().then(done, done);
   }
 
   allocate(position: number, length: number): void {
@@ -192,7 +177,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   reserve(end: number, length: number): Reservation {
     const { latch, native } = this.#context;
     latch.guard("allocate", this.path);
-    if (this.#isWritingBack) return "later";
+    if (this.#run.isWritingBack) return "later";
     if (!native.capabilities.fallocate || !this.#growsBy(length, end)) return "none";
     const fd = this.#use();
     if (native.fallocate(fd, FALLOC_FL_KEEP_SIZE, end, length) === 0) return "made";
@@ -205,7 +190,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     const { latch, threads } = this.#context;
     if (threads === null) return this.reserve(end, length);
     latch.guard("allocate", this.path);
-    if (this.#isWritingBack) return "later";
+    if (this.#run.isWritingBack) return "later";
     if (!this.#growsBy(length, end)) return "none";
     return this.#opened((fd) => threads.allocate(fd, FALLOC_FL_KEEP_SIZE, end, length).then(
       () => "made" as const,
@@ -279,10 +264,9 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     }
     const covered = slot.lastWrite;
     const startedMs = performance.now();
-    const bytes = write?.pages.length ?? this.#runEnd - this.#runStart;
-    const way = pace.begin(write === undefined ? bytes : 0, startedMs);
-    if (way === "early") this.#startEarly(fd, bytes);
-    this.#runStart = this.#runEnd;
+    const bytes = write?.pages.length ?? this.#run.end - this.#run.start;
+    const isInline = pace.begin(write === undefined ? bytes : 0, startedMs);
+    this.#run.start = this.#run.end;
     return new Promise((resolve, reject) => {
       const cohort = pendingSyncs.begin(bytes);
       const done = (error: unknown): void => {
@@ -297,7 +281,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
         settleSync(latch, slot.path, error, resolve, reject);
       };
       // Timers and sockets get their turn between two inline fsyncs.
-      if (way === "inline") setImmediate(done, errorOf(native.fdatasync(fd)));
+      if (isInline) setImmediate(done, errorOf(native.fdatasync(fd)));
       else if (write === undefined) syncBeside(native, fd, bytes, done);
       else this.#writeAndSync(fd, write, done);
     });
@@ -324,13 +308,6 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     sync(null);
   }
 
-  /** A help, whose own errors say nothing: the sync behind it reports what went wrong. */
-  #startEarly(fd: number, bytes: number): void {
-    const { native, threads } = this.#context;
-    if (threads?.placement.isInline(performance.now()) === false) return;
-    native.syncFileRange(fd, this.#runStart, bytes, SYNC_FILE_RANGE_WRITE);
-  }
-
   syncNow(): void {
     const { latch, native } = this.#context;
     latch.guard(SYNC_STAGE, this.path);
@@ -338,11 +315,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     const result = native.fdatasync(fd);
     if (result < 0) this.#fail(SYNC_STAGE, result);
     this.#slot.syncedWrite = this.#slot.lastWrite;
-    this.#runStart = this.#runEnd;
-  }
-
-  dropCache(position: number, length: number): void {
-    this.#context.native.fadvise(this.#use(), position, length, FADVISE_DONTNEED);
+    this.#run.start = this.#run.end;
   }
 
   protected override isCached(position: number, length: number): boolean {
@@ -443,16 +416,6 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
 
   close(): void {
     this.#context.descriptors.drop(this.#slot);
-  }
-
-  /** The write itself went well: when this fails, whoever comes next meets the latch. */
-  #startWriteBack(): void {
-    this.#isWritingBack = true;
-    const done = (): void => {
-      this.#isWritingBack = false;
-      this.#context.pace.wroteBack(performance.now());
-    };
-    this.sync().then(done, done);
   }
 
   /** While a descriptor is open, unlinking frees nothing: the pool closes this one off the loop. */
@@ -560,12 +523,10 @@ export function unlinkIfThere(path: string): boolean {
   }
 }
 
-/**
- * fdatasync off the loop: a small one by our own threads while one is free, because they stay near the event
- * loop (native/io_threads.c). Most is gained with one record under way (bench/load, durable-1).
- */
+/** fdatasync off the loop: a small one on an I/O thread while one is free. */
 function syncBeside(native: Native, fd: number, bytes: number, done: (error: unknown) => void): void {
-  const isTaken = bytes <= NEAR_BYTES_MAX && native.fdatasyncBeside(fd, (result) => done(errorOf(result)));
+  const isTaken = bytes <= SMALL_SYNC_BYTES_MAX &&
+    native.fdatasyncBeside(fd, (result) => done(errorOf(result)));
   if (!isTaken) fs.fdatasync(fd, done);
 }
 

@@ -6,25 +6,28 @@ import { Durations } from "../../core/base/durations.ts";
  */
 const WRITE_BACK_BYTES_MAX = 32 << 20;
 /** So much at once delays requests by 15 to 35 ms, so an idle disk gets smaller pieces in between. */
-export const WRITE_BACK_BYTES_MIN = 1 << 20;
+const WRITE_BACK_BYTES_MIN = 1 << 20;
 const WRITE_BACK_PAUSE_MS = 50;
 
-/** The event loop takes part in an fsync only up to this size, and while the disk is this fast. */
+/** The event loop runs an fsync itself only up to this size, and while the disk is this fast. */
 const QUICK_BYTES_MAX = 16 * 1024;
 const QUICK_MS_MAX = 1;
 
-/**
- *   thread   a thread does all of it
- *   early    the event loop starts the write, so that the device works while the thread wakes up
- *   inline   the event loop does all of it, which saves two wake-ups
- */
-export type SyncWay = "thread" | "early" | "inline";
+/** The consecutive writes to one file since its last fsync. */
+export class DirtyRun {
+  start = 0;
+  end = 0;
+  isWritingBack = false;
+  /** Since when it has had WRITE_BACK_BYTES_MIN. */
+  longSinceMs = 0;
+}
 
 /** SyncPace: how fast the fsyncs of one disk are, and what follows for the next one. */
 export class SyncPace {
   readonly times = new Durations();
   /** Nobody is served from this disk but the program that embeds it. */
   mayBlock: boolean;
+  readonly #nowMs: () => number;
   #lastTookMs = Infinity;
   #endedMs = -Infinity;
   #writtenBackMs = -Infinity;
@@ -32,16 +35,17 @@ export class SyncPace {
   /** No other fsync or write came while the last fsync ran: its caller does one thing at a time. */
   #wasAlone = false;
 
-  constructor(mayBlock: boolean) {
+  constructor(mayBlock: boolean, nowMs = (): number => performance.now()) {
     this.mayBlock = mayBlock;
+    this.#nowMs = nowMs;
   }
 
-  /** `bytes`: in the page cache, and written since the file's last fsync. */
-  begin(bytes: number, nowMs: number): SyncWay {
+  /** `bytes`: dirty in the page cache. True: the event loop runs the fsync, which saves two wake-ups. */
+  begin(bytes: number, nowMs: number): boolean {
     const isInLoop = this.#wasAlone && this.#running === 0 && nowMs - this.#endedMs <= QUICK_MS_MAX;
     this.#wasAlone = this.#running++ === 0;
-    if (bytes === 0 || bytes > QUICK_BYTES_MAX || this.#lastTookMs > QUICK_MS_MAX) return "thread";
-    return this.mayBlock && isInLoop ? "inline" : "early";
+    const isQuick = bytes > 0 && bytes <= QUICK_BYTES_MAX && this.#lastTookMs <= QUICK_MS_MAX;
+    return this.mayBlock && isInLoop && isQuick;
   }
 
   end(beganMs: number, nowMs: number): void {
@@ -51,19 +55,24 @@ export class SyncPace {
     this.times.add(this.#lastTookMs, nowMs);
   }
 
-  wrote(): void {
+  /** True: the caller fsyncs the file, and then calls `wroteBack`. */
+  wrote(run: DirtyRun, position: number, end: number): boolean {
     if (this.#running > 0) this.#wasAlone = false;
-  }
-
-  /** For a file that has had WRITE_BACK_BYTES_MIN since `sinceMs`. True: fsync it, then call `wroteBack`. */
-  beginsWriteBack(bytes: number, sinceMs: number, nowMs: number): boolean {
-    const pauseMs = nowMs - Math.max(sinceMs, this.#writtenBackMs);
-    if (bytes < WRITE_BACK_BYTES_MAX && pauseMs < WRITE_BACK_PAUSE_MS) return false;
+    if (position !== run.end) run.start = position;
+    run.end = end;
+    const bytes = end - run.start;
+    // The clock is read once per MiB, because that would slow a small append down.
+    if (bytes % WRITE_BACK_BYTES_MIN >= end - position || bytes < WRITE_BACK_BYTES_MIN) return false;
+    const nowMs = this.#nowMs();
+    if (position - run.start < WRITE_BACK_BYTES_MIN) run.longSinceMs = nowMs;
+    const pauseMs = nowMs - Math.max(run.longSinceMs, this.#writtenBackMs);
+    if (run.isWritingBack || (bytes < WRITE_BACK_BYTES_MAX && pauseMs < WRITE_BACK_PAUSE_MS)) return false;
     this.#writtenBackMs = Infinity;
-    return true;
+    return (run.isWritingBack = true);
   }
 
-  wroteBack(nowMs: number): void {
-    this.#writtenBackMs = nowMs;
+  wroteBack(run: DirtyRun): void {
+    run.isWritingBack = false;
+    this.#writtenBackMs = this.#nowMs();
   }
 }

@@ -17,6 +17,7 @@ import type { RecordsRegion } from "../../../engine/core/model/records.ts";
 import { openSharedStore } from "../../../engine/embed/shared_store.ts";
 import { makeBatch, marker } from "../../support/log_harness.ts";
 import { append, batchOf, codecs, codeOf, native, newFolder, removeFolders, text, values } from "./folders.ts";
+import { dropCache } from "../../support/drop_cache.ts";
 
 afterAll(removeFolders);
 
@@ -89,7 +90,7 @@ describe("read", () => {
     const logs = disk.list(join(dir, "t-0")).filter((name) => name.endsWith(".log"));
     let next = 0;
     for await (const record of log.read({ maxBytes: 100_000 })) {
-      for (const name of logs) disk.file(join(dir, "t-0", name)).dropCache(0, 1 << 20);
+      for (const name of logs) dropCache(disk.file(join(dir, "t-0", name)), 0, 1 << 20);
       expect(record.offset as number).toBe(next++);
     }
     expect(next).toBe(30);

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeDisk } from "../../support/log_harness.ts";
+import { dropCache } from "../../support/drop_cache.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-direct-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -17,7 +18,7 @@ test("a direct reader returns any range, and leaves the page cache as it was", a
   file.create();
   file.write([bytes], 0);
   file.syncNow();
-  file.dropCache(HALF, bytes.length);
+  dropCache(file, HALF, bytes.length);
   const residency = (): boolean[] => [file.isResident(0, HALF), file.isResident(HALF + 8192, 4096)];
   const before = residency();
 

@@ -20,7 +20,6 @@ import {
   FALLOC_FL_KEEP_SIZE,
   FALLOCATE_GROW,
   type Native,
-  SYNC_FILE_RANGE_WRITE,
 } from "../../../native/native.ts";
 
 const EBADF = 9;
@@ -176,7 +175,6 @@ export function filesContract(native: Native): void {
         expect(native.fdatasync(fd)).toBe(0);
         expect(native.fsync(fd)).toBe(0);
         expect([0, -ENOSYS]).toContain(native.syncfs(fd));
-        expect([0, -ENOSYS]).toContain(native.syncFileRange(fd, 0, 100, SYNC_FILE_RANGE_WRITE));
       });
     });
 

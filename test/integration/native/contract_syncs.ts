@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
-import { cpus, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Native } from "../../../native/native.ts";
 
@@ -77,28 +77,6 @@ export function syncsContract(native: Native): void {
     test("a process lives until it has heard of its syncs, and no longer", async () => {
       const output = await outputOf("for (let round = 0; round < 3; round++) console.log(await sync());");
       expect(output).toBe(`${-EBADF}\n`.repeat(3));
-    });
-
-    test.skipIf(cpus().length < 2)("the thread follows a loop that sleeps, and leaves one that is busy", async () => {
-      const output = await outputOf(`
-        import { readFileSync, readdirSync } from "node:fs";
-        const processorsOf = (name) => {
-          for (const id of readdirSync("/proc/self/task")) {
-            const status = readFileSync("/proc/self/task/" + id + "/status", "latin1");
-            if (status.startsWith("Name:\\t" + name + "\\n")) return /Cpus_allowed_list:\\s*(\\S+)/.exec(status)[1];
-          }
-        };
-        const all = /Cpus_allowed_list:\\s*(\\S+)/.exec(readFileSync("/proc/self/status", "latin1"))[1];
-        const isBound = () => /^\\d+$/.test(processorsOf("sync"));
-        do { await Bun.sleep(1); await sync(); } while (!isBound());
-        console.log("follows");
-        do {
-          const end = performance.now() + 1;
-          while (performance.now() < end);
-          await sync();
-        } while (processorsOf("sync") !== all);
-        console.log("leaves");`);
-      expect(output).toBe("follows\nleaves\n");
     });
   });
 }

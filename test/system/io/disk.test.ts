@@ -20,8 +20,7 @@ import {
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
 import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
-import { ENOSYS } from "../../../native/errno.ts";
-import { SYNC_FILE_RANGE_WRITE, loadNative } from "../../../native/native.ts";
+import { loadNative } from "../../../native/native.ts";
 import type { Native, NativeBuild } from "../../../native/native.ts";
 import { diskContract } from "./disk_contract.ts";
 import type { DiskUnderTest } from "./disk_contract.ts";
@@ -193,7 +192,7 @@ describe("NodeDisk", () => {
       file.create();
       file.write([new Uint8Array(1 << 20)], 0);
       await file.sync();
-      expect(fds).toEqual([]); // too large for a thread near the event loop
+      expect(fds).toEqual([]); // the runtime's pool takes large ones
       file.write([bytes("x")], 1 << 20);
       const outcome = await file.sync().then(() => null, (error: DiskFault) => error.systemCode);
       expect(fds.length).toBe(1);
@@ -234,84 +233,6 @@ describe("NodeDisk", () => {
     const lock = disk.lock(join(dir, ".lock"))!;
     expect(await Promise.all([disk.syncFileSystem(), disk.syncFileSystem()])).toEqual([false, false]);
     lock.release();
-  });
-
-  describe("a small sync is on its way before its thread wakes up", () => {
-    /** A file, what write-back was started for, and the time that a sync seems to take. */
-    function startsOf(answer: number) {
-      const starts: { position: number; length: number; flags: number }[] = [];
-      const { disk, dir } = diskWith(failing({
-        syncFileRange: (_fd: number, position: number, length: number, flags: number) => {
-          starts.push({ position, length, flags });
-          return answer;
-        },
-      }));
-      const clock = spyOn(performance, "now").mockImplementation(() => nowMs);
-      let nowMs = 0;
-      const file = disk.file(join(dir, "f"));
-      file.create();
-      return {
-        disk,
-        file,
-        starts,
-        async sync(tookMs: number) {
-          const done = file.sync();
-          nowMs += tookMs;
-          await done;
-        },
-        end() {
-          clock.mockRestore();
-          file.close();
-        },
-      };
-    }
-
-    test("once the device has shown that it is quick: just what was written since the last sync", async () => {
-      const { end, file, starts, sync } = startsOf(0);
-      file.write([bytes("0123456789")], 0);
-      await sync(0.1);
-      expect(starts).toEqual([]); // nothing was known of the device
-      file.write([bytes("abc")], 10);
-      file.write([bytes("d"), bytes("ef")], 13);
-      await sync(0.1);
-      expect(starts).toEqual([{ position: 10, length: 6, flags: SYNC_FILE_RANGE_WRITE }]);
-      await sync(0.1);
-      expect(starts.length).toBe(1); // nothing new to send
-      end();
-    });
-
-    test("not on a device that takes its time, until it is quick again", async () => {
-      const { end, file, starts, sync } = startsOf(0);
-      const counts: number[] = [];
-      for (const [index, tookMs] of [0.1, 5, 0.1, 0.1].entries()) {
-        file.write([bytes("x")], index);
-        await sync(tookMs);
-        counts.push(starts.length);
-      }
-      expect(counts).toEqual([0, 1, 1, 2]);
-      end();
-    });
-
-    test("not of much at once: that would hold up the caller", async () => {
-      const { end, file, starts, sync } = startsOf(0);
-      await sync(0.1);
-      file.write([new Uint8Array(1 << 20)], 0);
-      await sync(0.1);
-      expect(starts).toEqual([]);
-      end();
-    });
-
-    test("its failure is nobody's: the sync tells", async () => {
-      for (const answer of [-ENOSYS, -5]) {
-        const { disk, end, file, starts, sync } = startsOf(answer);
-        await sync(0.1);
-        file.write([bytes("x")], 0);
-        await sync(0.1);
-        expect(starts.length).toBe(1);
-        expect(disk.fault).toBe(null);
-        end();
-      }
-    });
   });
 
   describe("room behind the end of a file", () => {

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { FILE_CLOSED } from "../../../engine/io/disk.ts";
 import type { Disk } from "../../../engine/io/disk.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
+import { dropCache } from "../../support/drop_cache.ts";
 
 export interface DiskUnderTest {
   readonly disk: Disk;
@@ -298,7 +299,7 @@ function contents(bench: () => Bench): void {
     const { fileWith } = bench();
     const file = fileWith("a", "x".repeat(3_000_000));
     file.syncNow();
-    file.dropCache(0, 3_000_000);
+    dropCache(file, 0, 3_000_000);
     await file.warm(0, 3_000_000);
     expect(file.isResident(0, 3_000_000)).toBe(true);
     const target = new Uint8Array(10);

@@ -17,6 +17,7 @@ const cannotMount = whyNoLoopDevices() !== null || loadNative().build === "off";
 const prelude = (dir: string) => `
   import * as fs from "node:fs";
   ${importing("systemDisk", "engine/io/system/disk_system.ts")}
+  ${importing("dropCache", "test/support/drop_cache.ts")}
   const dir = ${JSON.stringify(dir)};
   const disk = systemDisk({ readOnly: false });
   const written = (file, bytes) => (file.create(), file.write([new Uint8Array(bytes)], 0), file.syncNow(), file);
@@ -103,7 +104,7 @@ test.skipIf(cannotMount)("an index page that the device cannot read is a disk fa
   using cleanUp = new DisposableStack();
   const { mountPoint } = cleanUp.adopt(LoopFileSystem.make("16M", ",noatime"), (made) => made.remove());
   expect(await lookups(mountPoint, `
-    for (const file of indexes) file.dropCache(0, 0);
+    for (const file of indexes) dropCache(file, 0, 0);
     const device = Bun.spawnSync(["findmnt", "-no", "SOURCE", dir]).stdout.toString().trim();
     fs.truncateSync(dir + "/../image", 0);
     Bun.spawnSync(["losetup", "--set-capacity", device]);
@@ -118,7 +119,7 @@ test.skipIf(cannotMount)("on overlayfs, cached ranges are told from cold ones", 
   expect(await outputOf(`${prelude(join(mountPoint, "overlay"))}
     const file = written(disk.file(dir + "/file"), 8 << 20);
     console.log(file.isResident(70_001, 8_000_000));
-    while (file.isResident(70_001, 8_000_000)) file.dropCache(6 << 20, 0), await Bun.sleep(1);
+    while (file.isResident(70_001, 8_000_000)) dropCache(file, 6 << 20, 0), await Bun.sleep(1);
     console.log(file.isResident(70_001, 5_000_000));
   `, ["unshare", "-m", "sh", "-c", mount, mountPoint])).toBe("true\ntrue");
 });

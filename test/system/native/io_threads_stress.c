@@ -25,7 +25,7 @@ static void check(int holds, const char *what) {
   abort();
 }
 
-static void give(double all, i32 number, i32 file) {
+static void give(i32 number, i32 file) {
   u32 count = given[number]++;
   struct io_job *job = &threads[number]->jobs[count % JOBS_A_THREAD];
   u8 *page = pages[number][count % JOBS_A_THREAD];
@@ -36,7 +36,7 @@ static void give(double all, i32 number, i32 file) {
   job->piece_count = 1;
   job->pieces[0].given[0] = (double)(i64)page;
   job->pieces[0].given[1] = 4096;
-  mr_io_submit(all, (double)(i64)threads[number], given[number]);
+  mr_io_submit((double)(i64)threads[number], given[number]);
 }
 
 static double expected(u32 count) {
@@ -52,9 +52,9 @@ int main(void) {
   mr_open();
   fcntl(channel, F_SETFL, 0);
   for (number = 0; number < THREADS; number++) {
-    threads[number] = (struct io_thread *)(i64)mr_io_start(all, number, number == 0);
+    threads[number] = (struct io_thread *)(i64)mr_io_start(all, number);
     /* The last two go to sleep after each job. */
-    while (given[number] < (number < 2 ? JOBS_A_THREAD : 1)) give(all, number, file);
+    while (given[number] < (number < 2 ? JOBS_A_THREAD : 1)) give(number, file);
   }
   while (over < THREADS * JOBS) {
     i32 words[2];
@@ -65,7 +65,7 @@ int main(void) {
     for (; collected[number] != done; collected[number]++, over++) {
       u32 count = collected[number];
       check(threads[number]->jobs[count % JOBS_A_THREAD].result == expected(count), "the result of another job");
-      if (given[number] < JOBS) give(all, number, file);
+      if (given[number] < JOBS) give(number, file);
     }
   }
   for (number = 0; number < THREADS; number++) mr_io_stop((double)(i64)threads[number]);

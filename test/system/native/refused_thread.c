@@ -34,14 +34,14 @@ int main(void) {
   struct io_job *job;
   i32 words[2];
   fcntl(channel, F_SETFL, 0);
-  check(mr_io_start(all, 0, 1) == -ERR_AGAIN, "a refused thread is taken for one");
-  address = mr_io_start(all, 0, 1);
+  check(mr_io_start(all, 0) == -ERR_AGAIN, "a refused thread is taken for one");
+  address = mr_io_start(all, 0);
   check(address > 0 && asked == 2, "start again");
   job = ((struct io_thread *)(i64)address)->jobs;
   job->kind = IO_SYNC;
   job->fd = file;
   job->result = 1;
-  mr_io_submit(all, address, 1);
+  mr_io_submit(address, 1);
   check(read(channel, words, sizeof words) == sizeof words && mr_io_collect(address) == 1, "the end of the job");
   check(job->result == 0, "the result");
   printf("ok\n");

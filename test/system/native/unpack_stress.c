@@ -67,7 +67,7 @@ static struct unpacker {
   i32 expected, given, done;
 } unpackers[THREADS];
 
-static void begin(double all, struct unpacker *own) {
+static void begin(struct unpacker *own) {
   struct io_job *job = &own->thread->jobs[own->given % JOBS_A_THREAD];
   void *pieces[4] = {&own->walk, own->bytes, &own->block, own->room};
   struct record_walk fresh = {0};
@@ -87,7 +87,7 @@ static void begin(double all, struct unpacker *own) {
     ((double *)job->pieces)[2 * at] = (double)(i64)pieces[at];
     ((double *)job->pieces)[2 * at + 1] = 1;
   }
-  mr_io_submit(all, (double)(i64)own->thread, ++own->given);
+  mr_io_submit((double)(i64)own->thread, ++own->given);
 }
 #endif
 
@@ -99,9 +99,9 @@ int main(void) {
   unpack_noise();
   fcntl(channel, F_SETFL, 0);
   for (begun = 0; begun < THREADS; begun++) {
-    unpackers[begun].thread = (struct io_thread *)(i64)mr_io_start(all, begun, 0);
+    unpackers[begun].thread = (struct io_thread *)(i64)mr_io_start(all, begun);
     check((i64)unpackers[begun].thread > 0, "no thread");
-    begin(all, &unpackers[begun]);
+    begin(&unpackers[begun]);
   }
   while (over < begun) {
     struct unpacker *own;
@@ -112,7 +112,7 @@ int main(void) {
     check(own->thread->jobs[own->done++ % JOBS_A_THREAD].result == own->expected, "the result of another job");
     over++;
     if (begun == JOBS) continue;
-    begin(all, own);
+    begin(own);
     begun++;
   }
   for (number = 0; number < THREADS; number++) mr_io_stop((double)(i64)unpackers[number].thread);

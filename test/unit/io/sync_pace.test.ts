@@ -1,35 +1,43 @@
 import { expect, test } from "bun:test";
-import { SyncPace } from "../../../engine/io/system/sync_pace.ts";
+import { DirtyRun, SyncPace } from "../../../engine/io/system/sync_pace.ts";
 
 const MIB = 1 << 20;
 
-/** How the second of two fsyncs runs. */
-function secondWay({ bytes = 100, mayBlock = true, meanwhile = (_: SyncPace): unknown => 0, pauseMs = 0, tookMs = 0.2 }) {
+/** Whether the second of two fsyncs runs on the event loop. */
+function isInline({ bytes = 100, mayBlock = true, meanwhile = (_: SyncPace): unknown => 0, pauseMs = 0, tookMs = 0.2 }) {
   const pace = new SyncPace(mayBlock);
-  expect(pace.begin(100, 0)).toBe("thread");
+  expect(pace.begin(100, 0)).toBe(false);
   meanwhile(pace);
   pace.end(0, tookMs);
-  pace.wrote();
+  pace.wrote(new DirtyRun(), 0, bytes);
   return pace.begin(bytes, tookMs + pauseMs);
 }
 
 test("only a program that awaits one small append after the other, on a fast disk, fsyncs on its event loop", () => {
-  expect(secondWay({})).toBe("inline");
-  expect(secondWay({ mayBlock: false })).toBe("early");
-  expect(secondWay({ pauseMs: 2 })).toBe("early");
-  expect(secondWay({ meanwhile: (pace) => pace.wrote() })).toBe("early");
-  expect(secondWay({ meanwhile: (pace) => pace.begin(100, 0) })).toBe("early");
-  expect(secondWay({ tookMs: 2 })).toBe("thread");
-  expect(secondWay({ bytes: MIB })).toBe("thread");
+  expect(isInline({})).toBe(true);
+  expect(isInline({ mayBlock: false })).toBe(false);
+  expect(isInline({ pauseMs: 2 })).toBe(false);
+  expect(isInline({ meanwhile: (pace) => pace.wrote(new DirtyRun(), 0, 1) })).toBe(false);
+  expect(isInline({ meanwhile: (pace) => pace.begin(100, 0) })).toBe(false);
+  expect(isInline({ tookMs: 2 })).toBe(false);
+  expect(isInline({ bytes: MIB })).toBe(false);
 });
 
 test("small writebacks come one at a time with pauses, and large ones at once", () => {
-  const pace = new SyncPace(false);
-  expect(pace.beginsWriteBack(MIB, 0, 49)).toBe(false); // its owner fsyncs it anyway
-  expect(pace.beginsWriteBack(MIB, 0, 50)).toBe(true);
-  expect(pace.beginsWriteBack(MIB, 0, 500)).toBe(false);
-  pace.wroteBack(500);
-  expect(pace.beginsWriteBack(MIB, 0, 549)).toBe(false);
-  expect(pace.beginsWriteBack(MIB, 0, 550)).toBe(true);
-  expect(pace.beginsWriteBack(32 * MIB, 550, 550)).toBe(true);
+  let nowMs = 0;
+  const pace = new SyncPace(false, () => nowMs);
+  const [one, other] = [new DirtyRun(), new DirtyRun()];
+  const writesBack = (run: DirtyRun, atMs: number, bytes = MIB) => {
+    nowMs = atMs;
+    return pace.wrote(run, run.end, run.end + bytes);
+  };
+  expect([writesBack(one, 0), writesBack(other, 0)]).toEqual([false, false]);
+  expect(writesBack(one, 49)).toBe(false); // its owner fsyncs it anyway
+  expect(writesBack(one, 50)).toBe(true);
+  expect(writesBack(other, 500)).toBe(false);
+  pace.wroteBack(one);
+  expect(writesBack(other, 549)).toBe(false);
+  expect(writesBack(other, 550)).toBe(true);
+  expect(writesBack(one, 550, 32 * MIB)).toBe(true);
+  expect(writesBack(one, 550, 32 * MIB)).toBe(false);
 });

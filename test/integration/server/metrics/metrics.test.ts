@@ -14,6 +14,7 @@ import { seriesOf } from "../../../support/scrape.ts";
 import type { Series } from "../../../support/scrape.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
+import { dropCache } from "../../../support/drop_cache.ts";
 
 const TRAFFIC = "kafka_server_brokertopicmetrics";
 const PRODUCE = { request: produceRequest, response: produceResponse };
@@ -118,7 +119,7 @@ test("a read of what is not in the page cache", async () => {
   await produce();
   await fetchFrom(0);
   expect(await valueOf("millrace_cold_reads")).toBe(0);
-  disk.file(`${running.dir}/t-0/${"0".repeat(20)}.log`).dropCache(0, 0);
+  dropCache(disk.file(`${running.dir}/t-0/${"0".repeat(20)}.log`), 0, 0);
   await fetchFrom(0);
   expect(await valueOf("millrace_cold_reads")).toBeGreaterThan(0);
 });

@@ -18,6 +18,7 @@ import type { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { until } from "../../../support/broker/harness.ts";
 import { REACTOR_NETS } from "../../../support/nets.ts";
+import { dropCache } from "../../../support/drop_cache.ts";
 
 const FILE_BYTES = 6 * 1024 * 1024;
 const HEAD_BYTES = 21;
@@ -162,7 +163,7 @@ describe.each(REACTOR_NETS)("%s", (netName, net) => {
 
   test("ranges that are not in the page cache come whole", async () => {
     file.syncNow();
-    file.dropCache(0, FILE_BYTES);
+    dropCache(file, 0, FILE_BYTES);
     const { listener } = serve(net, () => file);
     const readers = await readersOf(listener.port, 3);
     await expectAll(readers);
