@@ -13,7 +13,7 @@ export interface ClientsRun {
   readonly nodes: number;
   readonly records: number;
   readonly rounds: number;
-  /** Rounds before these: a JVM compiles for about a minute. Millrace gets only one. */
+  /** Rounds before these. Both JIT compilers need about two million records. */
   readonly warmRounds: number;
   readonly sides: readonly Side[];
   readonly tools: readonly ClientTool[];
@@ -23,7 +23,7 @@ export interface ClientsRun {
 /** In each round every side gets every client, on topics of its own. A consumer reads what its producer wrote. */
 export async function measureClients(run: ClientsRun): Promise<ClientRow[]> {
   const { nodes, rounds, sides, tools } = run;
-  const warmRounds = ({ peer }: Side): number => (peer === null ? run.warmRounds : Math.min(1, run.warmRounds));
+  const warmRounds = (): number => run.warmRounds;
   const taken = await inRounds(sides, { rounds, warmRounds }, (side, round) => takeRound(run, side, round));
   return tools.map((tool) => ({
     title: tool.title, unit: tool.unit, nodes,
