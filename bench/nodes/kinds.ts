@@ -1,7 +1,9 @@
 /** How nodes of Millrace and of Apache Kafka are formatted and started. */
 import { kafkaCommand, kafkaFormatCommand } from "../../engine/cli/bench/kafka_side.ts";
-import { CLUSTER_ID } from "../../test/support/node/nodes.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { CLUSTER_ID, ask, eventually } from "../../test/support/node/nodes.ts";
 import { kafkaLibrary } from "../load/targets.ts";
+import { TIMEOUT_MS } from "./trio.ts";
 import type { Kind } from "./trio.ts";
 
 export function millraceKind(entry: string, properties: Kind["properties"]): Kind {
@@ -9,7 +11,7 @@ export function millraceKind(entry: string, properties: Kind["properties"]): Kin
   return {
     name: "millrace",
     properties,
-    ready: /^millrace ready/m,
+    untilReady: (program) => program.waitFor(/^millrace ready/m, TIMEOUT_MS),
     format: (file) => [...bun, "format", "--cluster-id", CLUSTER_ID, "--config", file],
     serve: (file) => [...bun, "serve", "--config", file],
   };
@@ -21,7 +23,11 @@ export async function kafkaKind(): Promise<Kind> {
   return {
     name: "kafka",
     properties: {},
-    ready: /Kafka Server started/,
+    // Kafka logs nothing when its jars lack an SLF4J binding, as those that the benchmarks download do.
+    untilReady: (_, port) => eventually(
+      () => ask(port, metadataRequest, metadataResponse, { topics: [] }),
+      ({ brokers }) => brokers.some((broker) => broker.port === port),
+    ),
     format: (file) => kafkaFormatCommand(libs, file),
     serve: (file) => kafkaCommand(libs, file).toSpliced(1, 0, logging),
   };

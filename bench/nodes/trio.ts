@@ -13,13 +13,13 @@ import { BenchCluster, type ClusterBroker } from "../load/clusters.ts";
 import { newDir } from "../load/targets.ts";
 
 const IDS = [1, 2, 3];
-const TIMEOUT_MS = 120_000;
+export const TIMEOUT_MS = 120_000;
 
 /** How nodes of Millrace or of Apache Kafka are run, given their properties file. */
 export interface Kind {
   readonly name: "millrace" | "kafka";
   readonly properties: Readonly<Record<string, string>>;
-  readonly ready: RegExp;
+  untilReady(program: Program, port: number): Promise<unknown>;
   format(file: string): readonly string[];
   serve(file: string): readonly string[];
 }
@@ -50,7 +50,7 @@ export class TrioNode implements ClusterBroker {
   async start(): Promise<void> {
     if (this.#program?.hasExited === false) return;
     this.#program = Program.start(this.#kind.serve(this.#file));
-    await this.#program.waitFor(this.#kind.ready, TIMEOUT_MS);
+    await this.#kind.untilReady(this.#program, this.port);
   }
 
   async stop(): Promise<void> {
