@@ -42,8 +42,8 @@ const jars = `${await kafkaLibrary()}/*`;
 const rdkafka = rdkafkaPerformance();
 useSameCongestionControl(tell);
 if (rdkafka === null) tell("without rdkafka_performance: it needs librdkafka-dev (apt-get) and a C compiler");
-const tools = clientTools({ jars, rdkafka, payloads: payloadFile(newDir(null, "payloads")) })
-  .filter(({ name }) => names.length === 0 || names.includes(name));
+const allTools = clientTools({ jars, rdkafka, payloads: payloadFile(newDir(null, "payloads")) });
+const tools = allTools.filter(({ name }) => names.length === 0 || names.includes(name));
 const properties = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));
 
 const rows: ClientRow[] = [];
@@ -64,6 +64,7 @@ if (flags.publish === true || flags.to !== undefined) {
   mkdirSync(folder, { recursive: true });
   const before = readRelease(currentVersion(), folder);
   const kept = clientRows(before).filter((old) => !rows.some(({ nodes, title }) => old.nodes === nodes && old.title === title));
+  const placeOf = (row: ClientRow): number => allTools.findIndex(({ title }) => title === row.title);
   const release = withMeasurement(before, {
     scenario: "clients",
     about: "real clients at their defaults",
@@ -72,7 +73,7 @@ if (flags.publish === true || flags.to !== undefined) {
     tookSeconds: Math.round(performance.now() / 1_000),
     lines: [],
     notes: [],
-    details: { rows: [...rows, ...kept].toSorted((one, other) => one.nodes - other.nodes) },
+    details: { rows: [...rows, ...kept].toSorted((one, other) => one.nodes - other.nodes || placeOf(one) - placeOf(other)) },
   });
   writeRelease(release, folder);
   renderRelease(release, flags.to ?? null);
