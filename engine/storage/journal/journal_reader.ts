@@ -27,7 +27,7 @@ export class JournalReader {
     this.#file.read(header, 0, header.length, 0);
     if (header.every((byte) => byte === 0)) return;
     this.#first = this.#next(useOf(header));
-    // Without the first header, the reader cannot tell this use from an earlier one that must not be replayed.
+    // Without the first header, the reader cannot tell this use from an old one that it must not replay.
     if (this.#first === null && blockLength(header) === null) this.corruptBlocks++;
   }
 

@@ -480,7 +480,8 @@ class LogRecovery {
       return;
     }
     // A batch may end with a few zeros of its own.
-    this.#truncatedBytes += (fileBytes - writtenBytes < BATCH_HEADER_BYTES ? fileBytes : writtenBytes) - validBytes;
+    const tornEnd = fileBytes - writtenBytes < BATCH_HEADER_BYTES ? fileBytes : writtenBytes;
+    this.#truncatedBytes += tornEnd - validBytes;
     this.#notes.push(
       `${path}: truncated at byte ${validBytes} of ${fileBytes}, ` +
         `next offset ${segment.nextOffset}: ${reason}`,
@@ -566,7 +567,7 @@ class LogRecovery {
 
 const ZERO_CHUNK_BYTES = 64 * 1024;
 
-/** Where the zeros at the end of [start, end) begin: they were reserved for batches that were never written. */
+/** Where the zeros at the end of [start, end) begin: that space was reserved and never written. */
 function endOfWritten(file: DiskFile, start: number, end: number): number {
   const chunk = new Uint8Array(Math.min(ZERO_CHUNK_BYTES, end - start));
   for (let to = end; to > start; to -= chunk.length) {
