@@ -34,7 +34,7 @@ struct io_thread {
   /* Counts since the start; a job's place is its count modulo JOBS_A_THREAD. */
   u32 given, done;
   i32 is_asleep, has_rung, is_quitting;
-  i32 number;
+  i32 number, is_for_syncs;
   i32 channel; /* the end that threads write to */
   thread_id thread;
   const struct io_threads *shared;
@@ -145,7 +145,7 @@ static void *run_io_thread(void *given) {
   struct io_thread *thread = given;
   i32 words[2] = {thread->number, 0};
   u32 done;
-  name_thread("io");
+  name_thread(thread->is_for_syncs ? "sync" : "io");
   for (done = 0;; done++) {
     struct io_job *job = &thread->jobs[done % JOBS_A_THREAD];
     while (LOAD(thread->given) == done) {
@@ -192,12 +192,13 @@ EXPORT double mr_io_channel(double address) {
 }
 
 /* The address of a new thread, which is that of its ring, or -errno. It says `number` on the channel. */
-EXPORT double mr_io_start(double address, double number) {
+EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
 #if HAS_THREADS
   i64 result = (i64)mr_map_memory(sizeof(struct io_thread));
   struct io_thread *thread = (struct io_thread *)result;
   if (result < 0) return (double)result;
   thread->number = (i32)number;
+  thread->is_for_syncs = is_for_syncs != 0;
   thread->shared = (struct io_threads *)(i64)address;
   thread->channel = thread->shared->ends[1];
   result = start_thread(&thread->thread, run_io_thread, thread);

@@ -88,6 +88,8 @@ interface Given {
 export interface IoThread {
   readonly address: number;
   readonly words: Float64Array;
+  /** Where it waits while it has no job. */
+  readonly home: IoThread[];
   /** Oldest first. Those beyond JOBS_A_THREAD wait for room in the ring. */
   readonly jobs: Given[];
   crew: Crew;
@@ -112,6 +114,7 @@ export class IoThreads {
   readonly #all: IoThread[] = [];
   /** The one that worked last has the next turn: it is most likely still awake. */
   readonly #idle: IoThread[] = [];
+  readonly #idleForSyncs: IoThread[] = [];
   readonly #syncCrew: Crew = { threads: [] };
   readonly #out = new Float64Array(PIECES_AT - OUT_AT);
   #busyCount = 0;
@@ -126,7 +129,7 @@ export class IoThreads {
     this.#isReleasing = this.#busyCount > 0;
     if (this.#isReleasing || this.#channel === null) return;
     for (const { address } of this.#all.splice(0)) this.#c.mr_io_stop(address);
-    this.#idle.length = 0;
+    this.#idle.length = this.#idleForSyncs.length = 0;
     this.#channel.close();
     this.#channel = null;
     this.#c.mr_io_close(this.#address);
@@ -135,8 +138,8 @@ export class IoThreads {
   /** Starts a thread unless there is one. False: the system refuses. */
   prepare(): boolean {
     this.#isReleasing = false;
-    if (this.#all.length > 0) return true;
-    const thread = this.#start();
+    if (this.#all.some(({ home }) => home === this.#idle)) return true;
+    const thread = this.#start(this.#idle);
     if (thread !== null) this.#idle.push(thread);
     return thread !== null;
   }
@@ -147,7 +150,8 @@ export class IoThreads {
     const { threads } = crew;
     for (const thread of threads) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
     const wantsMore = idlest === undefined || idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax;
-    const thread = (wantsMore ? this.#hire(crew) : null) ?? idlest ?? this.#all[0];
+    const thread = (wantsMore ? this.#hire(this.#idle, crew) : null) ?? idlest ??
+      this.#all.find(({ home }) => home === this.#idle);
     if (thread === undefined) queueMicrotask(() => done(-EAGAIN, this.#out));
     else this.#give(thread, job, done, crew.watch);
   }
@@ -155,7 +159,7 @@ export class IoThreads {
   /** See Native.fdatasyncBeside. */
   sync(fd: number, done: JobDone, write?: DirectWrite): boolean {
     const isFull = this.#syncCrew.threads.length === SYNC_THREADS_MAX;
-    const thread = isFull ? null : this.#hire(this.#syncCrew);
+    const thread = isFull ? null : this.#hire(this.#idleForSyncs, this.#syncCrew);
     if (thread === null) return false;
     const pieces = write === undefined ? NO_PIECES : [write.pages];
     const length = write?.zeroBytes ?? 0;
@@ -163,8 +167,8 @@ export class IoThreads {
     return true;
   }
 
-  #hire(crew: Crew): IoThread | null {
-    const thread = this.#idle.pop() ?? this.#start();
+  #hire(home: IoThread[], crew: Crew): IoThread | null {
+    const thread = home.pop() ?? this.#start(home);
     if (thread === null) return null;
     thread.crew = crew;
     crew.threads.push(thread);
@@ -172,17 +176,17 @@ export class IoThreads {
     return thread;
   }
 
-  #start(): IoThread | null {
+  #start(home: IoThread[]): IoThread | null {
     if (this.#channel === null) {
       this.#address = this.#c.mr_io_open();
       if (this.#address < 0) return refused(this.#address);
       this.#channel = new ThreadChannel(this.#c.mr_io_channel(this.#address), this.#collect);
     }
-    const address = this.#c.mr_io_start(this.#address, this.#all.length);
+    const address = this.#c.mr_io_start(this.#address, this.#all.length, home === this.#idle ? 0 : 1);
     if (address < 0) return refused(address);
     const words = new Float64Array(memoryAt(address, JOBS_A_THREAD * JOB_WORDS * 8));
     const crew = { threads: [] };
-    const thread = { address, words, jobs: [], crew, bytes: 0, submitted: 0, collected: 0 };
+    const thread = { address, words, home, jobs: [], crew, bytes: 0, submitted: 0, collected: 0 };
     this.#all.push(thread);
     return thread;
   }
@@ -242,7 +246,7 @@ export class IoThreads {
     const { threads } = thread.crew;
     threads[threads.indexOf(thread)] = threads[threads.length - 1]!;
     threads.pop();
-    this.#idle.push(thread);
+    thread.home.push(thread);
     if (--this.#busyCount === 0) this.#channel!.release();
   }
 }

@@ -65,7 +65,7 @@ export const SHIM_SYMBOLS = {
   mr_has_threads: { args: [], returns: "f64" },
   mr_io_open: { args: [], returns: "f64" },
   mr_io_channel: { args: ["f64"], returns: "f64" },
-  mr_io_start: { args: ["f64", "f64"], returns: "f64" },
+  mr_io_start: { args: ["f64", "f64", "f64"], returns: "f64" },
   mr_io_submit: { args: ["f64", "f64"], returns: "f64" },
   mr_io_collect: { args: ["f64"], returns: "f64" },
   mr_io_stop: { args: ["f64"], returns: "f64" },

@@ -16,7 +16,7 @@ const PRELUDE = `
   import * as fs from "node:fs";
   ${importing("openLog", "engine/embed/index.ts")}
   ${importing("threadsNamed", "test/support/native/threads.ts")}
-  const threads = () => (threadsNamed("io").length > 0 ? "io" : "");
+  const threads = () => ["io", "sync"].filter((name) => threadsNamed(name).length > 0).join();
   const until = async (isSo) => { while (!isSo()) await Bun.sleep(5); };
   async function use() {
     const log = await openLog({ dir: fs.mkdtempSync(${JSON.stringify(join(root, "log-"))}), topic: "t", flush: "commit" });
@@ -51,7 +51,7 @@ describe.skipIf(!loadNative().capabilities.threads)("the native library", () => 
         await other.close();
         await until(() => threads() === "" && sockets() === before);
       }
-    `)).toBe("io\nio");
+    `)).toBe("io,sync\nio,sync");
   });
 
   test("leaves no thread behind a Worker that is terminated", async () => {

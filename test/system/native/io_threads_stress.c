@@ -52,7 +52,7 @@ int main(void) {
   mr_open();
   fcntl(channel, F_SETFL, 0);
   for (number = 0; number < THREADS; number++) {
-    threads[number] = (struct io_thread *)(i64)mr_io_start(all, number);
+    threads[number] = (struct io_thread *)(i64)mr_io_start(all, number, number == 0);
     /* The last two go to sleep after each job. */
     while (given[number] < (number < 2 ? JOBS_A_THREAD : 1)) give(number, file);
   }

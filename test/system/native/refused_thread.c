@@ -34,8 +34,8 @@ int main(void) {
   struct io_job *job;
   i32 words[2];
   fcntl(channel, F_SETFL, 0);
-  check(mr_io_start(all, 0) == -ERR_AGAIN, "a refused thread is taken for one");
-  address = mr_io_start(all, 0);
+  check(mr_io_start(all, 0, 1) == -ERR_AGAIN, "a refused thread is taken for one");
+  address = mr_io_start(all, 0, 1);
   check(address > 0 && asked == 2, "start again");
   job = ((struct io_thread *)(i64)address)->jobs;
   job->kind = IO_SYNC;

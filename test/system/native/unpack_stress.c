@@ -99,7 +99,7 @@ int main(void) {
   unpack_noise();
   fcntl(channel, F_SETFL, 0);
   for (begun = 0; begun < THREADS; begun++) {
-    unpackers[begun].thread = (struct io_thread *)(i64)mr_io_start(all, begun);
+    unpackers[begun].thread = (struct io_thread *)(i64)mr_io_start(all, begun, 0);
     check((i64)unpackers[begun].thread > 0, "no thread");
     begin(&unpackers[begun]);
   }
