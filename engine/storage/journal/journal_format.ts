@@ -120,6 +120,11 @@ export function isOfUse(header: Uint8Array, { generation, key }: Use): boolean {
   return readInt64(header, GENERATION_AT) === generation && uuidFromBytes(header, KEY_AT) === key;
 }
 
+/** Copies the generation and the key from one block header to another. */
+export function copyUse(source: Uint8Array, target: Uint8Array): void {
+  target.set(source.subarray(GENERATION_AT, LENGTH_AT), GENERATION_AT);
+}
+
 /** The entries of a block that `readBlock` found whole. `bytes` are views. */
 export function* readEntries(block: Uint8Array, length: number): Generator<Entry, void, undefined> {
   for (let at = BLOCK_HEADER_BYTES; at < length; ) {

@@ -5,6 +5,7 @@ import {
   BLOCK_HEADER_BYTES,
   PAGE_BYTES,
   blockLength,
+  copyUse,
   isOfUse,
   pagesUpTo,
   readBlock,
@@ -26,7 +27,7 @@ export class JournalReader {
     const header = new Uint8Array(BLOCK_HEADER_BYTES);
     this.#file.read(header, 0, header.length, 0);
     if (header.every((byte) => byte === 0)) return;
-    this.#first = this.#next(useOf(header));
+    this.#first = this.#next(useOf(header)) ?? this.#repairFirst(header);
     // Without the first header, the reader cannot tell this use from an old one that it must not replay.
     if (this.#first === null && blockLength(header) === null) this.corruptBlocks++;
   }
@@ -58,6 +59,21 @@ export class JournalReader {
     if (completed !== null) return completed;
     this.corruptBlocks++;
     return this.#load(successorAt, use);
+  }
+
+  /** The first block's checksum proves whether its generation and key were those of the second block. */
+  #repairFirst(header: Uint8Array): Block | null {
+    const length = blockLength(header);
+    if (length === null) return null;
+    const secondAt = pagesUpTo(length);
+    this.#bytes = new Uint8Array(secondAt + PAGE_BYTES);
+    this.#file.read(this.#bytes, 0, this.#bytes.length, 0);
+    copyUse(this.#bytes.subarray(secondAt), this.#bytes);
+    const block = readBlock(this.#bytes, scans().crc32c);
+    if (block?.length !== length) return null;
+    if (!isOfUse(header, block)) this.corruptBlocks++;
+    this.#position = secondAt;
+    return block;
   }
 
   /** The length in a corrupt header means nothing, so the reader tries every page that a block could span. */

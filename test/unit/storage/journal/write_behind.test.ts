@@ -4,6 +4,7 @@ import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
 import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
 import { PAGE_BYTES } from "../../../../engine/storage/journal/journal_format.ts";
+import { JournalReader } from "../../../../engine/storage/journal/journal_reader.ts";
 import { journaledRuns } from "../../../../engine/storage/journal/journal_replay.ts";
 import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
@@ -183,6 +184,7 @@ test("a replay knows a log by its records when partition.metadata was removed", 
 
 test.each([
   ["an entry of the first block", 100], ["the magic of the first block", 0], ["the length of the first block", 33],
+  ["the generation of the first block", 15], ["the key of the first block", 20],
   ["the magic of a later block", PAGE_BYTES], ["the key of a later block", PAGE_BYTES + 20],
 ])("a replay goes on behind corruption in %s, and warns of it", async (_, position) => {
   const { disk, pass, send, sent } = await world();
@@ -193,6 +195,17 @@ test.each([
   killed.flip(`${JOURNAL}/0`, position, 1);
   expect(readValues(openDirectory({ disk: killed, logger }).log("t", 0, COMMIT))).toEqual(sent);
   expect(logger.lines.join()).toContain("warn the journal has corrupt blocks");
+});
+
+test("a replay takes nothing from an earlier generation behind a torn first block", async () => {
+  const { disk, send } = await world();
+  await send();
+  await send();
+  const killed = disk.kill();
+  expect(new JournalReader(killed, `${JOURNAL}/0`).generation).toBe(1);
+  // The next use of the file has another generation, and so another checksum.
+  for (const position of [4, 15]) killed.flip(`${JOURNAL}/0`, position, 1);
+  expect([...new JournalReader(killed, `${JOURNAL}/0`).entries()]).toEqual([]);
 });
 
 test("a replay warns when the first header is destroyed", async () => {
