@@ -382,15 +382,7 @@ static double scan_batch(double *out, i32 flags, const struct piece *pieces, i32
   return reason;
 }
 
-EXPORT double mr_scan_batch(double *out, double flags, const u8 *bytes, double size, double tables) {
-  struct piece piece;
-  piece.bytes = bytes;
-  piece.size = (i64)size;
-  return scan_batch(out, (i32)flags, &piece, 1, TABLES_AT(tables));
-}
-
-EXPORT double mr_scan_batch_pieces(double *out, double flags, union piece_slot *table, double count,
-                                   double tables) {
+EXPORT double mr_scan_batch(double *out, double flags, union piece_slot *table, double count, double tables) {
   return scan_batch(out, (i32)flags, take_pieces(table, (i32)count), (i32)count, TABLES_AT(tables));
 }
 

@@ -183,12 +183,3 @@ EXPORT double mr_crc32c(const u8 *bytes, double start, double end, double seed, 
   u32 state = ~(u32)(i64)seed;
   return (double)(i64)(u32)~crc_update(tables, state, bytes + (i64)start, (i64)end - (i64)start);
 }
-
-EXPORT double mr_crc32c_pieces(union piece_slot *table, double count, double seed, double address) {
-  const struct crc_tables *tables = TABLES_AT(address);
-  const struct piece *pieces = take_pieces(table, (i32)count);
-  u32 state = ~(u32)(i64)seed;
-  i32 i;
-  for (i = 0; i < count; i++) state = crc_update(tables, state, pieces[i].bytes, pieces[i].size);
-  return (double)(i64)(u32)~state;
-}

@@ -155,7 +155,6 @@ EXPORT double mr_resident_mapped(double fd, double position, double length) {
 #define F_DUPFD_CLOEXEC 1030
 #define F_OFD_SETLK 37
 #define F_WRLCK 1
-#define F_UNLCK 2
 
 struct file_lock {
   u16 type, whence;
@@ -164,9 +163,9 @@ struct file_lock {
 };
 
 /* The whole file, however long it grows: start 0, length 0. */
-EXPORT double mr_lock(double fd, double on) {
+EXPORT double mr_lock(double fd) {
   struct file_lock lock;
-  lock.type = on != 0 ? F_WRLCK : F_UNLCK;
+  lock.type = F_WRLCK;
   lock.whence = 0;
   lock.start = 0;
   lock.length = 0;

@@ -110,10 +110,9 @@ export interface Native {
   mapFile(fd: number, length: number): MappedFile;
   /**
    * Takes the OFD write lock over the whole file without waiting; the fd is open for writing. False:
-   * somebody else holds it. Throws NativeError.
+   * somebody else holds it. Closing the file releases it. Throws NativeError.
    */
   lockFile(fd: number): boolean;
-  unlockFile(fd: number): void;
 
   // Sockets: -EAGAIN when nothing could move
 
@@ -202,19 +201,14 @@ export interface NativeCapabilities {
   readonly mmap: boolean;
   /** fallocate reserves blocks; otherwise it can only set the size. */
   readonly fallocate: boolean;
-  /** CRC-32C folds with wide carry-less multiplication. */
-  readonly wideCrc: boolean;
   /** How CRC-32C is computed: "folding", "mixed", "instruction", "table" or "javascript". */
   readonly crc: string;
 }
 
 export const FALLOCATE_GROW = 0;
 export const FALLOC_FL_KEEP_SIZE = 1;
-export const FALLOC_FL_PUNCH_HOLE = 2;
 
-export const FADVISE_NORMAL = 0;
 export const FADVISE_RANDOM = 1;
-export const FADVISE_SEQUENTIAL = 2;
 export const FADVISE_WILLNEED = 3;
 export const FADVISE_DONTNEED = 4;
 

@@ -33,7 +33,6 @@ export class PortableNative {
     cachestat: false,
     mmap: false,
     fallocate: false,
-    wideCrc: false,
     crc: "javascript",
   } as const;
 
@@ -157,11 +156,7 @@ export class PortableNative {
   }
 
   lockFile(fd: number): boolean {
-    return setFileLock(fd, true);
-  }
-
-  unlockFile(fd: number): void {
-    setFileLock(fd, false);
+    return setFileLock(fd);
   }
 
   send(_socketFd: number, _bytes: Uint8Array, _at: number, _length: number): number {

@@ -42,7 +42,6 @@ const PAGE_BYTES_KNOWN = process.arch === "x64";
 const COLD_READS_BLOCK = "reads that miss the page cache can block the event loop";
 
 const CRC_KINDS = ["", "table", "instruction", "mixed", "folding"];
-const CRC_FOLDING = 4;
 
 /**
  * ShimNative: the native surface over the C shim, whichever compiler built it. Asserts every argument,
@@ -62,7 +61,6 @@ export class ShimNative {
     readonly cachestat: boolean;
     readonly mmap: boolean;
     readonly fallocate: boolean;
-    readonly wideCrc: boolean;
     readonly crc: string;
   };
   readonly #c: ShimSymbols;
@@ -90,7 +88,6 @@ export class ShimNative {
       cachestat: cachestat !== -ENOSYS && cachestat !== -EPERM,
       mmap: true,
       fallocate: true,
-      wideCrc: kind === CRC_FOLDING,
       crc: CRC_KINDS[kind]!,
     };
   }
@@ -268,16 +265,10 @@ export class ShimNative {
 
   lockFile(fd: number): boolean {
     assertFd(fd);
-    const result = this.#c.mr_lock(fd, 1);
+    const result = this.#c.mr_lock(fd);
     if (result === -EAGAIN || result === -EACCES) return false;
     if (result < 0) throw new NativeError("fcntl(F_OFD_SETLK)", result);
     return true;
-  }
-
-  unlockFile(fd: number): void {
-    assertFd(fd);
-    const result = this.#c.mr_lock(fd, 0);
-    if (result < 0) throw new NativeError("fcntl(F_OFD_SETLK)", result);
   }
 
   send(socketFd: number, bytes: Uint8Array, at: number, length: number): number {
@@ -372,24 +363,16 @@ export class ShimNative {
   };
 
   crc32cPieces(pieces: readonly Uint8Array[], seed = 0): number {
-    if (pieces.length === 1) return this.crc32c(pieces[0]!, 0, pieces[0]!.length, seed);
     let crc = seed;
-    for (let from = 0; from < pieces.length; from += PIECES_MAX) {
-      crc = this.#c.mr_crc32c_pieces(this.#table, this.#fillTable(pieces, from), crc, this.#crcTables);
-    }
+    for (const piece of pieces) crc = this.crc32c(piece, 0, piece.length, crc);
     return crc;
   }
 
   scanBatch(pieces: readonly Uint8Array[], out: BatchScan, flags = SCAN_PRODUCE): number {
     const words = this.#scanOut;
-    let reason: number;
-    if (pieces.length === 1) {
-      reason = this.#c.mr_scan_batch(words, flags, pieces[0]!, pieces[0]!.length, this.#crcTables);
-    } else {
-      const list = pieces.length > PIECES_MAX ? [Buffer.concat(pieces)] : pieces;
-      const count = this.#fillTable(list, 0);
-      reason = this.#c.mr_scan_batch_pieces(words, flags, this.#table, count, this.#crcTables);
-    }
+    const list = pieces.length > PIECES_MAX ? [Buffer.concat(pieces)] : pieces;
+    const count = this.#fillTable(list, 0);
+    const reason = this.#c.mr_scan_batch(words, flags, this.#table, count, this.#crcTables);
     takeScan(words, out, reason, flags);
     return reason;
   }

@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 21;
+export const ABI_VERSION = 22;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -29,7 +29,7 @@ export const SHIM_SYMBOLS = {
   mr_touch: { args: ["f64", "f64"], returns: "f64" },
   mr_mmap: { args: ["f64", "f64"], returns: "f64" },
   mr_munmap: { args: ["f64", "f64"], returns: "f64" },
-  mr_lock: { args: ["f64", "f64"], returns: "f64" },
+  mr_lock: { args: ["f64"], returns: "f64" },
   mr_dup: { args: ["f64"], returns: "f64" },
   mr_close: { args: ["f64"], returns: "f64" },
   mr_send: { args: ["f64", "ptr", "f64", "f64"], returns: "f64" },
@@ -72,9 +72,7 @@ export const SHIM_SYMBOLS = {
   mr_io_close: { args: ["f64"], returns: "f64" },
   mr_crc_prepare: { args: ["f64", "f64"], returns: "f64" },
   mr_crc32c: { args: ["ptr", "f64", "f64", "f64", "f64"], returns: "f64" },
-  mr_crc32c_pieces: { args: ["ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_scan_batch: { args: ["ptr", "f64", "ptr", "f64", "f64"], returns: "f64" },
-  mr_scan_batch_pieces: { args: ["ptr", "f64", "ptr", "f64", "f64"], returns: "f64" },
   mr_walk_records: { args: ["ptr", "ptr", "f64", "f64"], returns: "f64" },
   mr_unpack_and_walk: { args: ["ptr", "ptr", "ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_copy: { args: ["ptr", "ptr", "f64", "f64"], returns: "f64" },

@@ -113,10 +113,7 @@ group("files", () => {
   bench("residentNowait over 1 MiB", () => native.residentNowait(fd, 0, MIB));
   bench("isResident over 64 KiB", () => native.isResident(fd, 0, 64 * KIB));
   bench("mapFile and unmap of 64 KiB", () => native.mapFile(fd, 64 * KIB).unmap());
-  bench("lockFile and unlockFile", () => {
-    native.lockFile(fd);
-    native.unlockFile(fd);
-  });
+  bench("lockFile", () => native.lockFile(fd));
   bench("dup and close", () => {
     const second = native.dup(fd);
     if (second >= 0) native.close(second);

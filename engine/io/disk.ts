@@ -203,14 +203,12 @@ export interface DiskFile {
    */
   writeSoon(pieces: readonly Uint8Array[], position: number, isBackground?: boolean): Soon<void>;
   /** Reserves blocks; the file is at least position + length long afterwards, zeros where new. */
-  allocate(position: number, length: number): void;
   allocateSoon(position: number, length: number): Soon<void>;
   /**
    * Reserves blocks for `length` bytes to come behind `end`, where the file ends; it stays as long as it is.
    * Writes there do not wait for what the file system does with the file meanwhile. A help: that it fails is
    * no error.
    */
-  reserve(end: number, length: number): Reservation;
   reserveSoon(end: number, length: number): Soon<Reservation>;
   /**
    * Gives back, off the loop, what was reserved behind `end` and not written. Until this resolves nobody may

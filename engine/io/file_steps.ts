@@ -4,7 +4,7 @@
  * Other code may run at every `yield*`.
  */
 import { assert } from "../core/base/assert.ts";
-import type { Disk, DiskFile, PathFacts, Reservation, Soon } from "./disk.ts";
+import type { Disk, DiskFile, PathFacts, Soon } from "./disk.ts";
 
 export interface Step<Result = unknown> {
   now(): Result;
@@ -88,9 +88,13 @@ export function* inOrder(...all: readonly Steps[]): Steps {
   for (const steps of all) yield* steps;
 }
 
-/** For work that was begun elsewhere. */
-export function waitFor(work: Soon<void>): Steps {
-  return step(() => assert(!(work instanceof Promise), "work on a thread is waited for"), () => work);
+/** For work that has begun already. Under `runNow`, it must also have ended. */
+export function waitFor<Result>(work: Soon<Result>): Steps<Result> {
+  const now = (): Result => {
+    assert(!(work instanceof Promise), "work on a thread is waited for");
+    return work;
+  };
+  return step(now, () => work);
 }
 
 export function fail(error: unknown): Steps {
@@ -106,14 +110,6 @@ export function create(file: DiskFile, ifThere: "refuse" | "keep"): Steps {
 
 export function write(file: DiskFile, pieces: readonly Uint8Array[], position: number): Steps {
   return step(() => file.write(pieces, position), () => file.writeSoon(pieces, position));
-}
-
-export function allocate(file: DiskFile, position: number, length: number): Steps {
-  return step(() => file.allocate(position, length), () => file.allocateSoon(position, length));
-}
-
-export function reserve(file: DiskFile, end: number, length: number): Steps<Reservation> {
-  return step(() => file.reserve(end, length), () => file.reserveSoon(end, length));
 }
 
 export function truncate(file: DiskFile, size: number): Steps {

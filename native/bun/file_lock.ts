@@ -9,7 +9,7 @@ import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
  */
 interface LibcLock {
   /** 0, or -1 with errno set. */
-  set(fd: number, isLocked: boolean): number;
+  set(fd: number): number;
   errnoAddress(): Pointer | bigint | null;
 }
 
@@ -17,22 +17,20 @@ interface LibcLock {
 const LINUX_LIBRARIES = ["libc.so.6", "libc.so"];
 const F_OFD_SETLK = 37;
 const F_WRLCK = 1;
-const F_UNLCK = 2;
 /** A `struct flock` is 32 bytes and begins with its type. Zeros in the rest mean the whole file. */
 const FLOCK_WORDS = 16;
 
 const LOCK_EX = 2;
 const LOCK_NB = 4;
-const LOCK_UN = 8;
 
 let libc: LibcLock | null = null;
 
 /** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
-export function setFileLock(fd: number, isLocked: boolean): boolean {
+export function setFileLock(fd: number): boolean {
   libc ??= process.platform === "linux" ? openLinux() : openDarwin();
   // Before the call: nothing may run between a failed call and the read of errno.
   const address = libc.errnoAddress() as Pointer;
-  if (libc.set(fd, isLocked) === 0) return true;
+  if (libc.set(fd) === 0) return true;
   const errno = read.i32(address);
   if (errno === constants.errno.EAGAIN || errno === constants.errno.EACCES) return false;
   const code = Object.entries(constants.errno).find(([, number]) => number === errno)?.[0];
@@ -45,11 +43,9 @@ function openLinux(): LibcLock {
     __errno_location: { args: [], returns: "ptr" },
   }));
   const range = new Int16Array(FLOCK_WORDS);
+  range[0] = F_WRLCK;
   return {
-    set(fd: number, isLocked: boolean): number {
-      range[0] = isLocked ? F_WRLCK : F_UNLCK;
-      return symbols.fcntl(fd, F_OFD_SETLK, range);
-    },
+    set: (fd: number): number => symbols.fcntl(fd, F_OFD_SETLK, range),
     errnoAddress: symbols.__errno_location,
   };
 }
@@ -61,7 +57,7 @@ function openDarwin(): LibcLock {
     __error: { args: [], returns: "ptr" },
   }));
   return {
-    set: (fd: number, isLocked: boolean): number => symbols.flock(fd, isLocked ? LOCK_EX | LOCK_NB : LOCK_UN),
+    set: (fd: number): number => symbols.flock(fd, LOCK_EX | LOCK_NB),
     errnoAddress: symbols.__error,
   };
 }

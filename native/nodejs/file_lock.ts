@@ -12,11 +12,11 @@ import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
 const PROGRAM_MS_MAX = 30_000;
 
 /** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
-export function setFileLock(fd: number, isLocked: boolean): boolean {
+export function setFileLock(fd: number): boolean {
   const { spawnSync } = require("node:child_process") as typeof ChildProcess;
   fstatSync(fd); // or a bad descriptor would look like a missing Bun
   const folder = join(import.meta.dir, "../bun");
-  const args = ["--no-install", "--no-env-file", "lock_program.ts", isLocked ? "lock" : "unlock"];
+  const args = ["--no-install", "--no-env-file", "lock_program.ts"];
   for (const bun of bunPrograms()) {
     const { status, stdout } = spawnSync(bun, args, {
       cwd: folder, stdio: ["ignore", "pipe", "ignore", fd], encoding: "utf8", timeout: PROGRAM_MS_MAX,

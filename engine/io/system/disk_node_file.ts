@@ -159,8 +159,11 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     this.sync().then(done, done);
   }
 
-  allocate(position: number, length: number): void {
-    const { latch, native } = this.#context;
+  allocateSoon(position: number, length: number): Soon<void> {
+    const { latch, native, threads } = this.#context;
+    if (threads !== null) {
+      return this.#change("allocate", (fd) => threads.allocate(fd, FALLOCATE_GROW, position, length));
+    }
     latch.guard("allocate", this.path);
     const fd = this.#use();
     this.#slot.noteWrite();
@@ -168,34 +171,22 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     if (result < 0) this.#fail("allocate", result);
   }
 
-  allocateSoon(position: number, length: number): Soon<void> {
-    const { threads } = this.#context;
-    if (threads === null) return this.allocate(position, length);
-    return this.#change("allocate", (fd) => threads.allocate(fd, FALLOCATE_GROW, position, length));
-  }
-
-  reserve(end: number, length: number): Reservation {
-    const { latch, native } = this.#context;
+  reserveSoon(end: number, length: number): Soon<Reservation> {
+    const { latch, native, threads } = this.#context;
     latch.guard("allocate", this.path);
     if (this.#run.isWritingBack) return "later";
     if (!native.capabilities.fallocate || !this.#growsBy(length, end)) return "none";
+    if (threads !== null) {
+      return this.#opened((fd) => threads.allocate(fd, FALLOC_FL_KEEP_SIZE, end, length).then(
+        () => "made" as const,
+        () => threads.truncate(fd, end).then(() => "none" as const, () => "none" as const),
+      ));
+    }
     const fd = this.#use();
     if (native.fallocate(fd, FALLOC_FL_KEEP_SIZE, end, length) === 0) return "made";
     // A part of it is no help, and a full disk may still hold the next batches.
     native.ftruncate(fd, end);
     return "none";
-  }
-
-  reserveSoon(end: number, length: number): Soon<Reservation> {
-    const { latch, threads } = this.#context;
-    if (threads === null) return this.reserve(end, length);
-    latch.guard("allocate", this.path);
-    if (this.#run.isWritingBack) return "later";
-    if (!this.#growsBy(length, end)) return "none";
-    return this.#opened((fd) => threads.allocate(fd, FALLOC_FL_KEEP_SIZE, end, length).then(
-      () => "made" as const,
-      () => threads.truncate(fd, end).then(() => "none" as const, () => "none" as const),
-    ));
   }
 
   /** Whether `length` more bytes are a matter of seconds, at the pace since this was last asked. */

@@ -17,11 +17,11 @@ export function writeWhole(native: Native, latch: FaultLatch, write: WholeWrite)
   const { fd, path, pieces, position } = write;
   let total = 0;
   for (const piece of pieces) total += piece.length;
-  let written = writePieces(native, fd, pieces, position);
+  let written = native.pwritev(fd, pieces, position);
   if (written === total) return position + total;
   let code = errnoName(written);
   if (written >= 0) {
-    const more = writePieces(native, fd, piecesAfter(pieces, written), position + written);
+    const more = native.pwritev(fd, piecesAfter(pieces, written), position + written);
     if (written + more === total) return position + total;
     code = more < 0 ? errnoName(more) : SHORT_WRITE;
     if (more > 0) written += more;
@@ -46,17 +46,6 @@ export function writeWholeBeside(
     done(latch.latchIfGrave(new WriteFault(path, result < 0 ? errnoName(result) : SHORT_WRITE, written)), -1);
   };
   threads.write(fd, pieces, position, wrote);
-}
-
-function writePieces(
-  native: Native,
-  fd: number,
-  pieces: readonly Uint8Array[],
-  position: number,
-): number {
-  if (pieces.length !== 1) return native.pwritev(fd, pieces, position);
-  const piece = pieces[0]!;
-  return native.pwrite(fd, piece, 0, piece.length, position);
 }
 
 /** What is left of `pieces` behind their first `count` bytes. */

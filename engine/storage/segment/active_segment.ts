@@ -597,7 +597,7 @@ export class ActiveSegment implements ReadableSegment {
     const end = Math.max(endBytes, wanted);
     if (journal !== null) journal.gate.reservableBytes -= end - from;
     try {
-      yield* step.allocate(log, from, end - from);
+      yield* step.waitFor(log.allocateSoon(from, end - from));
       this.#allocatedBytes = end;
     } catch (error) {
       // Reserving is a help, not a need: a nearly full disk may still hold the batch itself.

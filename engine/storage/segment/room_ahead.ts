@@ -55,7 +55,7 @@ export class RoomAhead {
     while (unit < needed && unit < ROOM_STEP_BYTES_MAX) unit *= 2;
     const wanted = Math.min(Math.ceil(needed / unit) * unit, segmentBytes);
     if (wanted <= endBytes) return;
-    const answer = yield* step.reserve(file, endBytes, wanted - endBytes);
+    const answer = yield* step.waitFor(file.reserveSoon(endBytes, wanted - endBytes));
     if (answer === "later") return;
     this.#askedBytes = wanted;
     if (answer === "made") this.#reservedBytes = wanted;

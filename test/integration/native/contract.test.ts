@@ -18,7 +18,6 @@ for (const { name, native, missing } of BUILDS) {
     test("tells what it is", () => {
       expect(native.build).toBe(name);
       expect(native.capabilities.crc).toMatch(/^(folding|mixed|instruction|table|javascript)$/);
-      expect(native.capabilities.wideCrc).toBe(native.capabilities.crc === "folding");
     });
     filesContract(native);
     syncsContract(native);

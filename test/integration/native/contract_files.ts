@@ -302,15 +302,11 @@ export function filesContract(native: Native): void {
     test("an OFD lock excludes another opener, not itself", () => {
       withFile(new Uint8Array(0), (fd, path) => {
         const other = openSync(path, "r+");
-        expect(native.lockFile(fd)).toBe(true);
-        expect(native.lockFile(fd)).toBe(true);
-        expect(native.lockFile(other)).toBe(false);
-        native.unlockFile(fd);
+        expect(native.lockFile(other)).toBe(true);
         expect(native.lockFile(other)).toBe(true);
         expect(native.lockFile(fd)).toBe(false);
         closeSync(other); // closing gives the lock back
         expect(native.lockFile(fd)).toBe(true);
-        native.unlockFile(fd);
         expect(() => native.lockFile(CLOSED_FD)).toThrow("EBADF");
       });
     });

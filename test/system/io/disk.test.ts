@@ -136,7 +136,7 @@ describe("NodeDisk", () => {
     [[4, -5], "EIO", 4, true],
   ])("a write that answers %j fails as %s after %d bytes", (answers, code, written, latches) => {
     const left = [...answers];
-    const { disk, dir } = diskWith(failing({ pwrite: () => left.shift()! }));
+    const { disk, dir } = diskWith(failing({ pwritev: () => left.shift()! }));
     const file = disk.file(join(dir, "f"));
     file.create();
     const fault = faultOf(() => file.write([bytes("0123456789")], 0));
@@ -252,7 +252,7 @@ describe("NodeDisk", () => {
       const file = disk.file(join(dir, "f"));
       file.create();
       file.write([new Uint8Array(ROOM_BYTES)], 0);
-      expect(file.reserve(ROOM_BYTES, ROOM_BYTES)).toBe("made");
+      expect(file.reserveSoon(ROOM_BYTES, ROOM_BYTES)).toBe("made");
       expect(takenBytes(file.path)).toBeGreaterThanOrEqual(2 * ROOM_BYTES);
       await file.release(ROOM_BYTES);
       expect(takenBytes(file.path)).toBeLessThan(2 * ROOM_BYTES);
@@ -265,8 +265,8 @@ describe("NodeDisk", () => {
       file.create();
       const long = new Uint8Array(33 << 20);
       file.write([long], 0);
-      expect(file.reserve(long.length, ROOM_BYTES)).toBe("later");
-      while (file.reserve(long.length, ROOM_BYTES) === "later") await Bun.sleep(1);
+      expect(file.reserveSoon(long.length, ROOM_BYTES)).toBe("later");
+      while (file.reserveSoon(long.length, ROOM_BYTES) === "later") await Bun.sleep(1);
       file.close();
     });
 
@@ -276,11 +276,11 @@ describe("NodeDisk", () => {
       nowMs = 0;
       file.create();
       nowMs = 1000;
-      expect(file.reserve(ROOM_BYTES, 10 * ROOM_BYTES)).toBe("made");
+      expect(file.reserveSoon(ROOM_BYTES, 10 * ROOM_BYTES)).toBe("made");
       nowMs = 2000;
-      expect(file.reserve(2 * ROOM_BYTES, 11 * ROOM_BYTES)).toBe("none");
+      expect(file.reserveSoon(2 * ROOM_BYTES, 11 * ROOM_BYTES)).toBe("none");
       nowMs = 3000;
-      expect(file.reserve(3 * ROOM_BYTES, 10 * ROOM_BYTES)).toBe("made");
+      expect(file.reserveSoon(3 * ROOM_BYTES, 10 * ROOM_BYTES)).toBe("made");
       file.close();
     });
 
@@ -293,7 +293,7 @@ describe("NodeDisk", () => {
       const file = disk.file(join(dir, "f"));
       file.create();
       file.write([new Uint8Array(ROOM_BYTES)], 0);
-      expect(file.reserve(ROOM_BYTES, ROOM_BYTES)).toBe("none");
+      expect(file.reserveSoon(ROOM_BYTES, ROOM_BYTES)).toBe("none");
       expect(cuts).toEqual([ROOM_BYTES]);
       expect(disk.fault).toBeNull();
       file.close();
@@ -305,8 +305,8 @@ describe("NodeDisk", () => {
       let answer = 0;
       const real = loadNative();
       const native = failing({
-        pwrite: (fd: number, source: Uint8Array, at: number, length: number, position: number) =>
-          answer < 0 ? answer : real.pwrite(fd, source, at, length, position),
+        pwritev: (fd: number, pieces: Uint8Array[], position: number) =>
+          answer < 0 ? answer : real.pwritev(fd, pieces, position),
       });
       const { disk, dir } = diskWith(native);
       const path = join(dir, "f");

@@ -253,9 +253,9 @@ function contents(bench: () => Bench): void {
     file.truncate(4);
     file.truncate(6);
     expect(contentOf("a")).toBe("0123\0\0");
-    file.allocate(2, 8);
+    void file.allocateSoon(2, 8);
     expect(file.size()).toBe(10);
-    file.allocate(0, 3);
+    void file.allocateSoon(0, 3);
     expect(file.size()).toBe(10);
     expect(contentOf("a")).toBe("0123\0\0\0\0\0\0");
     file.close();
@@ -264,7 +264,7 @@ function contents(bench: () => Bench): void {
   test("room behind the end changes nothing that can be read, and is given back", async () => {
     const { fileWith, contentOf } = bench();
     const file = fileWith("a", "0123");
-    expect(["made", "none"]).toContain(file.reserve(4, 1000));
+    expect(["made", "none"]).toContain(await file.reserveSoon(4, 1000));
     expect(file.size()).toBe(4);
     file.write([text("45")], 4);
     expect(contentOf("a")).toBe("012345");
@@ -400,8 +400,8 @@ function handles(bench: () => Bench): void {
     const attempts: (() => unknown)[] = [
       () => file.write([text("x")], 0),
       () => file.truncate(0),
-      () => file.allocate(0, 10),
-      () => file.reserve(0, 10),
+      () => file.allocateSoon(0, 10),
+      () => file.reserveSoon(0, 10),
       () => file.syncNow(),
       () => file.renameTo(at("z")),
       () => file.remove(),

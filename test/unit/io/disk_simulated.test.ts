@@ -110,7 +110,7 @@ describe("a power cut", () => {
     const file = disk.file("/d/f");
     file.truncate(512);
     file.write([sectors("x", "y")], 512);
-    file.allocate(0, 2048);
+    void file.allocateSoon(0, 2048);
     const sizes: number[][] = [];
     const crash = (size: number, sector: boolean) =>
       letters(
@@ -132,7 +132,7 @@ describe("a power cut", () => {
     file.write([sectors("b", "b")], 100);
     const after = disk.crash({ sector: () => true }); // the new bytes, with the old size
     expect(letters(after, "/d/f")).toBe("?");
-    after.file("/d/f").allocate(0, 1536);
+    void after.file("/d/f").allocateSoon(0, 1536);
     expect(letters(after, "/d/f")).toBe("?..");
   });
 

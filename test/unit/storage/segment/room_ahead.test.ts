@@ -14,7 +14,7 @@ const MIB = 1 << 20;
 function grow(end: number, step: number, segmentBytes: number, answer: () => Reservation = () => "made"): number[] {
   const asked: number[] = [];
   const file = {
-    reserve: (from: number, length: number) => {
+    reserveSoon: (from: number, length: number) => {
       asked.push(from + length);
       return answer();
     },
@@ -61,10 +61,10 @@ describe("a log", () => {
     const open = disk.file.bind(disk);
     disk.file = (path) => {
       const file = open(path);
-      const { release, reserve } = file;
-      file.reserve = (end, length) => {
+      const { release, reserveSoon } = file;
+      file.reserveSoon = (end, length) => {
         calls.push("reserve");
-        return reserve.call(file, end, length);
+        return reserveSoon.call(file, end, length);
       };
       file.release = (end) => {
         calls.push("release");
