@@ -1,6 +1,6 @@
 /** The runtime's hashes, codecs and raw memory. The bundle for Node.js and Deno has nodejs/ for bun/. */
 export {
-  POOL_BYTES, addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest,
+  POOL_BYTES, addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest, freeArray,
   gunzipUnbounded, isMainThread, memoryAt, unzstdUnbounded, xxHash3, xxHash32,
 } from "./bun/builtins.ts";
 export type { DigestName } from "./bun/builtins.ts";

@@ -8,6 +8,9 @@ export const isMainThread: boolean = Bun.isMainThread;
 /** JavaScriptCore keeps arrays of up to 1,000 bytes in its heap, so they need no pool. */
 export const POOL_BYTES: number = 0;
 
+/** Freeing less than a page early saves no page fault. */
+const FREED_BYTES_MIN = 4096;
+
 export type DigestName = "md5" | "sha1" | "sha256" | "sha512";
 
 /** With `key`: the HMAC. */
@@ -36,6 +39,16 @@ export function gunzipUnbounded(bytes: Uint8Array): Uint8Array {
 /** The output has no size limit: the caller must know one. */
 export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
   return Bun.zstdDecompressSync(bytes as Uint8Array<ArrayBuffer>);
+}
+
+/**
+ * Frees an array that only the caller refers to, unless it shares its buffer. The next allocation then reuses
+ * its pages. The collector would return them to the kernel, and each would cost a page fault again.
+ */
+export function freeArray(bytes: Uint8Array): void {
+  if (bytes.length < FREED_BYTES_MIN) return;
+  const buffer = bytes.buffer as ArrayBuffer;
+  if (buffer.byteLength === bytes.length) buffer.transfer(0);
 }
 
 /** See Native.copyOf. */

@@ -1,3 +1,4 @@
+import { freeArray } from "../../../native/builtins.ts";
 import { RecordWalk } from "../../../native/record_walk.ts";
 import { SCAN_BAD_OFFSET_DELTA, SCAN_OK, scanReasonText } from "../../../native/scan.ts";
 import type { BatchScan } from "../../../native/scan.ts";
@@ -86,6 +87,8 @@ export function inspectNow(
     } else {
       const plain = codecs.decompressNow(codec, packed, unpackedBytesMax);
       native.walkRecords(walk, plain, 0, plain.length);
+      // An uncompressed LZ4 block is a view of the batch itself.
+      if (!isOfBlocks(codec)) freeArray(plain);
     }
   } catch (error) {
     if (error instanceof CompressionError && error.code === "TOO_LARGE") return "undecided";
