@@ -1,4 +1,4 @@
-/** Three Millrace nodes beside three of Apache Kafka: start, acks=all, and what applications notice when nodes go. */
+/** Three Millrace nodes beside three of Apache Kafka: start, and what applications notice when nodes go. */
 import { parseArgs } from "node:util";
 import { median } from "../engine/cli/bench/statistics.ts";
 import { Program } from "../test/support/programs/process.ts";
@@ -9,14 +9,13 @@ import { machineFacts, machineLine } from "./load/machine.ts";
 import { shortNumber } from "./load/report.ts";
 import { bundledEntry, newDir } from "./load/targets.ts";
 import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
-import { EVENTS, type Figure, LOADS, type Row, START, WARMING } from "./nodes/rows.ts";
+import { EVENTS, type Figure, type Row, START } from "./nodes/rows.ts";
 import { type Kind, Trio } from "./nodes/trio.ts";
 import { inRounds } from "./pairs.ts";
 
-const ROW_NAMES = [START, ...LOADS, ...EVENTS].map(({ name }) => name);
+const ROW_NAMES = [START, ...EVENTS].map(({ name }) => name);
 const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
   --vs kafka           three nodes of Apache Kafka beside, samples in turn
-  --warm-seconds N     of Kafka, before acks=all is measured (default 240); Millrace gets a quarter
   --samples N          of each row and side, in place of the row's own numbers
   --set KEY=VALUE      a property of Millrace's (flush.mode is os, as Kafka does not sync); may be repeated
   --json               a line of JSON for each figure, with its samples`;
@@ -24,7 +23,7 @@ const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join
 const { positionals: names, values: flags } = parseArgs({
   allowPositionals: true,
   options: {
-    "vs": { type: "string" }, "warm-seconds": { type: "string", default: "240" }, "samples": { type: "string" },
+    "vs": { type: "string" }, "samples": { type: "string" },
     "set": { type: "string", multiple: true, default: [] }, "json": { type: "boolean" }, "help": { type: "boolean" },
   },
 });
@@ -86,18 +85,6 @@ async function measure(row: Row): Promise<void> {
   }
 }
 
-/** A Java that has just begun may leave the generator without an answer for so long that it gives up. */
-async function warm(loads: readonly Row[]): Promise<void> {
-  for (const [side, trio] of [...trios].reverse()) {
-    const endMs = performance.now() + Number(flags["warm-seconds"]) * 1_000 / (side === "kafka" ? 1 : 4);
-    for (let turn = 0; turn < loads.length || performance.now() < endMs; turn++) {
-      const row = loads[turn % loads.length]!;
-      const values = await row.sample(trio, WARMING).catch(() => []);
-      if (row === loads.at(-1)) tell(`warming ${side}, ${row.name}: ${values.map(shortNumber).join("  ")}`);
-    }
-  }
-}
-
 if (flags.help === true || names.some((name) => !ROW_NAMES.includes(name))) {
   console.log(USAGE);
   process.exit(flags.help === true ? 0 : 2);
@@ -113,8 +100,7 @@ try {
   console.log(flags.json === true ? JSON.stringify(machineFacts()) : machineLine(machineFacts()));
   if (flags.json !== true) printCells("medians", ["millrace", "kafka", "ratio"], "goal");
   await measure(START);
-  if (wanted(LOADS).length > 0) await warm(wanted(LOADS));
-  for (const row of wanted([...LOADS, ...EVENTS])) await measure(row);
+  for (const row of wanted(EVENTS)) await measure(row);
 } finally {
   await Program.killAll();
 }

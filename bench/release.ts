@@ -97,7 +97,6 @@ function optionsOf(row: Row, { minutes, quick, stealMax, foreignMax }: Arguments
     withMillrace: true,
     pool,
     floorsMax: 1,
-    secondsMax: row.seconds * share,
     log: (line) => process.stderr.write(`${line}\n`),
   };
 }

@@ -36,7 +36,7 @@ export interface Beside {
   readonly gib: number;
   readonly quickGib: number;
   readonly isCold: boolean;
-  /** With 10 GiB for each slice, or seconds for p99, a round takes longer than those of other scenarios. */
+  /** With 10 GiB for each slice, a round takes longer than those of other scenarios. */
   readonly roundsShare: number;
   /** So many times as many rounds are taken at most, until enough count. */
   readonly attempts: number;
@@ -65,7 +65,7 @@ export const BESIDE_SCENARIOS: readonly Beside[] = [
     gib: 0.5,
     quickGib: 0.5,
     isCold: false,
-    roundsShare: 0.4,
+    roundsShare: 1,
     attempts: 3,
     ratioMax: { of: "kafka", value: 1 },
   },

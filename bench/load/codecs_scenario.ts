@@ -28,8 +28,6 @@ const BATCH_BYTES = 256 * 1024;
 const SHARE_MIN = 0.95;
 /** The default unpacks every batch to check its records. */
 const PASSED_THROUGH = { "compressed.batch.check": "head" };
-/** Five codecs are one round. */
-const ROUNDS_SHARE = 0.5;
 
 /** Batches of about the same size once they are packed: a file for each codec. */
 function writeBatches(dir: string): string[] {
@@ -67,7 +65,7 @@ export async function runCodecsScenario(options: RunOptions): Promise<Outcome> {
     const files = writeBatches(dir);
     // What a broker does for the first time still has to be compiled.
     await takeSlice(target, files[0]!, options);
-    const plan = { rounds: Math.max(1, Math.round(options.rounds * ROUNDS_SHARE)) };
+    const plan = { rounds: options.rounds };
     await inRounds([...files.entries()], plan, async ([index, file], round) => {
       const measured = await takeSlice(target, file, options);
       const { name } = CODECS[index]!;

@@ -24,8 +24,7 @@ const WORKS = [
 ] as const;
 type Work = (typeof WORKS)[number];
 
-/** Five works in five stores are one round: fewer rounds, of shorter slices, than others have. */
-const ROUNDS_SHARE = 0.3;
+/** Five works in five stores are one round: shorter slices than others have. */
 const SLICE_SHARE = 0.5;
 
 const FOLLOW_GOALS: readonly Goal<keyof FollowResult>[] = [
@@ -71,7 +70,7 @@ async function followLines(rounds: number, options: RunOptions): Promise<Line[]>
 
 export async function runEmbeddedScenario(options: RunOptions): Promise<Outcome> {
   const stores = Object.keys(STORES) as StoreName[];
-  const rounds = Math.max(1, Math.round(options.rounds * ROUNDS_SHARE));
+  const { rounds } = options;
   const found = await Array.fromAsync(WORKS, (work) => inRounds(stores, { rounds }, async (store, round) => {
     const { cpuNs, recordsPerSecond } = await slice(store, work, options);
     options.log(`  ${round} ${work.title}, ${store}: ${shortNumber(recordsPerSecond)} records/s, ${shortNumber(cpuNs)} ns each`);

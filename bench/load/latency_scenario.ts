@@ -15,7 +15,6 @@ import type { Target } from "./targets.ts";
 
 /** A thousand messages a second have few that are rare: longer slices, and fewer of them. */
 const SLICE_SHARE = 3;
-const ROUNDS_SHARE = 0.6;
 const MOST_WARMUP_MS = 1500;
 const MOST_MS = 2000;
 
@@ -41,7 +40,6 @@ export async function runLatencyScenario(rate: number | "half", options: RunOpti
     const outcome = await runNetworkScenario(scenarioOf(messages, rate === "half" ? "half" : `${rate / 1000}k`), {
       ...options,
       pool,
-      rounds: Math.max(2, Math.round(options.rounds * ROUNDS_SHARE)),
       durationMs: options.durationMs * SLICE_SHARE,
     });
     const slices = outcome.details["slices"] as readonly Slice[];

@@ -36,8 +36,6 @@ export interface RunOptions {
   readonly floorsMax: number;
   /** Slices that a broker may get before the first round, while it still compiles; absent: one. */
   readonly warmupsMax?: number;
-  /** No new round begins after it. */
-  readonly secondsMax: number;
   /** Of the scenario `partitions`; absent: ten thousand, not watched while they are idle. */
   readonly partitions?: number;
   readonly idleMs?: number;
@@ -200,8 +198,7 @@ class NetworkRun {
   async #takeAll(): Promise<readonly Slice[]> {
     const { rounds, durationMs } = this.#options;
     for (const lane of this.#lanes) await this.#warm(lane);
-    const deadline = performance.now() + this.#options.secondsMax * 1000;
-    const isEnough = (taken: readonly (readonly Slice[])[]): boolean => performance.now() > deadline ||
+    const isEnough = (taken: readonly (readonly Slice[])[]): boolean =>
       taken[0]!.filter((_, round) => taken.every((slices) => slices[round]!.thrownOut === null)).length >= rounds;
     await inRounds(this.#lanes, { rounds: rounds * ATTEMPTS_PER_ROUND, isEnough }, async (lane, round) => {
       if (this.#scenario.touchesMemory) touchMemory(this.#options.warmupMs + durationMs);

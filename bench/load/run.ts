@@ -81,7 +81,6 @@ function runOptions(parsed: Arguments): RunOptions {
     pool: null,
     otherEntry,
     floorsMax: otherEntry === undefined ? Infinity : 0,
-    secondsMax: Infinity,
     partitions: number("partitions", 10_000),
     idleMs: number("idle-ms", 0),
     log: (line) => process.stderr.write(`${line}\n`),

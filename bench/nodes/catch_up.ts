@@ -24,7 +24,7 @@ interface Return {
   readonly p99BesideMs: number;
 }
 
-export function load(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
+function load(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
   const { pid, port } = cluster.leader;
   return measureWith(generatorCommand({ port, pid, topic, acks: ALL, ...settings }));
 }
@@ -33,7 +33,7 @@ function bulk(cluster: BenchCluster, topic: string, settings: Readonly<Record<st
   return load(cluster, topic, { "batch-bytes": BATCH_BYTES, "in-flight": 5, ...settings });
 }
 
-export function failUnlessWhole({ errors, firstProblem }: Measured): void {
+function failUnlessWhole({ errors, firstProblem }: Measured): void {
   if ((errors ?? 0) > 0) throw new Error(`${errors} errors: ${firstProblem}`);
 }
 

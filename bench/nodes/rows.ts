@@ -3,10 +3,9 @@ import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { ask, eventually } from "../../test/support/node/nodes.ts";
-import { deleteTopic } from "../load/admin.ts";
-import { STEADY, bringBack, failUnlessWhole, load } from "./catch_up.ts";
+import { STEADY, bringBack } from "./catch_up.ts";
 import type { Goal } from "../load/lines.ts";
-import { processCpuSeconds, processMemory, touchMemory } from "../load/machine.ts";
+import { processMemory } from "../load/machine.ts";
 import { oneRecord } from "../load/many_partitions.ts";
 import { IMPATIENT, longestGap } from "./gap_probe.ts";
 import type { Trio, TrioNode } from "./trio.ts";
@@ -29,11 +28,8 @@ export interface Row {
   sample(trio: Trio, index: number): Promise<readonly number[]>;
 }
 
-/** As the index of a sample that does not count. */
-export const WARMING = -1;
 const SPREAD = "spread";
 const MANY = 3_000;
-const SLICE_MS = 1_500;
 const IDLE_MS = 3_000;
 const RECORD = [oneRecord(100)];
 let topicsMade = 0;
@@ -82,64 +78,12 @@ export const START: Row = {
   },
 };
 
-type Settings = Readonly<Record<string, number>>;
-
-/** On a new topic of one partition. */
-async function slice(trio: Trio, settings: Settings) {
-  const topic = `slice-${topicsMade++}`;
-  await trio.createTopic(topic, {});
-  await writeToAll(trio, topic, 1, trio.nodes[0]!);
-  const cpuSeconds = () => trio.nodes.reduce((sum, { pid }) => sum + processCpuSeconds(pid), 0);
-  const before = cpuSeconds();
-  const measured = await load(trio, topic, { ...settings, "warmup-ms": 0, "duration-ms": SLICE_MS });
-  const cpuUs = (cpuSeconds() - before) * 1e6 / measured.requests;
-  await deleteTopic(trio.leader.port, topic);
-  failUnlessWhole(measured);
-  return { ...measured, cpuUs };
-}
-
-function rateRow(name: string, label: string, unit: "MB/s" | "/s", settings: Settings): Row {
-  return {
-    name,
-    figures: [
-      { label: `acks=all, ${label}`, unit, goal: { bound: "at least", value: 3, of: "kafka" } },
-      { label: "  CPU of all nodes, a request", unit: "us", goal: atMost(0.35, "kafka") },
-    ],
-    samples: { millrace: 3, kafka: 3 },
-    async sample(trio, index) {
-      if (unit === "MB/s" && index !== WARMING) touchMemory();
-      const { cpuUs, megabytesPerSecond, requestsPerSecond } = await slice(trio, settings);
-      return [unit === "/s" ? requestsPerSecond : megabytesPerSecond!, cpuUs];
-    },
-  };
-}
-
-const ONE_RECORD = { "batch-bytes": 180, "value-bytes": 100 };
-
-/** Nodes are warmed with these, too. */
-export const LOADS: readonly Row[] = [
-  rateRow("1m", "batches of 1 MiB", "MB/s", { "batch-bytes": 2 ** 20, "in-flight": 5 }),
-  rateRow("256k", "batches of 256 KiB", "MB/s", { "batch-bytes": 2 ** 18, "in-flight": 5 }),
-  rateRow("16k", "batches of 16 KiB", "MB/s", { "batch-bytes": 2 ** 14, "in-flight": 5 }),
-  rateRow("100b", "100 B, 100 connections", "/s", { ...ONE_RECORD, connections: 100 }),
-  {
-    name: "latency",
-    figures: ["p50", "p99"].map((name) => ({ label: `one record in flight, ${name}`, unit: "us", goal: atMost(0.5, "kafka") })),
-    samples: { millrace: 3, kafka: 3 },
-    async sample(trio) {
-      const { latencyUs } = await slice(trio, ONE_RECORD);
-      return [latencyUs.p50, latencyUs.p99];
-    },
-  },
-];
-
 /** The active controller and another node take turns. */
 async function victimOf(trio: Trio, index: number): Promise<TrioNode> {
   const active = await trio.activeController();
   return index % 2 === 0 ? active : trio.after(active);
 }
 
-/** After the loads: a Java that was started again is cold. */
 export const EVENTS: readonly Row[] = [
   {
     name: "freeze",

@@ -15,7 +15,7 @@ export interface Group {
   readonly rows: readonly Row[];
 }
 
-export const WHOLE_MINUTES = 28;
+export const WHOLE_MINUTES = 48;
 
 function row(scenario: string, title: string, seconds: number): Row {
   return { scenario, title, seconds, withKafka: true };
@@ -29,10 +29,10 @@ export const GROUPS: readonly Group[] = [
   {
     title: "Produce, 1 KB records, acks=1, page cache",
     rows: [
-      row("produce-1m", "1 MiB batches", 60),
-      row("produce-256k", "256 KiB batches", 60),
-      row("produce-16k", "16 KiB batches", 60),
-      row("produce-256k-16p", "256 KiB, 16 partitions, 16 connections", 60),
+      row("produce-1m", "1 MiB batches", 140),
+      row("produce-256k", "256 KiB batches", 140),
+      row("produce-16k", "16 KiB batches", 140),
+      row("produce-256k-16p", "256 KiB, 16 partitions, 16 connections", 140),
     ],
   },
   {
@@ -58,18 +58,18 @@ export const GROUPS: readonly Group[] = [
       row("durable-1", "one in flight", 36),
       row("durable-16", "16 in flight", 36),
       row("durable-128", "128 in flight", 36),
-      row("durable-100p", "100 partitions, one connection each", 46),
-      alone("durable-1000p", "1,000 partitions, one connection each", 20),
-      alone("durable-100p-16", "100 partitions, 16 connections", 20),
-      alone("durable-1000p-16", "1,000 partitions, 16 connections", 20),
+      row("durable-100p", "100 partitions, one connection each", 120),
+      alone("durable-1000p", "1,000 partitions, one connection each", 60),
+      alone("durable-100p-16", "100 partitions, 16 connections", 60),
+      alone("durable-1000p-16", "1,000 partitions, 16 connections", 60),
     ],
   },
   {
     title: "End-to-end latency, one 1 KB record per request",
     rows: [
-      row("latency-1k", "1,000 records/s", 40),
-      row("latency-10k", "10,000 records/s", 40),
-      row("latency-half", "half of Kafka's peak throughput", 46),
+      row("latency-1k", "1,000 records/s", 100),
+      row("latency-10k", "10,000 records/s", 100),
+      row("latency-half", "half of Kafka's peak throughput", 100),
     ],
   },
   {
@@ -83,14 +83,14 @@ export const GROUPS: readonly Group[] = [
     title: "Startup, shutdown and memory",
     rows: [
       row("life", "one broker", 60),
-      row("partitions", "10,000 non-empty partitions", 90),
-      alone("partitions-100k", "100,000 non-empty partitions", 90),
+      row("partitions", "10,000 non-empty partitions", 180),
+      alone("partitions-100k", "100,000 non-empty partitions", 180),
     ],
   },
   {
     title: "Overhead and scaling",
     rows: [
-      alone("codecs", "compressed batches", 50),
+      alone("codecs", "compressed batches", 110),
       alone("pauses", "at 70 % load", 66),
       row("grow", "CPU time per request", 65),
       alone("grow-session", "CPU time per fetch in a session", 30),
@@ -99,6 +99,6 @@ export const GROUPS: readonly Group[] = [
 ];
 
 /** In a table of its own. */
-const EMBEDDED = alone("embedded", "an embedded log", 60);
+const EMBEDDED = alone("embedded", "an embedded log", 330);
 
 export const ROWS: readonly Row[] = [...GROUPS.flatMap(({ rows }) => rows), EMBEDDED];
