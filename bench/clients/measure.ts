@@ -1,5 +1,5 @@
 import { shortNumber } from "../../engine/cli/shell/units.ts";
-import { loopCpuSeconds, processCpuSeconds, touchMemory } from "../load/machine.ts";
+import { loopCpuSeconds, processCpuSeconds, touchMib } from "../load/machine.ts";
 import { PARTITIONS } from "./sides.ts";
 import type { Side } from "./sides.ts";
 import type { ClientRow, Sample } from "./table.ts";
@@ -8,6 +8,8 @@ import type { ClientTool, Job } from "./tools.ts";
 import { inRounds } from "../pairs.ts";
 
 const RUN_MS_MAX = 300_000;
+/** A Java client's heap and code, with a margin. */
+const CLIENT_MIB = 768;
 
 export interface ClientsRun {
   readonly nodes: number;
@@ -38,7 +40,7 @@ async function takeRound(run: ClientsRun, side: Side, round: number): Promise<Ma
     const servers = family === "tls" ? side.tlsServers : side.servers;
     const job = { servers, topic: `${family}-${round + warmRounds}`, partitions: PARTITIONS, records };
     await side.createTopic(job.topic);
-    touchMemory();
+    touchMib(CLIENT_MIB + run.nodes * records * RECORD_BYTES / 2 ** 20);
     for (const tool of own) {
       const sample = await takeSample(tool, job, side);
       tell(`${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +

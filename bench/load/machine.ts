@@ -52,8 +52,12 @@ export function loopCpuSeconds(pid: number): number {
  * writes.
  */
 export function touchMemory(sliceMs = Infinity): void {
+  touchMib(sliceMs * WRITTEN_MIB_PER_MS);
+}
+
+export function touchMib(wantedMib: number): void {
   const available = field(readFileSync("/proc/meminfo", "latin1"), "MemAvailable") / 1024;
-  const mib = Math.floor(Math.min(TOUCH_MIB, sliceMs * WRITTEN_MIB_PER_MS, available * TOUCH_SHARE));
+  const mib = Math.floor(Math.min(TOUCH_MIB, wantedMib, available * TOUCH_SHARE));
   Bun.spawnSync([buildProgram("touch_memory"), "--mib", String(mib)]);
 }
 
