@@ -12,6 +12,8 @@ RUN useradd --uid 1000 --create-home millrace && install -d -o millrace /var/lib
 COPY --from=build /src/build/millrace /usr/local/bin/millrace
 USER 1000
 ENV MILLRACE_DEFAULT_LOG_DIRS=/var/lib/millrace MILLRACE_DEFAULT_LISTENERS=PLAINTEXT://localhost:9092
+# Otherwise Bun discards compiled code while the broker is idle.
+ENV BUN_IDLE_GC_SECONDS=0
 VOLUME /var/lib/millrace
 # For clients; for the page, which asks for the token in the log; for health checks and metrics.
 EXPOSE 9092 9480 9644

@@ -23,6 +23,9 @@ const READY_TIMEOUT_MS = 60_000;
 /** Only against hanging: a stop that is cut off would count as a fast one. */
 const STOP_TIMEOUT_MS = 120_000;
 
+/** What the launcher gives a broker. The benchmarks bypass it to measure Bun's own process. */
+export const LAUNCHER_ENVIRONMENT = { BUN_IDLE_GC_SECONDS: process.env["BUN_IDLE_GC_SECONDS"] ?? "0" };
+
 export interface Target {
   readonly name: string;
   readonly pid: number;
@@ -121,7 +124,7 @@ async function startUntil(
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
-    env: { ...process.env, ...environment },
+    env: { ...process.env, ...LAUNCHER_ENVIRONMENT, ...environment },
   });
   children.add(child);
   const seen = Promise.withResolvers<number>();

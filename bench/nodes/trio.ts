@@ -10,7 +10,7 @@ import { describeQuorumRequest, describeQuorumResponse } from "../../engine/core
 import { Program, freePorts, mustRun } from "../../test/support/programs/process.ts";
 import { ask, eventually } from "../../test/support/node/nodes.ts";
 import { BenchCluster, type ClusterBroker } from "../load/clusters.ts";
-import { newDir } from "../load/targets.ts";
+import { LAUNCHER_ENVIRONMENT, newDir } from "../load/targets.ts";
 
 const IDS = [1, 2, 3];
 export const TIMEOUT_MS = 120_000;
@@ -49,7 +49,7 @@ export class TrioNode implements ClusterBroker {
   /** Unless it runs. */
   async start(): Promise<void> {
     if (this.#program?.hasExited === false) return;
-    this.#program = Program.start(this.#kind.serve(this.#file));
+    this.#program = Program.start(this.#kind.serve(this.#file), { env: LAUNCHER_ENVIRONMENT });
     await this.#kind.untilReady(this.#program, this.port);
   }
 

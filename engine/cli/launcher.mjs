@@ -355,6 +355,8 @@ async function main() {
   } else if (program !== null) {
     handOver(bun, [program, ...args.slice(1)], ROOT);
   } else {
+    // Otherwise Bun discards compiled code after two idle minutes, and the next load meets a cold broker.
+    process.env.BUN_IDLE_GC_SECONDS ??= "0";
     // The settings and .env files of whatever folder we are started in are not ours.
     const isolation = ["--no-install", "--no-env-file", `--config=${join(ROOT, "bunfig.toml")}`];
     handOver(bun, [...isolation, entryPoint(bun), ...args], undefined);

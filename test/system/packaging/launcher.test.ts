@@ -143,6 +143,14 @@ describe.skipIf(NODE === null)("the launcher under Node, neither bun nor cc on P
     expect((await launch(root, ["serve"])).stdout).toBe("[\"serve\"]\n");
   });
 
+  test("turns Bun's idle collections off, unless the user has set them", async () => {
+    const root = makeTree("linked", "console.log(process.env.BUN_IDLE_GC_SECONDS);\n");
+    expect((await launch(root, [])).stdout).toBe("0\n");
+    const env = { PATH: join(root, "bin"), HOME: root, BUN_IDLE_GC_SECONDS: "30" };
+    const child = Bun.spawn([NODE!, join(root, "engine/cli/launcher.mjs")], { cwd: root, env });
+    expect(await child.stdout.text()).toBe("30\n");
+  });
+
   test("ends with the exit code of main", async () => {
     const result = await launch(makeTree("linked", "process.exit(7);\n"), []);
     expect(result.code).toBe(7);
