@@ -26,7 +26,10 @@ const BATCHES = 9;
 const allow = () => Promise.resolve();
 const failureOf = (call: Promise<unknown>) => call.then(() => null, (error: unknown) => error);
 const cleanups: (() => Promise<void>)[] = [];
-afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
+// In order: once a lease ends, the thread's unlink would race with the removal of the folder.
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0)) await cleanup();
+});
 
 function world(address?: StoreAddress) {
   const dir = mkdtempSync(join(tmpdir(), "millrace-transfers-"));
