@@ -72,6 +72,15 @@ final class TransactionCases {
     for (String value : values) producer.send(new ProducerRecord<>(topic, partition, null, value));
   }
 
+  /**
+   * The client's sender thread checks for unsent batches before it takes the lock of its request queue. If a whole
+   * transaction fits into that gap, EndTxn overtakes Produce, and Apache Kafka too responds with INVALID_TXN_STATE.
+   */
+  private static KafkaProducer<String, String> flushed(KafkaProducer<String, String> producer) {
+    producer.flush();
+    return producer;
+  }
+
   private static void expectRead(Context context, String topic, int partition, String isolation, String... values)
       throws Exception {
     Context.equal(List.of(values), Context.values(context.readPartition(topic, partition, isolation)),
@@ -85,7 +94,7 @@ final class TransactionCases {
     producer.beginTransaction();
     send(producer, topic, 0, "a", "b");
     send(producer, topic, 1, "c");
-    producer.commitTransaction();
+    flushed(producer).commitTransaction();
     expectRead(context, topic, 0, "read_committed", "a", "b");
     expectRead(context, topic, 1, "read_committed", "c");
     Context.equal(3L, context.endOffset(topic, 0), "end offset with the marker");
@@ -101,7 +110,7 @@ final class TransactionCases {
     producer.abortTransaction();
     producer.beginTransaction();
     send(producer, topic, 0, "kept");
-    producer.commitTransaction();
+    flushed(producer).commitTransaction();
     expectRead(context, topic, 0, "read_committed", "kept");
     expectRead(context, topic, 0, "read_uncommitted", "lost1", "lost2", "kept");
   }
@@ -118,8 +127,8 @@ final class TransactionCases {
         send(producer, topic, partition, "r" + round);
         if (round % 3 != 0) expected.get(partition).add("r" + round);
       }
-      if (round % 3 == 0) producer.abortTransaction();
-      else producer.commitTransaction();
+      if (round % 3 == 0) flushed(producer).abortTransaction();
+      else flushed(producer).commitTransaction();
     }
     for (int partition = 0; partition < 3; partition++) {
       Context.equal(expected.get(partition),
@@ -139,7 +148,7 @@ final class TransactionCases {
     }
     producer.beginTransaction();
     send(producer, topic, 0, "v");
-    producer.commitTransaction();
+    flushed(producer).commitTransaction();
     expectRead(context, topic, 0, "read_committed", "v");
   }
 
@@ -195,7 +204,7 @@ final class TransactionCases {
     first.initTransactions();
     first.beginTransaction();
     send(first, topic, 0, "first");
-    first.commitTransaction();
+    flushed(first).commitTransaction();
     KafkaProducer<String, String> second = transactional(context);
     second.initTransactions();
     first.beginTransaction();
@@ -211,7 +220,7 @@ final class TransactionCases {
     Context.check(fenced, "fenced, not " + refused);
     second.beginTransaction();
     send(second, topic, 0, "second");
-    second.commitTransaction();
+    flushed(second).commitTransaction();
     expectRead(context, topic, 0, "read_committed", "first", "second");
   }
 
@@ -226,7 +235,7 @@ final class TransactionCases {
     second.initTransactions();
     second.beginTransaction();
     send(second, topic, 0, "second");
-    second.commitTransaction();
+    flushed(second).commitTransaction();
     expectRead(context, topic, 0, "read_committed", "second");
     Context.fails(ProducerFencedException.class, () -> {
       first.commitTransaction();
@@ -254,7 +263,7 @@ final class TransactionCases {
     next.initTransactions();
     next.beginTransaction();
     send(next, topic, 0, "next");
-    next.commitTransaction();
+    flushed(next).commitTransaction();
     expectRead(context, topic, 0, "read_committed", "plain", "next");
   }
 
@@ -374,7 +383,7 @@ final class TransactionCases {
     for (int round = 0; round < 5; round++) {
       producer.beginTransaction();
       for (int partition = 0; partition < 40; partition++) send(producer, topic, partition, "r" + round);
-      producer.commitTransaction();
+      flushed(producer).commitTransaction();
     }
     for (int partition = 0; partition < 40; partition += 13) {
       expectRead(context, topic, partition, "read_committed", "r0", "r1", "r2", "r3", "r4");
@@ -388,8 +397,8 @@ final class TransactionCases {
     for (int round = 0; round < 4; round++) {
       producer.beginTransaction();
       for (int at = 0; at < 50; at++) send(producer, topic, 0, round + "-" + at);
-      if (round % 2 == 0) producer.commitTransaction();
-      else producer.abortTransaction();
+      if (round % 2 == 0) flushed(producer).commitTransaction();
+      else flushed(producer).abortTransaction();
     }
     Context.equal(100, context.readPartition(topic, 0, "read_committed").size(), "committed records");
   }
