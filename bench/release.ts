@@ -2,7 +2,7 @@
  * The figures of a release: every row of the table in bench/results, Millrace beside Apache Kafka 4.3.1 and the floors. Wants
  * a machine that does nothing else, a C compiler, Java, and Maven or Kafka's jars ($KAFKA_LIB).
  *
- *   bun bench/release.ts [--minutes 25] [--only SCENARIO,SCENARIO]
+ *   bun bench/release.ts [--minutes 48] [--only SCENARIO,SCENARIO]
  *   bun bench/release.ts --render            the tables and plots again, from what was measured
  *   bun bench/release.ts --steal-max 0.1     on a machine whose host takes more time away (--foreign-max likewise)
  *   bun bench/release.ts --quick --to DIR    an indication on a busy machine: nothing is thrown out

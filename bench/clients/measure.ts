@@ -40,7 +40,8 @@ async function takeRound(run: ClientsRun, side: Side, round: number): Promise<Ma
     const servers = family === "tls" ? side.tlsServers : side.servers;
     const job = { servers, topic: `${family}-${round + warmRounds}`, partitions: PARTITIONS, records };
     await side.createTopic(job.topic);
-    touchMib(CLIENT_MIB + run.nodes * records * RECORD_BYTES / 2 ** 20);
+    // The kernel does not hand out exactly the pages that were touched last, so the data counts twice.
+    touchMib(CLIENT_MIB + 2 * run.nodes * records * RECORD_BYTES / 2 ** 20);
     for (const tool of own) {
       const sample = await takeSample(tool, job, side);
       tell(`${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +
