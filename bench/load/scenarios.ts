@@ -160,6 +160,9 @@ function durableMany(
   };
 }
 
+/** Kafka exits when retention closes a segment that it has yet to fsync, and with large batches it lags behind. */
+const LARGE_BATCH_DELETE_DELAY_MS = 10_000;
+
 export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
   {
     ...produce(
@@ -168,15 +171,17 @@ export const NETWORK_SCENARIOS: readonly NetworkScenario[] = [
       { "batch-bytes": MIB, "connections": 1, "in-flight": 5 },
       [...ahead("megabytesPerSecond", 1.8, 0.4), PRODUCE_CPU_OF_FLOOR],
     ),
-    // Kafka exits when retention closes a segment that it has yet to fsync, and at this rate it lags behind.
-    deleteDelayMs: 10_000,
+    deleteDelayMs: LARGE_BATCH_DELETE_DELAY_MS,
   },
-  produce(
-    "produce-256k",
-    "256 KiB batches of 1 KB records, one connection, five in flight",
-    { "batch-bytes": MIB / 4, "connections": 1, "in-flight": 5 },
-    [...ahead("megabytesPerSecond", 2, 0.35), PRODUCE_CPU_OF_FLOOR],
-  ),
+  {
+    ...produce(
+      "produce-256k",
+      "256 KiB batches of 1 KB records, one connection, five in flight",
+      { "batch-bytes": MIB / 4, "connections": 1, "in-flight": 5 },
+      [...ahead("megabytesPerSecond", 2, 0.35), PRODUCE_CPU_OF_FLOOR],
+    ),
+    deleteDelayMs: LARGE_BATCH_DELETE_DELAY_MS,
+  },
   produce(
     "produce-16k",
     "16 KiB batches of 1 KB records, ten connections, five in flight each",
