@@ -6,7 +6,7 @@
  *  HealthyWorkGoesOn        transactions on partitions without the victim take no longer than usual, although another
  *                           one is open on a partition that falls below min.insync.replicas
  */
-import { CALM_NETWORK } from "../../engine/io/simulated/network_simulated.ts";
+import { CALM_NETWORK } from "../support/simulated/network_simulated.ts";
 import { brokerHeartbeatRequest } from "../../engine/core/wire/api/63_broker_heartbeat.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC, TransactionalProducer } from "./actors.ts";

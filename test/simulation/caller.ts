@@ -2,7 +2,7 @@
 import { Client } from "../../engine/cluster/client/client.ts";
 import type { Call } from "../../engine/cluster/client/client.ts";
 import type { Cancel } from "../../engine/io/clock.ts";
-import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
+import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";

@@ -3,7 +3,7 @@
  * of a cluster that is whole. Where recovery reads, the broker has to cope by itself. Below that place a check has to
  * find it, and an operator does what docs/cluster.md says.
  */
-import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../engine/storage/inspect/check.ts";
 import { RECOVERY_POINT_FILE, parseOffsetCheckpoint } from "../../engine/storage/log/checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";

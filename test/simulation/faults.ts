@@ -2,7 +2,7 @@
  * What goes wrong in a story. Some of it hits anybody at any time; the rest is aimed at one partition, whose leader
  * and followers die, or lose each other, one shortly after the other: where replication goes wrong, it does so there.
  */
-import type { PointOutcome } from "../../engine/io/simulated/disk_simulated_point.ts";
+import type { PointOutcome } from "../support/simulated/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/cluster/metadata/image.ts";
 import { findApi } from "../../engine/core/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";

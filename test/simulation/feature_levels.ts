@@ -1,5 +1,5 @@
 /** What a cluster has finalized: today's levels, or those that an older Apache Kafka formatted it with. */
-import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { BOOTSTRAP_FILE } from "../../engine/cluster/metadata/format.ts";
 import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
 import { encodeSnapshot } from "../../engine/cluster/metadata/snapshot.ts";

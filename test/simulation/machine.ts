@@ -1,13 +1,13 @@
 /** A machine of a simulated cluster: its disks, one process at a time, and what can happen to them. */
 import type { Broker } from "../../engine/server/kafka/broker.ts";
-import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
-import type { CrashChoice } from "../../engine/io/simulated/disk_simulated_tree.ts";
+import { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
+import type { CrashChoice } from "../support/simulated/disk_simulated_tree.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { NetError } from "../../engine/io/net.ts";
 import type { Net, SocketHandler } from "../../engine/io/net.ts";
 import { PendingSyncs } from "../../engine/io/pending_syncs.ts";
-import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
+import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";
 import type { ClusterMember } from "../../engine/cluster/member/cluster_member.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";

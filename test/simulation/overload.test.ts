@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Client } from "../../engine/cluster/client/client.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
-import { SimulatedClock } from "../../engine/io/simulated/time_simulated.ts";
+import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { NOW, makeBatch } from "../support/log_harness.ts";
 import { WholeHarness } from "./whole_harness.ts";
 import { PORT } from "./world.ts";

@@ -2,7 +2,7 @@
  * One seed, one story: a cluster whose nodes die, whose network breaks, and clients that go on all the same. In the
  * end all is mended, everybody must come to an end in time, and the logs must hold what the clients were told.
  */
-import { CALM_NETWORK } from "../../engine/io/simulated/network_simulated.ts";
+import { CALM_NETWORK } from "../support/simulated/network_simulated.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { CUT_MESSAGE } from "../../engine/cluster/replication/replica_fetcher.ts";
 import { Chance } from "../support/chance.ts";

@@ -8,9 +8,9 @@
  *                                                 `-> for each point of the recovery x variant: again
  */
 import type { Disk } from "../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
-import type { DiskPoint, PointOutcome } from "../../engine/io/simulated/disk_simulated_point.ts";
-import type { CrashChoice } from "../../engine/io/simulated/disk_simulated_tree.ts";
+import { SimulatedDisk } from "./simulated/disk_simulated.ts";
+import type { DiskPoint, PointOutcome } from "./simulated/disk_simulated_point.ts";
+import type { CrashChoice } from "./simulated/disk_simulated_tree.ts";
 import { checkErrors, requireNoErrors } from "./check_errors.ts";
 
 /** Another stream of the same seed for each purpose: a new draw moves no old one. */

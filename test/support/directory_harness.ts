@@ -1,7 +1,7 @@
 /** A formatted data directory on a simulated disk, opened as often as a test likes. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Disk } from "../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "./simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { Journal } from "../../engine/storage/journal/journal.ts";

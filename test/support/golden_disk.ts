@@ -1,7 +1,7 @@
 /** A golden data directory of Kafka, or a part of it, on a simulated disk: to be damaged at will. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
-import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "./simulated/disk_simulated.ts";
 import {
   OFFSET_CHECKPOINT_FILES,
   OffsetCheckpoint,

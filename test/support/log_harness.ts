@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect } from "bun:test";
 import { loadNative } from "../../native/native.ts";
 import { DescriptorPool } from "../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../engine/io/system/disk_node.ts";
-import { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "./simulated/disk_simulated.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import type { Disk } from "../../engine/io/disk.ts";
 import type { Random } from "../../engine/io/random.ts";

@@ -2,7 +2,7 @@
 import type { MetadataLogSettings } from "../../engine/cluster/raft/log_files.ts";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Disk } from "../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "./simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { LogFields, Logger } from "../../engine/io/logger.ts";
 import type { Random } from "../../engine/io/random.ts";

@@ -11,7 +11,7 @@ const ROOT = join(import.meta.dir, "../..");
 const LAYERS = [
   "core/base", "core/model", "core/config", "core/wire",
   "native",
-  "io", "io/crypto", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime", "io/simulated",
+  "io", "io/crypto", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime",
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
   "storage/directory", "storage/inspect", "storage/partition",
   "cluster/client", "cluster/raft", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
@@ -27,7 +27,6 @@ const LAYERS = [
 /** What a layer must not know although it lies below. */
 const KEPT_APART: readonly (readonly [layer: RegExp, from: RegExp])[] = [
   [/^(?!native|io|storage|cli)/, /^native/],
-  [/^(?!io\/simulated)/, /^io\/simulated/],
   [/^(?!io\/(bun|runtime)|cli)/, /^io\/bun/],
   [/^(?!io\/nodejs|native)/, /^(io|native)\/nodejs/],
   [/^cluster\/client/, /^storage/],
@@ -190,7 +189,7 @@ describe("the house", () => {
       for (const target of importsOf(path, readFileSync(join(ROOT, path), "utf8"))) {
         // What only a test or benchmark needs counts as alive when it is a double of something real, or a broker
         // or controller among others, which runs in simulated clusters.
-        if (/simulated|portable|crc32c|check|dump|declarations|cluster_member|quorum_voter/.test(target)) visit(target);
+        if (/portable|crc32c|check|dump|declarations|cluster_member|quorum_voter/.test(target)) visit(target);
       }
     }
     const dead = sources.map((source) => source.path)

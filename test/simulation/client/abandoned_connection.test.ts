@@ -1,7 +1,7 @@
 /** A request whose caller saw it fail does not reach the broker when the network heals. */
 import { expect, test } from "bun:test";
 import { Client } from "../../../engine/cluster/client/client.ts";
-import { SimulatedClock } from "../../../engine/io/simulated/time_simulated.ts";
+import { SimulatedClock } from "../../support/simulated/time_simulated.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 import { PORT, World } from "../world.ts";
 import { NOW } from "../../support/log_harness.ts";

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { deleteTopics } from "../../../engine/cluster/store/metadata_changes.ts";
 import { GroupCoordinator } from "../../../engine/server/coordinators/group/group_coordinator.ts";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Store } from "../../../engine/cluster/store/store.ts";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";

@@ -23,7 +23,7 @@ import {
   microtasks,
   readValues,
 } from "../../support/log_harness.ts";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 
 interface Model {
   /** By topic, in order. */

@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { replayJournal } from "../../../engine/storage/journal/journal_replay.ts";
 import type { Log } from "../../../engine/storage/log/log.ts";
 import type { LogConfig } from "../../../engine/core/config/log_config.ts";

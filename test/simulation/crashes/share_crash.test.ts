@@ -3,7 +3,7 @@
  * after the next start, and nothing else is lost.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { Acknowledgement } from "../../../engine/server/coordinators/share/in_flight.ts";

@@ -4,7 +4,7 @@
  * and producers that were fenced stay fenced.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { committedValues } from "../../support/committed_view.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";

@@ -2,13 +2,13 @@
 import type { MetadataLogSettings } from "../../../engine/cluster/raft/log_files.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
-import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
-import type { CrashChoice } from "../../../engine/io/simulated/disk_simulated_tree.ts";
+import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
+import type { CrashChoice } from "../../support/simulated/disk_simulated_tree.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Logger } from "../../../engine/io/logger.ts";
 import type { Socket, SocketHandler } from "../../../engine/io/net.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
-import { SimulatedClock } from "../../../engine/io/simulated/time_simulated.ts";
+import { SimulatedClock } from "../../support/simulated/time_simulated.ts";
 import { createLogEnvironment } from "../../../engine/storage/segment/log_environment.ts";
 import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
 import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";

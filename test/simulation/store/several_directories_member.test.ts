@@ -4,7 +4,7 @@ import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { LOST_DIRECTORY } from "../../../engine/cluster/controller/directories.ts";
 import type { Heartbeat } from "../../../engine/cluster/controller/broker_sessions.ts";
 import type { BrokerRegistration } from "../../../engine/cluster/controller/registration.ts";
-import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { parseMetaProperties } from "../../../engine/storage/directory/meta_properties.ts";
 import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";

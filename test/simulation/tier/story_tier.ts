@@ -13,7 +13,7 @@ import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts
 import { topicConfigRecord } from "../../../engine/cluster/metadata/topic_configs.ts";
 import { batchesIn } from "../../../engine/core/model/batch_run.ts";
 import { REMOTE_METADATA_TOPIC } from "../../../engine/core/model/topic_name.ts";
-import { SimulatedBucket } from "../../../engine/io/simulated/objects_simulated.ts";
+import { SimulatedBucket } from "../../support/simulated/objects_simulated.ts";
 import { Chance } from "../../support/chance.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
 import { configure, reassign } from "../admin.ts";

@@ -6,7 +6,7 @@ import { batchesIn } from "../../../engine/core/model/batch_run.ts";
 import { nextOffsetOf } from "../../../engine/core/model/record_batch.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { TierHarness } from "./tier_harness.ts";
 
 const IN_DATA = "/data/remote-log-index-cache";

@@ -6,7 +6,7 @@ import { Broker } from "../../../engine/server/kafka/broker.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import type { Clock } from "../../../engine/io/clock.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../simulated/disk_simulated.ts";
 import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import type { Logger } from "../../../engine/io/logger.ts";

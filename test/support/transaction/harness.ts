@@ -1,5 +1,5 @@
 /** A transaction coordinator over a store on a simulated disk, and producers that go by its rules. */
-import type { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../simulated/disk_simulated.ts";
 import { ONGOING_ONLY, VerificationGuard } from "../../../engine/storage/segment/verification.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { TRANSACTIONAL_BIT } from "../../../engine/core/model/record_batch.ts";

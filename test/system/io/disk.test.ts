@@ -18,7 +18,7 @@ import {
   processDescriptorLimit,
 } from "../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
-import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { loadNative } from "../../../native/native.ts";
 import type { Native, NativeBuild } from "../../../native/native.ts";

@@ -7,7 +7,7 @@ import { FolderStore } from "../../../engine/io/objects/folder_store.ts";
 import { S3Requests } from "../../../engine/io/objects/s3_requests.ts";
 import { S3Store } from "../../../engine/io/objects/s3_store.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
-import { SimulatedBucket } from "../../../engine/io/simulated/objects_simulated.ts";
+import { SimulatedBucket } from "../../support/simulated/objects_simulated.ts";
 import { newPaths } from "../../support/backup/world.ts";
 import { failureOf, objectContract } from "../../support/objects/contract.ts";
 import { MockAws, etagOf } from "../../support/objects/mock_aws.ts";

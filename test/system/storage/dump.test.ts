@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
-import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { dumpFile } from "../../../engine/storage/inspect/dump.ts";
 import type { DumpOptions } from "../../../engine/storage/inspect/dump.ts";
 import { encodeProducerSnapshot } from "../../../engine/storage/producers/producer_snapshot.ts";

@@ -1,7 +1,7 @@
 /** The enumeration must find what it is for: a toy log with each of three classic mistakes. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { crashVariants, enumerateCrashes, enumerateFaults } from "../../support/crash_states.ts";
 

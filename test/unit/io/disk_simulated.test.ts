@@ -1,9 +1,9 @@
 /** What only the simulated disk does: forget what was not synced, in every way that a device may. */
 import { describe, expect, test } from "bun:test";
 import { WriteFault } from "../../../engine/io/disk.ts";
-import { SimulatedDisk } from "../../../engine/io/simulated/disk_simulated.ts";
-import { PowerCut } from "../../../engine/io/simulated/disk_simulated_point.ts";
-import type { CrashChoice } from "../../../engine/io/simulated/disk_simulated_tree.ts";
+import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
+import { PowerCut } from "../../support/simulated/disk_simulated_point.ts";
+import type { CrashChoice } from "../../support/simulated/disk_simulated_tree.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
 
 const NOTHING: CrashChoice = {};

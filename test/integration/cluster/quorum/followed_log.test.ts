@@ -1,7 +1,7 @@
 /** The metadata log of a cluster as one keeps it who has no vote: only what is committed is seen, whatever the disk does. */
 import { describe, expect, test } from "bun:test";
 import { encodeRaftBatch } from "../../../../engine/cluster/metadata/metadata_batch.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
 import { stampRaftBatch } from "../../../../engine/cluster/raft/raft_batch.ts";

@@ -1,6 +1,6 @@
 /** What clients see when the disk fails, fills up, hangs or is merely cold. */
 import { afterEach, describe, expect, test } from "bun:test";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";

@@ -7,7 +7,7 @@ import { NodeMetrics } from "../../../../engine/server/metrics/node_metrics.ts";
 import { ConnectionLost } from "../../../../engine/cluster/client/connection_lost.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import type { Cancel } from "../../../../engine/io/clock.ts";
-import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
+import { SimulatedNet } from "../../../support/simulated/net_simulated.ts";
 import { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { UsageError } from "../../../../engine/core/model/errors.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";

@@ -10,7 +10,7 @@ import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
 import { encode } from "../../../../engine/core/wire/codec.ts";
 import { requestHeader } from "../../../../engine/core/wire/headers.ts";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";

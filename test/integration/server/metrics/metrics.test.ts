@@ -3,7 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { BrokerMetrics } from "../../../../engine/server/metrics/broker_metrics.ts";
 import { Exposition } from "../../../../engine/server/metrics/exposition.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { Turn } from "../../../../engine/io/turn.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";

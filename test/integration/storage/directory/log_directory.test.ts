@@ -7,7 +7,7 @@ import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import type { Disk } from "../../../../engine/io/disk.ts";
 import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import { parseOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
 import type { PartitionSource } from "../../../../engine/storage/directory/directory_upkeep.ts";

@@ -1,7 +1,7 @@
 /** A broker and what the cases of error codes need: topics, raw requests, the codes of an answer. */
 import { SERVED_APIS } from "../../../../engine/server/kafka/apis.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../simulated/disk_simulated.ts";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { ErrorCode, errorName } from "../../../../engine/core/model/error_code.ts";
 import type { Fields, Message } from "../../../../engine/core/wire/schema.ts";

@@ -3,7 +3,7 @@
  * shorten the replay and lose nothing; power cuts at any point leave a state that was acknowledged.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import { loadMetadata } from "../../../../engine/cluster/metadata/metadata_reader.ts";
 import type { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts";

@@ -1,6 +1,6 @@
 /** A data directory whose metadata log is lost: left as it was, or its topics made from the folders. */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { appendAdopting } from "../../../../engine/cluster/store/adoption.ts";
 import type { AppendStart, KnownTopics } from "../../../../engine/cluster/store/adoption.ts";
 import { DATA_DIR, simulatedDisk } from "../../../support/log_harness.ts";

@@ -1,7 +1,7 @@
 /** One node on several data directories, each on a disk of its own. */
 import { describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import type { Logger } from "../../../../engine/io/logger.ts";
 import { formatFurther } from "../../../../engine/cluster/metadata/format.ts";

@@ -1,7 +1,7 @@
 /** A data directory in use: topics come and go, partitions and configs follow, stops and crashes lose nothing. */
 import { describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
-import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
+import { SimulatedNet } from "../../../support/simulated/net_simulated.ts";
 import { isPeer } from "../../../../engine/server/kafka/peer_connections.ts";
 import { Admission } from "../../../../engine/server/net/admission.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";

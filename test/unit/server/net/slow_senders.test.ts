@@ -5,7 +5,7 @@ import type { Frame } from "../../../../engine/core/wire/frame_splitter.ts";
 import type { Writer } from "../../../../engine/core/wire/writer.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
-import { SimulatedNet } from "../../../../engine/io/simulated/net_simulated.ts";
+import { SimulatedNet } from "../../../support/simulated/net_simulated.ts";
 import { Connection } from "../../../../engine/server/net/connection.ts";
 import { Server } from "../../../../engine/server/net/server.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";

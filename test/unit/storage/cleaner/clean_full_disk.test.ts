@@ -3,7 +3,7 @@
  * cleaning, retention or a stop: the newest value of each key is there.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { CLEANER_FILE, OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
 import { CleaningAborted } from "../../../../engine/storage/log/clean_pace.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";

@@ -3,7 +3,7 @@
  * finds what to do, lets go when its log does, and is in nobody's way.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import { CLEANER_FILE } from "../../../../engine/storage/log/checkpoint_file.ts";
 import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";

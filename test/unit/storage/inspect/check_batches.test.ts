@@ -1,7 +1,7 @@
 /** What only a verifier looks at: batches whose bytes are whole, and yet do not fit the log they are in. */
 import { describe, expect, test } from "bun:test";
 import { writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import { formatEpochCheckpoint } from "../../../../engine/storage/log/epoch_checkpoint.ts";
 import { formatPartitionMetadata } from "../../../../engine/storage/log/partition_metadata.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { formatMetaProperties } from "../../../../engine/storage/directory/meta_properties.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import type { CheckOptions } from "../../../../engine/storage/inspect/check.ts";

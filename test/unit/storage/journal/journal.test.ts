@@ -3,8 +3,8 @@
  * Power cuts: journal_crash.test.ts.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
-import type { DiskPoint } from "../../../../engine/io/simulated/disk_simulated_point.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
+import type { DiskPoint } from "../../../support/simulated/disk_simulated_point.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";

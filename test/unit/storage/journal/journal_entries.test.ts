@@ -3,7 +3,7 @@
  * they come.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";

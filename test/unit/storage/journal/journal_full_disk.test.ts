@@ -3,7 +3,7 @@
  * goes. What was acknowledged is there, before that moment and after it, and nothing twice or out of order.
  */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";

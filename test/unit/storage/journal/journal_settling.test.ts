@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { METADATA_TOPIC_ID } from "../../../../engine/core/base/uuid.ts";
-import { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import { GroupCommit, WriteGroup } from "../../../../engine/storage/log/group_commit.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
 import { PAGE_BYTES } from "../../../../engine/storage/journal/journal_format.ts";
 import { JournalReader } from "../../../../engine/storage/journal/journal_reader.ts";

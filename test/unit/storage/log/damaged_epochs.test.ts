@@ -1,6 +1,6 @@
 /** The fields of a batch that no checksum covers, damaged where a recovery reads. */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { recoverySummary } from "../../../../engine/storage/directory/recovery_summary.ts";
 import { batchesIn } from "../../../../engine/core/model/batch_run.ts";
 import { BATCH_LENGTH_AT, MAGIC_AT } from "../../../../engine/core/model/record_batch.ts";

@@ -3,8 +3,8 @@
  * by hand, so that "before" and "after" are facts.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
-import type { DiskPoint, PointOutcome } from "../../../../engine/io/simulated/disk_simulated_point.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
+import type { DiskPoint, PointOutcome } from "../../../support/simulated/disk_simulated_point.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import {
   append,

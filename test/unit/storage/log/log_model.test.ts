@@ -8,8 +8,8 @@
  */
 import { describe, expect, test } from "bun:test";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
-import type { DiskPoint, DiskPointKind, PointOutcome } from "../../../../engine/io/simulated/disk_simulated_point.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
+import type { DiskPoint, DiskPointKind, PointOutcome } from "../../../support/simulated/disk_simulated_point.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import {

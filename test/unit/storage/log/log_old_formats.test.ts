@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { oldLog } from "../../../support/old_log.ts";
 import type { OldLog } from "../../../support/old_log.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { UNPACKED_BYTES_MAX, batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
 import { upgradedRun } from "../../../../engine/io/codecs/legacy_upgrade.ts";

@@ -4,7 +4,7 @@
  * readers can see is compared. A failure prints its seed.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";

@@ -1,6 +1,6 @@
 /** Opening what a stop, clean or not, left behind: tails, indexes, interrupted deletions and compactions. */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";

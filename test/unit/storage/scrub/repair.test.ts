@@ -1,6 +1,6 @@
 /** Replicas repair each other: what is written, what is refused, and what a crash in between leaves. */
 import { expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";

@@ -1,6 +1,6 @@
 /** Data directories with one partition each, on one simulated clock, that repair each other. */
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
-import { SimulatedClock, SimulatedTime } from "../../../../engine/io/simulated/time_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
+import { SimulatedClock, SimulatedTime } from "../../../support/simulated/time_simulated.ts";
 import { CLEANER_SETTINGS_DEFAULTS } from "../../../../engine/storage/cleaner/log_cleaner.ts";
 import { DIRECTORY_SETTINGS_DEFAULTS } from "../../../../engine/storage/directory/directory_upkeep.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";

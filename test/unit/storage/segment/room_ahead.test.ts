@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { DiskFile, Reservation } from "../../../../engine/io/disk.ts";
 import { runNow } from "../../../../engine/io/file_steps.ts";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { RoomAhead } from "../../../../engine/storage/segment/room_ahead.ts";
 import { appended, batchOfSize, openLog, simulatedDisk, verifyAfterEach } from "../../../support/log_harness.ts";
 

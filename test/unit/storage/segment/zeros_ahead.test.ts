@@ -2,7 +2,7 @@
  * Zeros behind the batches: the policy by itself, then what a log writes to its file, call by call.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { ZERO_STEP_BYTES_MAX, ZerosAhead } from "../../../../engine/storage/segment/zeros_ahead.ts";
 import {
   append,

@@ -5,7 +5,7 @@
 import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
 import type { Cancel } from "../../../../../engine/io/clock.ts";
 import { SystemClock } from "../../../../../engine/io/clock.ts";
-import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../../support/simulated/disk_simulated.ts";
 import { World, elsewhere } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value } from "../../../../support/broker/error_codes/world.ts";
 import type { CodeName } from "../../../../support/broker/error_codes/expected.ts";

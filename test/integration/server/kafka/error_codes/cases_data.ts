@@ -1,6 +1,6 @@
 /** Error codes of Produce, Fetch, ListOffsets, OffsetForLeaderEpoch, DeleteRecords, DescribeProducers. */
 import { uuidFromBytes } from "../../../../../engine/core/base/uuid.ts";
-import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../../support/simulated/disk_simulated.ts";
 import { Codec } from "../../../../../engine/core/model/compression.ts";
 import { batchOf } from "../../../../support/broker/harness.ts";
 import { elsewhere, onFailingDisk } from "../../../../support/broker/error_codes/world.ts";

@@ -1,5 +1,5 @@
 /** Error codes of transactions: their coordinator, markers, and what produces and commits within them. */
-import { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import { SimulatedDisk } from "../../../../support/simulated/disk_simulated.ts";
 import { batchOf } from "../../../../support/broker/harness.ts";
 import { elsewhere, onFailingDisk } from "../../../../support/broker/error_codes/world.ts";
 import type { ErrorCase, Unreachable, Value, World } from "../../../../support/broker/error_codes/world.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { deleteTopics } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../../engine/core/base/uuid.ts";
 import { GroupCoordinator } from "../../../../../engine/server/coordinators/group/group_coordinator.ts";
-import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../../support/simulated/disk_simulated.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { plainBatch } from "../../../../../engine/core/model/records.ts";
 import { NOW, codecs, crc32c, simulatedDisk } from "../../../../support/log_harness.ts";

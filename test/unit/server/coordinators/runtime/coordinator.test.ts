@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createPartitions, deleteTopics, incrementalAlterConfigs } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import type { Coordinator } from "../../../../../engine/server/coordinators/runtime/coordinator.ts";
-import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../../support/simulated/disk_simulated.ts";
 import { Codec } from "../../../../../engine/core/model/compression.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { KafkaError } from "../../../../../engine/core/model/errors.ts";

@@ -4,7 +4,7 @@
  * with every size of fetch; and what it has seen once stays as it was.
  */
 import { describe, expect, test } from "bun:test";
-import type { SimulatedDisk } from "../../../../../engine/io/simulated/disk_simulated.ts";
+import type { SimulatedDisk } from "../../../../support/simulated/disk_simulated.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../../../engine/core/model/offsets.ts";
 import { committedRecords } from "../../../../support/committed_view.ts";

@@ -1,8 +1,8 @@
-import { assert } from "../../core/base/assert.ts";
-import { DiskFault } from "../../core/model/errors.ts";
-import type { Cancel } from "../clock.ts";
-import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, Soon } from "../disk.ts";
-import { FaultLatch, SYNC_STAGE } from "../disk_fault.ts";
+import { assert } from "../../../engine/core/base/assert.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
+import type { Cancel } from "../../../engine/io/clock.ts";
+import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, Soon } from "../../../engine/io/disk.ts";
+import { FaultLatch, SYNC_STAGE } from "../../../engine/io/disk_fault.ts";
 import { SimulatedFile } from "./disk_simulated_file.ts";
 import type { SimulatedHost, ThreadCall } from "./disk_simulated_file.ts";
 import { PowerCut } from "./disk_simulated_point.ts";
@@ -21,7 +21,7 @@ import type {
   NameChangeKind,
   SimulatedNode,
 } from "./disk_simulated_tree.ts";
-import { PendingSyncs } from "../pending_syncs.ts";
+import { PendingSyncs } from "../../../engine/io/pending_syncs.ts";
 
 /**
  * SimulatedDisk: a disk in memory that remembers what was synced, for crash enumeration and faults.

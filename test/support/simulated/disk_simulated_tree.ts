@@ -1,4 +1,4 @@
-import { assert } from "../../core/base/assert.ts";
+import { assert } from "../../../engine/core/base/assert.ts";
 
 /** What a device writes whole or not at all. */
 export const SECTOR_BYTES = 512;

@@ -1,14 +1,14 @@
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import type { DirectWrite } from "../../../native/io_threads.ts";
-import { assert } from "../../core/base/assert.ts";
-import { DiskFault } from "../../core/model/errors.ts";
-import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "../disk.ts";
-import type { DiskFile, Reservation, Soon } from "../disk.ts";
-import { SYNC_STAGE } from "../disk_fault.ts";
+import { assert } from "../../../engine/core/base/assert.ts";
+import { DiskFault } from "../../../engine/core/model/errors.ts";
+import { FILE_CLOSED, SHORT_WRITE, WriteFault } from "../../../engine/io/disk.ts";
+import type { DiskFile, Reservation, Soon } from "../../../engine/io/disk.ts";
+import { SYNC_STAGE } from "../../../engine/io/disk_fault.ts";
 import type { DiskPointKind, PointOutcome } from "./disk_simulated_point.ts";
 import { SimulatedInode } from "./disk_simulated_tree.ts";
 import type { SimulatedNode } from "./disk_simulated_tree.ts";
-import { TailedFile } from "../file_tail.ts";
+import { TailedFile } from "../../../engine/io/file_tail.ts";
 
 export type ThreadCall = "write" | "name" | "size" | "stat";
 

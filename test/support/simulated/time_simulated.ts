@@ -1,7 +1,7 @@
 import { drainMicrotasks } from "bun:jsc";
-import { assert } from "../../core/base/assert.ts";
-import type { MonotonicMs, TimestampMs } from "../../core/model/offsets.ts";
-import type { Cancel, Clock } from "../clock.ts";
+import { assert } from "../../../engine/core/base/assert.ts";
+import type { MonotonicMs, TimestampMs } from "../../../engine/core/model/offsets.ts";
+import type { Cancel, Clock } from "../../../engine/io/clock.ts";
 
 interface Event {
   readonly atMs: number;

@@ -1,7 +1,7 @@
-import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../disk.ts";
-import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "../net.ts";
-import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../net.ts";
+import { assert } from "../../../engine/core/base/assert.ts";
+import type { DiskFile } from "../../../engine/io/disk.ts";
+import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "../../../engine/io/net.ts";
+import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../../../engine/io/net.ts";
 
 /** What a socket takes before its peer reads. */
 const CAPACITY_BYTES = 64 * 1024;

@@ -1,6 +1,6 @@
-import type { Clock } from "../clock.ts";
-import { ObjectStoreError, rangesOf } from "../object_store.ts";
-import type { ListedObject, ObjectStore } from "../object_store.ts";
+import type { Clock } from "../../../engine/io/clock.ts";
+import { ObjectStoreError, rangesOf } from "../../../engine/io/object_store.ts";
+import type { ListedObject, ObjectStore } from "../../../engine/io/object_store.ts";
 
 export interface ObjectCall {
   readonly caller: string;

@@ -1,10 +1,10 @@
-import { assert } from "../../core/base/assert.ts";
-import type { Clock } from "../clock.ts";
-import type { DiskFile } from "../disk.ts";
-import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "../net.ts";
-import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../net.ts";
-import type { Random } from "../random.ts";
-import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
+import { assert } from "../../../engine/core/base/assert.ts";
+import type { Clock } from "../../../engine/io/clock.ts";
+import type { DiskFile } from "../../../engine/io/disk.ts";
+import { FILE_TOO_SHORT, NetError, SOCKET_CLOSED } from "../../../engine/io/net.ts";
+import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../../../engine/io/net.ts";
+import type { Random } from "../../../engine/io/random.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../../../engine/io/tcp_stream.ts";
 import type { SimulatedTime } from "./time_simulated.ts";
 
 export interface NetworkSettings {
