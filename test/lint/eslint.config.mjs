@@ -27,8 +27,8 @@ export default tseslint.config(
     },
   },
   {
-    files: ["engine/server/page/browser/*.ts"],
-    languageOptions: { parserOptions: { project: "engine/server/page/browser/tsconfig.json" } },
+    files: ["engine/tools/ui/browser/*.ts"],
+    languageOptions: { parserOptions: { project: "engine/tools/ui/browser/tsconfig.json" } },
   },
   {
     files: ["**/*.{js,mjs}"],

@@ -4,7 +4,7 @@
  * find it, and an operator does what docs/cluster.md says.
  */
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../engine/tools/inspect/check.ts";
 import { RECOVERY_POINT_FILE, parseOffsetCheckpoint } from "../../engine/storage/log/checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";
 import { METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";

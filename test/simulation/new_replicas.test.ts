@@ -1,6 +1,6 @@
 /** A new replica copies whatever its leader has: an empty log, a start inside a batch, old formats. */
 import { expect, test } from "bun:test";
-import { checkDirectory } from "../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../engine/tools/inspect/check.ts";
 import { segmentPath } from "../../engine/storage/segment/segment_names.ts";
 import type { Offset } from "../../engine/core/model/offsets.ts";
 import { stampBatch } from "../../engine/core/model/record_batch.ts";

@@ -11,7 +11,7 @@ import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import type { Disk } from "../../engine/io/disk.ts";
 import type { Random } from "../../engine/io/random.ts";
 import type { Appended, AppendResult, AppendSource } from "../../engine/storage/log/append_result.ts";
-import { checkDirectory } from "../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../engine/tools/inspect/check.ts";
 import { Journal } from "../../engine/storage/journal/journal.ts";
 import type { JournalSettings } from "../../engine/storage/journal/journal.ts";
 import { replayJournal } from "../../engine/storage/journal/journal_replay.ts";

@@ -13,23 +13,27 @@ const LAYERS = [
   "native",
   "io", "io/crypto", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime",
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
-  "storage/directory", "storage/inspect", "storage/partition",
+  "storage/directory", "storage/partition",
   "cluster/client", "cluster/raft", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
   "cluster/tier", "cluster/store", "cluster/member",
   "server/net", "server/security", "server/coordinators/runtime", "server/coordinators/group",
-  "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics", "server/page",
+  "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics",
   "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",
   "node",
+  "tools/client", "tools/inspect", "tools/backup", "tools/ui",
   "embed", "embed/testing",
   "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli", "cli/package",
 ];
 
 /** What a layer must not know although it lies below. */
 const KEPT_APART: readonly (readonly [layer: RegExp, from: RegExp])[] = [
-  [/^(?!native|io|storage|cli)/, /^native/],
+  [/^(?!native|io|storage|tools\/(inspect|backup)|cli)/, /^native/],
   [/^(?!io\/(bun|runtime)|cli)/, /^io\/bun/],
   [/^(?!io\/nodejs|native)/, /^(io|native)\/nodejs/],
   [/^cluster\/client/, /^storage/],
+  [/^tools\/client/, /^(storage|cluster\/(?!client)|server|zookeeper|node)/],
+  [/^tools\/inspect/, /^(cluster|server|zookeeper|node|tools\/client)/],
+  [/^tools/, /^node/],
   [/^cluster\/controller/, /^cluster\/(client|raft|quorum)/],
   [/^server\/net/, /^(cluster|core\/wire\/api\/)/],
   [/^server\/coordinators/, /^server\/(net|security)/],
@@ -55,10 +59,10 @@ const ENTRIES = [
 
 /** Token, where it may stand, and what to write instead. */
 const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
-  { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|server\/page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
+  { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|tools\/ui\/browser\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
   { token: /\bperformance\.now\(/, allowed: /^engine\/(io|cli)\//, instead: "Clock.monotonicMs()" },
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
-  { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|server\/page\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
+  { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|tools\/ui\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
   { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
   { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|cli\/package)|native\/bun)\//, instead: "engine/io/runtime, or native/builtins.ts" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },

@@ -1,9 +1,9 @@
 import { crc32c } from "../../../native/crc32c.ts";
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
-import { FetchLoop } from "../../cluster/client/fetch_loop.ts";
-import type { WaitForBroker } from "../../cluster/client/fetch_loop.ts";
-import { topicToCome } from "../../cluster/client/topic_wait.ts";
+import { FetchLoop } from "../../tools/client/fetch_loop.ts";
+import type { WaitForBroker } from "../../tools/client/fetch_loop.ts";
+import { topicToCome } from "../../tools/client/topic_wait.ts";
 import { SystemClock, pause } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
 import { UsageError } from "../../core/model/errors.ts";

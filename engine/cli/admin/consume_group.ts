@@ -1,9 +1,9 @@
 import { crc32c } from "../../../native/crc32c.ts";
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
-import { FetchLoop } from "../../cluster/client/fetch_loop.ts";
-import type { FetchedRecords, WaitForBroker } from "../../cluster/client/fetch_loop.ts";
-import { GroupMember } from "../../cluster/client/group_member.ts";
-import { EARLIEST, LATEST, listOffset } from "../../cluster/client/offsets.ts";
+import { FetchLoop } from "../../tools/client/fetch_loop.ts";
+import type { FetchedRecords, WaitForBroker } from "../../tools/client/fetch_loop.ts";
+import { GroupMember } from "../../tools/client/group_member.ts";
+import { EARLIEST, LATEST, listOffset } from "../../tools/client/offsets.ts";
 import type { Clock } from "../../io/clock.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";

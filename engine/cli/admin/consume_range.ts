@@ -1,7 +1,7 @@
 /** Where `millrace consume` starts and stops: `--offset`, `--from-beginning` and `--exit-at-end`. */
 import { didYouMean } from "../../core/base/spelling.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
-import { EARLIEST, LATEST, listOffset } from "../../cluster/client/offsets.ts";
+import { EARLIEST, LATEST, listOffset } from "../../tools/client/offsets.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { parseDateTime } from "../../core/model/time_text.ts";

@@ -1,6 +1,6 @@
 import { didYouMean } from "../../core/base/spelling.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
-import { listOffset } from "../../cluster/client/offsets.ts";
+import { listOffset } from "../../tools/client/offsets.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";

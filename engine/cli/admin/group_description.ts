@@ -1,13 +1,13 @@
 import { printable } from "../../core/base/printable.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { byTopicPartition, committedOffsets, describeGroup } from "../../cluster/client/groups.ts";
+import { byTopicPartition, committedOffsets, describeGroup } from "../../tools/client/groups.ts";
 import type {
   CommittedOffset, DescribedGroup, GroupMember, TopicPartition,
-} from "../../cluster/client/groups.ts";
+} from "../../tools/client/groups.ts";
 import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
-import { LATEST, listOffset } from "../../cluster/client/offsets.ts";
-import { shareOffsets } from "../../cluster/client/share_groups.ts";
+import { LATEST, listOffset } from "../../tools/client/offsets.ts";
+import { shareOffsets } from "../../tools/client/share_groups.ts";
 import type { GroupWork } from "./group_work.ts";
 import { cellText, tableText } from "../shell/table.ts";
 

@@ -1,8 +1,8 @@
 import {
   GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing,
 } from "../../cluster/client/coordinators.ts";
-import { byTopicPartition } from "../../cluster/client/groups.ts";
-import type { TopicPartition } from "../../cluster/client/groups.ts";
+import { byTopicPartition } from "../../tools/client/groups.ts";
+import type { TopicPartition } from "../../tools/client/groups.ts";
 import { findErrorMessage } from "../../cluster/client/error_message.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";

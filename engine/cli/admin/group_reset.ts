@@ -1,9 +1,9 @@
 import { printable } from "../../core/base/printable.ts";
-import { commit } from "../../cluster/client/group_commit.ts";
-import type { NewOffset } from "../../cluster/client/group_commit.ts";
-import { byTopicPartition, committedOffsets, describeGroup } from "../../cluster/client/groups.ts";
-import type { TopicPartition } from "../../cluster/client/groups.ts";
-import { EARLIEST, LATEST, listOffset } from "../../cluster/client/offsets.ts";
+import { commit } from "../../tools/client/group_commit.ts";
+import type { NewOffset } from "../../tools/client/group_commit.ts";
+import { byTopicPartition, committedOffsets, describeGroup } from "../../tools/client/groups.ts";
+import type { TopicPartition } from "../../tools/client/groups.ts";
+import { EARLIEST, LATEST, listOffset } from "../../tools/client/offsets.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import {
   DATE_TIME_FORM,

@@ -2,8 +2,8 @@ import { printable } from "../../core/base/printable.ts";
 import {
   GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing,
 } from "../../cluster/client/coordinators.ts";
-import { listGroups } from "../../cluster/client/groups.ts";
-import type { ListedGroup } from "../../cluster/client/groups.ts";
+import { listGroups } from "../../tools/client/groups.ts";
+import type { ListedGroup } from "../../tools/client/groups.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../core/wire/api/42_delete_groups.ts";

@@ -1,9 +1,9 @@
-import { LiveNode } from "./live_node.ts";
-import { bytesOf, chunksOf } from "./manifest.ts";
-import type { Manifest } from "./manifest.ts";
-import { isoTime } from "./restore_plan.ts";
-import { takeBackup } from "./take_backup.ts";
-import { damagedChunks } from "./verify.ts";
+import { LiveNode } from "../../tools/backup/live_node.ts";
+import { bytesOf, chunksOf } from "../../tools/backup/manifest.ts";
+import type { Manifest } from "../../tools/backup/manifest.ts";
+import { isoTime } from "../../tools/backup/restore_plan.ts";
+import { takeBackup } from "../../tools/backup/take_backup.ts";
+import { damagedChunks } from "../../tools/backup/verify.ts";
 import { bytesText, counted } from "../shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -11,8 +11,8 @@ import { nodeDirectories, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
 import { cellText, tableText } from "../shell/table.ts";
-import { RemoteVerifier } from "./verify_remote.ts";
-import { parseLocation } from "./open_store.ts";
+import { RemoteVerifier } from "../../tools/backup/verify_remote.ts";
+import { parseLocation } from "../../tools/backup/open_store.ts";
 
 /** `millrace backup`: a copy of a node that runs or is stopped. */
 export const backupCommand: Command = {

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { Repository } from "./repository.ts";
-import type { Tools } from "./tools.ts";
+import { Repository } from "../../tools/backup/repository.ts";
+import type { Tools } from "../../tools/backup/tools.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
@@ -15,9 +15,9 @@ import { Progress } from "../shell/progress.ts";
 import { checkLocalPath } from "../shell/local_path.ts";
 import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
-import type { BackupPlace } from "./backup_place.ts";
-import { BucketPlace } from "./bucket_place.ts";
-import { FolderPlace } from "./folder_place.ts";
+import type { BackupPlace } from "../../tools/backup/backup_place.ts";
+import { BucketPlace } from "../../tools/backup/bucket_place.ts";
+import { FolderPlace } from "../../tools/backup/folder_place.ts";
 
 /** Records and metadata hold secrets: what these commands make is for its owner alone. */
 const PRIVATE_UMASK = 0o077;

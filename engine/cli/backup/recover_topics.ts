@@ -15,7 +15,7 @@ import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
 import { readServerConfig } from "../shell/server_properties.ts";
 import { bytesText, counted } from "../shell/units.ts";
-import { parseLocation, withStore } from "./open_store.ts";
+import { parseLocation, withStore } from "../../tools/backup/open_store.ts";
 import { findShortPartition } from "./recovered_ends.ts";
 
 const CREATE_TOPICS = { request: createTopicsRequest, response: createTopicsResponse };

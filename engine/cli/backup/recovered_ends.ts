@@ -1,7 +1,7 @@
 /** Whether a cluster serves a recovered topic up to the end of what the store has. */
 import type { Cluster } from "../../cluster/client/cluster.ts";
-import { LATEST, listOffset } from "../../cluster/client/offsets.ts";
-import { topicToCome } from "../../cluster/client/topic_wait.ts";
+import { LATEST, listOffset } from "../../tools/client/offsets.ts";
+import { topicToCome } from "../../tools/client/topic_wait.ts";
 import { lastEpochOf } from "../../cluster/tier/remote_segment.ts";
 import type { StoreNotes } from "../../cluster/tier/store_notes.ts";
 import { lastSegments } from "../../cluster/tier/stored_topics.ts";

@@ -1,7 +1,7 @@
-import { endOfLog, nameOf } from "./manifest.ts";
-import { hasTieredTopics, requirePlaces, restore } from "./restore.ts";
-import { isoTime, planRestore } from "./restore_plan.ts";
-import type { RestorePlan, RestorePoint } from "./restore_plan.ts";
+import { endOfLog, nameOf } from "../../tools/backup/manifest.ts";
+import { hasTieredTopics, requirePlaces, restore } from "../../tools/backup/restore.ts";
+import { isoTime, planRestore } from "../../tools/backup/restore_plan.ts";
+import type { RestorePlan, RestorePoint } from "../../tools/backup/restore_plan.ts";
 import { counted } from "../shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";

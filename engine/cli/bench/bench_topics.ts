@@ -1,7 +1,7 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { findErrorMessage } from "../../cluster/client/error_message.ts";
-import { topicConfigs } from "../../cluster/client/topic_configs.ts";
+import { topicConfigs } from "../../tools/client/topic_configs.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Codec } from "../../core/model/compression.ts";
 import { ErrorCode, isRetriable } from "../../core/model/error_code.ts";

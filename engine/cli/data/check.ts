@@ -4,7 +4,7 @@ import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import type { Disk } from "../../io/disk.ts";
-import type { Problem } from "../../storage/inspect/check_report.ts";
+import type { Problem } from "../../tools/inspect/check_report.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { directoryProblems, findMetadataDir } from "./directory_problems.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";

@@ -1,8 +1,8 @@
 import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
 import type { Disk } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
-import { checkDirectory } from "../../storage/inspect/check.ts";
-import type { Problem } from "../../storage/inspect/check_report.ts";
+import { checkDirectory } from "../../tools/inspect/check.ts";
+import type { Problem } from "../../tools/inspect/check_report.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { loadMetadata } from "../../cluster/metadata/metadata_reader.ts";
@@ -11,7 +11,7 @@ import {
   LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata,
 } from "../../cluster/store/lost_metadata.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
-import type { CheckOptions } from "../../storage/inspect/check.ts";
+import type { CheckOptions } from "../../tools/inspect/check.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { readCommitMark } from "../../cluster/raft/commit_mark.ts";
 

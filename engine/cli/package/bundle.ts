@@ -23,7 +23,7 @@ import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 /** Its sources are imported as texts. */
-const BROWSER = join(ROOT, "engine/server/page/browser/");
+const BROWSER = join(ROOT, "engine/tools/ui/browser/");
 const MAIN = 'await import.meta.require("./serve.js").mayCollect;\n';
 
 async function bundle(folder: string): Promise<void> {

@@ -8,9 +8,9 @@ import type { Listener, Net, TlsListening } from "../../io/net.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { parseAddress } from "../../core/config/member_config.ts";
-import { entranceOf } from "../../server/page/entrance.ts";
-import type { Entrance } from "../../server/page/entrance.ts";
-import type * as Pages from "../../server/page/page.ts";
+import { entranceOf } from "../../tools/ui/entrance.ts";
+import type { Entrance } from "../../tools/ui/entrance.ts";
+import type * as Pages from "../../tools/ui/page.ts";
 import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import { releaseVersion } from "../../io/system/version.ts";
@@ -81,7 +81,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let [page, pageEntrance]: [Pages.Page | null, Entrance] = [null, entrance];
   const answer = async (request: HttpRequest) => {
-    const { Page } = require("../../server/page/page.ts") as typeof Pages;
+    const { Page } = require("../../tools/ui/page.ts") as typeof Pages;
     const now = entranceNow(broker, host);
     if (page === null || !isSameEntrance(now, pageEntrance)) {
       page?.stop(); // its logins and connections were let in by other rules

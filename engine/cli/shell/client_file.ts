@@ -1,11 +1,11 @@
 /** Reads the file of `--command-config`, written for Kafka's Java client or for librdkafka. */
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { planClient } from "../../cluster/client/client_properties.ts";
-import type { ClientPlan } from "../../cluster/client/client_properties.ts";
+import { planClient } from "../../tools/client/client_properties.ts";
+import type { ClientPlan } from "../../tools/client/client_properties.ts";
 import { readClientSecurity } from "../../cluster/client/client_security.ts";
 import type { ClientSecurity } from "../../cluster/client/client_security.ts";
-import { LITERAL_PROPERTIES, PEM_FILES } from "../../cluster/client/librdkafka_properties.ts";
+import { LITERAL_PROPERTIES, PEM_FILES } from "../../tools/client/librdkafka_properties.ts";
 import { withProvidedValues } from "../../io/system/resolved_properties.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatProperties } from "../../core/config/properties.ts";

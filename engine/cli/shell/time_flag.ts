@@ -1,6 +1,6 @@
 /** The values of flags that take a time: read, refused with advice, or read with a warning. */
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
-import { listOffset } from "../../cluster/client/offsets.ts";
+import { listOffset } from "../../tools/client/offsets.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { DATE_TIME_FORM, isUnixSeconds, parseTimestamp, readDateTime } from "../../core/model/time_text.ts";
 import { zoneAdvice, zoneText } from "../../core/model/time_zone_text.ts";

@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../engine/tools/inspect/check.ts";
 import { JOURNAL_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
 import type { Log } from "../../../engine/storage/log/log.ts";
 import type { LogConfig } from "../../../engine/core/config/log_config.ts";

@@ -5,7 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../engine/tools/inspect/check.ts";
 import type { Log } from "../../../engine/storage/log/log.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../../engine/core/config/log_config.ts";
 import type { LogConfig } from "../../../engine/core/config/log_config.ts";

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { Kafka, Partitioners, logLevel } from "kafkajs";
 import type { KafkaConfig, Message } from "kafkajs";
 import { Cluster } from "../../../engine/cluster/client/cluster.ts";
-import { commit } from "../../../engine/cluster/client/group_commit.ts";
+import { commit } from "../../../engine/tools/client/group_commit.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import type { Answer, Api, Ask, MessageQuery, MessageRow } from "../../../engine/server/page/browser/api.ts";
+import type { Answer, Api, Ask, MessageQuery, MessageRow } from "../../../engine/tools/ui/browser/api.ts";
 import { Program } from "../programs/process.ts";
 
 export const FROM_SOURCES = [process.execPath, join(import.meta.dir, "../../../engine/cli/main.ts")];

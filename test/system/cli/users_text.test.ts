@@ -3,7 +3,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "../../../engine/cluster/client/cluster.ts";
-import { commit } from "../../../engine/cluster/client/group_commit.ts";
+import { commit } from "../../../engine/tools/client/group_commit.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { cliWorld, MAIN, millrace, printed } from "../../support/cli/harness.ts";
 

@@ -9,7 +9,7 @@ const START_MS_MAX = 180_000;
 /** Each as one line; empty for a release without them. */
 export async function httpSurfaceOf(root: string): Promise<string[]> {
   const main = join(root, "engine/cli/main.ts");
-  const { ROUTES } = (await import(join(root, "engine/server/page/routes.ts"))) as typeof import("../../../engine/server/page/routes.ts");
+  const { ROUTES } = (await import(join(root, "engine/tools/ui/routes.ts"))) as typeof import("../../../engine/tools/ui/routes.ts");
   const calls = Object.entries(ROUTES).flatMap(([name, { fields }]) =>
     [`web UI ${name}`, ...Object.keys(fields).map((field) => `web UI ${name} ${field}`)]);
   return [...calls, ...await controlRoutes(main), ...await metricNames(main)];

@@ -1,8 +1,8 @@
 /** What a broker does right after the time of a backup, so that some logs have it and others do not. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, readdirSync, rmSync } from "node:fs";
-import { LiveNode } from "../../../../engine/cli/backup/live_node.ts";
-import { takeBackup } from "../../../../engine/cli/backup/take_backup.ts";
+import { LiveNode } from "../../../../engine/tools/backup/live_node.ts";
+import { takeBackup } from "../../../../engine/tools/backup/take_backup.ts";
 import { withBackups } from "../../../../engine/cli/backup/backup_tools.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { systemDisk } from "../../../../engine/io/system/disk_system.ts";

@@ -8,7 +8,7 @@ import type { Disk } from "../../../../engine/io/disk.ts";
 import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { parseOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
 import type { PartitionSource } from "../../../../engine/storage/directory/directory_upkeep.ts";
 import { DataDirectoryError, DiskFault } from "../../../../engine/core/model/errors.ts";

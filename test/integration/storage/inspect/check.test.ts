@@ -6,9 +6,9 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { NativeCodecs } from "../../../../engine/io/codecs/compression.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
-import type { CheckOptions } from "../../../../engine/storage/inspect/check.ts";
-import type { CheckProgress, Problem } from "../../../../engine/storage/inspect/check_report.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
+import type { CheckOptions } from "../../../../engine/tools/inspect/check.ts";
+import type { CheckProgress, Problem } from "../../../../engine/tools/inspect/check_report.ts";
 import { parseMetaProperties } from "../../../../engine/storage/directory/meta_properties.ts";
 import { parsePartitionMetadata } from "../../../../engine/storage/log/partition_metadata.ts";
 import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";

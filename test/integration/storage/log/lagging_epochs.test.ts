@@ -1,7 +1,7 @@
 /** A log with other replicas does not wait for the file of its epochs, and no crash loses one. */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { crashVariants, enumerateCrashes } from "../../../support/crash_states.ts";

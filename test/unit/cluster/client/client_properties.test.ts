@@ -1,7 +1,7 @@
 /** What is made of the properties of a client file, before anything is connected to. */
 import { expect, test } from "bun:test";
-import { planClient } from "../../../../engine/cluster/client/client_properties.ts";
-import type { ClientPlan } from "../../../../engine/cluster/client/client_properties.ts";
+import { planClient } from "../../../../engine/tools/client/client_properties.ts";
+import type { ClientPlan } from "../../../../engine/tools/client/client_properties.ts";
 import { parseProperties } from "../../../../engine/core/config/properties.ts";
 
 const plan = (text: string, servers?: string): ClientPlan => planClient(parseProperties(text), servers);

@@ -1,7 +1,7 @@
 /** A member of a group while its coordinator comes and goes. */
 import { expect, test } from "bun:test";
 import type { Cluster } from "../../../../engine/cluster/client/cluster.ts";
-import { GroupMember } from "../../../../engine/cluster/client/group_member.ts";
+import { GroupMember } from "../../../../engine/tools/client/group_member.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { findCoordinatorRequest } from "../../../../engine/core/wire/api/10_find_coordinator.ts";
 import { TOPIC_ID, microtasks } from "../../../support/log_harness.ts";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { Partition } from "../../../../engine/storage/partition/partition.ts";
 import { directoryOf } from "../../../../engine/cluster/store/replica_moves.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";

@@ -1,8 +1,8 @@
 /** What the page's script makes of typed headers, and how it writes times. */
 import { expect, test } from "bun:test";
 import { parseDateTime } from "../../../../engine/core/model/time_text.ts";
-import { moment } from "../../../../engine/server/page/browser/format.ts";
-import { parseHeaders } from "../../../../engine/server/page/browser/headers_text.ts";
+import { moment } from "../../../../engine/tools/ui/browser/format.ts";
+import { parseHeaders } from "../../../../engine/tools/ui/browser/headers_text.ts";
 
 test.each([
   ["a=b\n\n c : d ", [["a", "b"], ["c", "d"]]],

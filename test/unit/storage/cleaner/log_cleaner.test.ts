@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { CLEANER_FILE } from "../../../../engine/storage/log/checkpoint_file.ts";
 import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";
 import type { CleanerSettings } from "../../../../engine/storage/cleaner/log_cleaner.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { FILE_CLOSED } from "../../../../engine/io/disk.ts";
 import type { Disk } from "../../../../engine/io/disk.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import { isOutOfRange } from "../../../../engine/storage/segment/read_plan.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { writeInt32, writeInt64 } from "../../../../engine/core/base/int64.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { formatEpochCheckpoint } from "../../../../engine/storage/log/epoch_checkpoint.ts";
 import { formatPartitionMetadata } from "../../../../engine/storage/log/partition_metadata.ts";
 import { encodeProducerSnapshot } from "../../../../engine/storage/producers/producer_snapshot.ts";

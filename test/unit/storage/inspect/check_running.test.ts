@@ -1,6 +1,6 @@
 /** A directory in use is checked without a lock: whatever happens between two reads, nothing is wrong. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";

@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { enumerateFaults, randomBits } from "../../../support/crash_states.ts";

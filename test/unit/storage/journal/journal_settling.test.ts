@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import { METADATA_TOPIC_ID } from "../../../../engine/core/base/uuid.ts";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import { GroupCommit, WriteGroup } from "../../../../engine/storage/log/group_commit.ts";
 import { Journal } from "../../../../engine/storage/journal/journal.ts";

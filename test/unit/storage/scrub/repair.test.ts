@@ -1,7 +1,7 @@
 /** Replicas repair each other: what is written, what is refused, and what a crash in between leaves. */
 import { expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { checkDirectory } from "../../../../engine/storage/inspect/check.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { BATCH_LENGTH_AT, MAGIC_AT, RECORDS_AT, TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";

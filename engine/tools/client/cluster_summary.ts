@@ -1,0 +1,73 @@
+import { SystemClock } from "../../io/clock.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import type { Cluster } from "../../cluster/client/cluster.ts";
+import type { BrokerState, ClusterState, QuorumState } from "./cluster_risks.ts";
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import { describeQuorum, hasFixedVoters, isFollowing } from "../../cluster/client/described_quorum.ts";
+
+/** Without a leader the controllers never answer. */
+const QUORUM_MS_MAX = 5_000;
+
+export interface State extends ClusterState {
+  readonly clusterId: string | null;
+  readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
+}
+
+/** Null: the controllers do not answer in time. */
+export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
+  return (await askQuorum(cluster)).quorum;
+}
+
+/** The same, and whether the reason for a null is that this user may not ask. */
+export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
+  const clock = new SystemClock();
+  const late = Promise.withResolvers<null>();
+  const cancel = clock.after(QUORUM_MS_MAX, () => late.resolve(null));
+  try {
+    const asked = describeQuorum(cluster);
+    asked.catch(() => {}); // also when it comes late
+    const quorum = await Promise.race([asked, late.promise]);
+    const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
+    if (quorum === null || leader === undefined) return { quorum: null };
+    const voters = quorum.voters.map((voter) => ({
+      id: voter.id,
+      isFollowing: isFollowing(quorum, voter),
+    }));
+    return { quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum) } };
+  } catch (error) {
+    const isNobodyThere = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
+    if (!isNobodyThere) throw error;
+    const isDenied = error instanceof KafkaError &&
+      error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
+    return { quorum: null, isQuorumHidden: isDenied };
+  } finally {
+    cancel();
+  }
+}
+
+/** A row for each node. */
+export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
+  const voters = quorum?.voters ?? [];
+  const ids = [...new Set([...brokers, ...voters].map(({ id }) => id))].sort((one, other) => one - other);
+  const nodes = ids.map((id) => {
+    const broker = brokers.find((each) => each.id === id);
+    const replicas = partitions.filter((partition) => partition.replicas.includes(id));
+    return {
+      id,
+      address: broker?.address ?? null,
+      isInService: broker?.isInService ?? null,
+      controller: roleOf(id, quorum),
+      leads: partitions.filter(({ leader }) => leader === id).length,
+      replicas: replicas.length,
+      inSync: replicas.filter(({ isr }) => isr.includes(id)).length,
+    };
+  });
+  return { clusterId, nodes };
+}
+
+function roleOf(id: number, quorum: QuorumState | null): "active" | "standby" | "silent" | null {
+  const voter = quorum?.voters.find((each) => each.id === id);
+  if (voter === undefined) return null;
+  return id === quorum!.leaderId ? "active" : voter.isFollowing ? "standby" : "silent";
+}

@@ -1,0 +1,82 @@
+/** Changes that are one request of Kafka's protocol. */
+import { CREATE_IN_CLUSTER, CREATE_TOPIC, DELETE_GROUP } from "../../server/security/needs.ts";
+import { DELETE_IN_CLUSTER, DELETE_TOPIC, DESCRIBE_TOPIC, WRITE_TOPIC } from "../../server/security/needs.ts";
+import { GROUP_KEY, coordinatorOf, refuseError } from "../../cluster/client/coordinators.ts";
+import { LATEST } from "../client/offsets.ts";
+import { partitionOfKey } from "../../cluster/client/partitioner.ts";
+import { plainBatch } from "../../core/model/records.ts";
+import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
+import { deleteTopicsRequest, deleteTopicsResponse } from "../../core/wire/api/20_delete_topics.ts";
+import { deleteGroupsRequest, deleteGroupsResponse } from "../../core/wire/api/42_delete_groups.ts";
+import type { Answer, Ask } from "./browser/api.ts";
+import { offsetsOf } from "./leaders.ts";
+import { scans } from "../../io/scans.ts";
+import { placesOf } from "./topics.ts";
+import { demand, may, topicFor } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+
+const TIMEOUT_MS = 20_000;
+const LOOK_MS = 50;
+const LOOKS_MAX = 200;
+const DELETE_BY_NAMES_VERSION = 5;
+
+export async function createTopic(visit: Visit, ask: Ask<"createTopic">): Promise<void> {
+  if (!may(visit, CREATE_IN_CLUSTER)) demand(visit, CREATE_TOPIC, ask.topic);
+  const { partitions: numPartitions, policy, replicas: replicationFactor, topic: name } = ask;
+  const configs = policy === "" ? [] : [{ name: "cleanup.policy", value: policy }];
+  const { topics: [result] } = await visit.cluster.any(
+    { request: createTopicsRequest, response: createTopicsResponse },
+    { topics: [{ name, numPartitions, replicationFactor, assignments: [], configs }], timeoutMs: TIMEOUT_MS },
+  );
+  refuseError(result.errorCode, name, result.errorMessage);
+  if (may(visit, DESCRIBE_TOPIC, name)) await untilServed(visit, name);
+}
+
+/** The browser shows a new topic next, and brokers hear of it a moment after their controller. */
+async function untilServed(visit: Visit, name: string): Promise<void> {
+  for (let look = 0; look < LOOKS_MAX; look++) {
+    const { image } = visit.broker.store;
+    const topic = image.topic(name);
+    const ends = topic === undefined ? [null] : await offsetsOf({ ...visit, image }, placesOf(topic), LATEST);
+    if (!ends.includes(null)) return;
+    await new Promise<void>((resolve) => visit.clock.after(LOOK_MS, resolve));
+  }
+}
+
+export async function deleteTopic(visit: Visit, { topic }: Ask<"deleteTopic">): Promise<void> {
+  if (!may(visit, DELETE_IN_CLUSTER)) demand(visit, DELETE_TOPIC, topic);
+  const { responses: [result] } = await visit.cluster.any(
+    { request: deleteTopicsRequest, response: deleteTopicsResponse },
+    { topicNames: [topic], timeoutMs: TIMEOUT_MS },
+    DELETE_BY_NAMES_VERSION,
+  );
+  refuseError(result.errorCode, topic, result.errorMessage);
+}
+
+export async function deleteGroup(visit: Visit, { group }: Ask<"deleteGroup">): Promise<void> {
+  demand(visit, DELETE_GROUP, group);
+  const client = await coordinatorOf(visit.cluster, visit.clock, GROUP_KEY, group);
+  const call = { request: deleteGroupsRequest, response: deleteGroupsResponse };
+  const { results: [result] } = await client.call(call, { groupsNames: [group] });
+  refuseError(result.errorCode, group);
+}
+
+export async function produce(visit: Visit, ask: Ask<"produce">): Promise<Answer<"produce">> {
+  const { id, name, partitions } = topicFor(visit, WRITE_TOPIC, ask.topic, ask.partition);
+  const bytesOf = (text: string | null): Buffer | null => text === null ? null : Buffer.from(text);
+  const [key, value] = [ask.key, ask.value].map(bytesOf);
+  const headers = ask.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
+  const index = ask.partition ??
+    (key === null ? visit.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
+  const records = plainBatch([{ key, value, headers }], visit.clock.wallMs(), scans().crc32c);
+  const client = await visit.cluster.broker(partitions[index].leader);
+  const { responses } = await client.call({ request: produceRequest, response: produceResponse }, {
+    acks: -1,
+    timeoutMs: TIMEOUT_MS,
+    topicData: [{ name, topicId: id, partitionData: [{ index, records }] }],
+  });
+  const [result] = responses[0].partitionResponses;
+  refuseError(result.errorCode, name, result.errorMessage);
+  return { partition: index, offset: result.baseOffset };
+}

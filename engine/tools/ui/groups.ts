@@ -1,0 +1,165 @@
+import { DESCRIBE_GROUP, DESCRIBE_TOPIC, READ_GROUP, READ_TOPIC } from "../../server/security/needs.ts";
+import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
+import { commit } from "../client/group_commit.ts";
+import {
+  byTopicPartition, committedOffsets, describeGroup, listGroups,
+} from "../client/groups.ts";
+import type { DescribedGroup, ListedGroup, TopicPartition } from "../client/groups.ts";
+import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { shareOffsets } from "../client/share_groups.ts";
+import type { Answer, Ask, GroupFigures, GroupOffset, GroupView, Move } from "./browser/api.ts";
+import { keyOf, offsetsOf } from "./leaders.ts";
+import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
+import { brokersOf } from "./nodes.ts";
+import { Refusal } from "./refusal.ts";
+import { demand, may, unheard } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+
+const GROUPS_AT_ONCE = 10;
+const LIFE_MS_A_GROUP = 20;
+
+const figures = new Figures<GroupFigures>();
+
+export async function findGroups(visit: Visit, query: Ask<"groups">): Promise<Answer<"groups">> {
+  const { broker, clock, cluster } = visit;
+  const ids = brokersOf(broker.store)
+    .filter(({ isInService }) => isInService)
+    .map(({ id }) => id);
+  const lists = await Promise.all(
+    ids.map((id) => listGroups(cluster, clock, [id], { states: [], types: [] }).catch(unheard)),
+  );
+  const { sort, topic } = query;
+  const wanted = query.filter.toLowerCase();
+  const all = lists
+    .flatMap((list) => list ?? [])
+    .filter(({ groupId }) => groupId.toLowerCase().includes(wanted) && may(visit, DESCRIBE_GROUP, groupId))
+    .sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
+  if (sort !== "name" || topic !== null) await measure(visit, all);
+  const of = ({ groupId }: ListedGroup) => figures.last(visit, groupId)!.value;
+  const reading = all.filter((group) => topic === null || of(group).topics.includes(topic));
+  const figureOf = (group: ListedGroup) => (sort === "lag" ? of(group).lag : of(group).members);
+  const page = pageOf(sorted(reading, query, figureOf), query.skip);
+  await measure(visit, page.rows);
+  const rows = page.rows.map((group) => ({
+    name: group.groupId,
+    type: group.type.toLowerCase(),
+    state: group.state,
+    ...of(group),
+  }));
+  return { ...page, rows, unheard: ids.filter((_, at) => lists[at] === null) };
+}
+
+async function measure(visit: Visit, groups: readonly ListedGroup[]): Promise<void> {
+  const stale = groups.filter(({ groupId }) =>
+    figures.isStale(visit, groupId, groups.length * LIFE_MS_A_GROUP),
+  );
+  while (stale.length > 0) {
+    await Promise.all(
+      stale.splice(-GROUPS_AT_ONCE).map(async ({ groupId }) => {
+        const group = await describeGroup(visit.cluster, visit.clock, groupId).catch(unheard);
+        const view = group === null ? null : await viewOf(visit, group).catch(unheard);
+        const topics = [...new Set(view?.offsets.map(({ topic }) => topic))];
+        figures.keep(visit, groupId, {
+          members: view?.members.length ?? null,
+          lag: view?.lag ?? null,
+          topics,
+        });
+      }),
+    );
+  }
+}
+
+export async function showGroup(visit: Visit, { group }: Ask<"group">): Promise<GroupView> {
+  return viewOf(visit, await existing(visit, group));
+}
+
+async function existing(visit: Visit, groupId: string): Promise<DescribedGroup> {
+  demand(visit, DESCRIBE_GROUP, groupId);
+  const group = await describeGroup(visit.cluster, visit.clock, groupId);
+  if (group === null) throw new Refusal("missing", `there is no group ${groupId}`);
+  return group;
+}
+
+/** `lag` where the coordinator knows it better than a subtraction. */
+interface Position extends TopicPartition {
+  readonly offset?: number;
+  readonly lag?: number | null;
+  readonly client?: string;
+}
+
+async function positionsOf(
+  { clock, cluster }: Visit,
+  { groupId, type }: DescribedGroup,
+): Promise<Position[]> {
+  if (type !== "share") return committedOffsets(cluster, clock, groupId);
+  const offsets = await shareOffsets(await coordinatorOf(cluster, clock, GROUP_KEY, groupId), clock, groupId);
+  return offsets.map((one) => ({ ...one, offset: one.startOffset }));
+}
+
+async function viewOf(visit: Visit, group: DescribedGroup): Promise<GroupView> {
+  const assigned = group.members.flatMap(({ assignment, clientId }) =>
+    assignment.map((place) => ({ ...place, client: clientId })),
+  );
+  const byPlace = new Map<string, Position>();
+  for (const one of [...(await positionsOf(visit, group)), ...assigned]) {
+    const key = keyOf(one.topic, one.partition);
+    if (may(visit, DESCRIBE_TOPIC, one.topic)) byPlace.set(key, { ...byPlace.get(key), ...one });
+  }
+  const positions = [...byPlace.values()].sort(byTopicPartition);
+  const ends = await offsetsOf(visit, positions, LATEST);
+  const offsets = positions.map(
+    ({ client = null, lag, offset = null, partition, topic }, at): GroupOffset => {
+      const end = ends[at];
+      const behind = end === null || offset === null ? null : Math.max(0, end - offset);
+      return { topic, partition, committed: offset, end, lag: lag ?? behind, client };
+    },
+  );
+  const lags = offsets.filter(({ committed }) => committed !== null).map(({ lag }) => lag);
+  const members = group.members.map(({ assignment, clientId, host, memberId }) => ({
+    id: memberId,
+    client: clientId,
+    host,
+    partitions: assignment.length,
+  }));
+  const { coordinator, state, type } = group;
+  return { type, state, coordinator, members, offsets, lag: lags.length === 0 ? null : sumOf(lags) };
+}
+
+/** Changes nothing. No offset of the plan lies outside of its log. */
+export async function planReset(visit: Visit, ask: Ask<"planReset">): Promise<Move[]> {
+  const { group, value, way } = ask;
+  await existing(visit, group);
+  const places = (await committedOffsets(visit.cluster, visit.clock, group)).filter(
+    ({ topic }) => (ask.topic ?? topic) === topic && may(visit, DESCRIBE_TOPIC, topic),
+  );
+  const starts = await offsetsOf(visit, places, EARLIEST);
+  const ends = await offsetsOf(visit, places, LATEST);
+  const timed = way === "time" ? await offsetsOf(visit, places, Math.max(0, value)) : ends;
+  return places.map(({ offset: from, partition, topic }, at) => {
+    const [start, end, found] = [starts[at], ends[at], timed[at]];
+    if (start === null || end === null || found === null) {
+      throw new Refusal("away", `no leader of ${topic} ${partition} responds: try again when it has one`);
+    }
+    const time = found < 0 ? end : found;
+    const wanted = { earliest: start, latest: end, time, offset: value, shift: from + value }[way];
+    return { topic, partition, from, to: Math.min(Math.max(wanted, start), end), end };
+  });
+}
+
+/** Commits exactly what the user was shown, and only while the group stands where it stood then. */
+export async function reset(visit: Visit, { group, moves }: Ask<"reset">): Promise<void> {
+  demand(visit, READ_GROUP, group);
+  for (const { topic } of moves) demand(visit, READ_TOPIC, topic);
+  const { members } = await existing(visit, group);
+  if (members.length > 0) throw new Refusal("conflict", "the group has members: stop its consumers first");
+  const committed = await committedOffsets(visit.cluster, visit.clock, group);
+  const now = new Map(committed.map(({ offset, partition, topic }) => [keyOf(topic, partition), offset]));
+  if (moves.some(({ from, partition, topic }) => now.get(keyOf(topic, partition)) !== from)) {
+    throw new Refusal("conflict", "the group has moved since this preview: open the reset again");
+  }
+  await commit(
+    visit,
+    group,
+    moves.map(({ partition, to, topic }) => ({ topic, partition, offset: to })),
+  );
+}

@@ -1,0 +1,71 @@
+/** Figures of many partitions, from whoever leads them: in the order asked, null where nobody tells. */
+import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
+import type { Client } from "../../cluster/client/client.ts";
+import type { TopicPartition } from "../client/groups.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
+import { describeLogDirsRequest, describeLogDirsResponse } from "../../core/wire/api/35_describe_log_dirs.ts";
+import { may, unheard } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+
+/** Of one request, so that neither it nor its answer holds the loop. */
+const PARTITIONS_MAX = 100;
+
+type ByTopic = { readonly topic: string; readonly partitions: number[] }[];
+type Told = readonly [key: string, figure: number];
+
+export function keyOf(topic: string, partition: number): string {
+  return `${topic} ${partition}`;
+}
+
+/** `timestamp` as for `listOffset`. */
+export function offsetsOf(
+  visit: Visit,
+  places: readonly TopicPartition[],
+  timestamp: number,
+  isCommitted = false,
+): Promise<(number | null)[]> {
+  return askLeaders(visit, places, async (client, wanted) => {
+    const { topics } = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
+      replicaId: -1,
+      isolationLevel: Number(isCommitted),
+      topics: wanted.map(({ partitions, topic }) =>
+        ({ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, timestamp })) })),
+    });
+    return topics.flatMap(({ name, partitions }) => partitions
+      .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+      .map(({ offset, partitionIndex }): Told => [keyOf(name, partitionIndex), offset]));
+  });
+}
+
+export async function sizesOf(visit: Visit, places: readonly TopicPartition[]): Promise<(number | null)[]> {
+  if (!may(visit, DESCRIBE_CLUSTER)) return places.map(() => null);
+  return askLeaders(visit, places, async (client, topics) => {
+    const call = { request: describeLogDirsRequest, response: describeLogDirsResponse };
+    const { results } = await client.call(call, { topics });
+    return results.flatMap((result) => result.topics).flatMap(({ name, partitions }) => partitions
+      .filter(({ isFutureKey }) => !isFutureKey)
+      .map(({ partitionIndex, partitionSize }): Told => [keyOf(name, partitionIndex), partitionSize]));
+  });
+}
+
+async function askLeaders(
+  { cluster, image }: Visit,
+  places: readonly TopicPartition[],
+  ask: (client: Client, wanted: ByTopic) => Promise<readonly Told[]>,
+): Promise<(number | null)[]> {
+  const told = new Map<string, number>();
+  const askOne = async (leader: number, led: readonly TopicPartition[]) => {
+    const client = await cluster.broker(leader);
+    for (let at = 0; at < led.length; at += PARTITIONS_MAX) {
+      const byTopic = Map.groupBy(led.slice(at, at + PARTITIONS_MAX), ({ topic }) => topic);
+      const wanted = Array.from(byTopic, ([topic, some]) =>
+        ({ topic, partitions: some.map(({ partition }) => partition) }));
+      for (const [key, figure] of await ask(client, wanted)) told.set(key, figure);
+    }
+  };
+  const byLeader = Map.groupBy(places, ({ partition, topic }) =>
+    image.topic(topic)?.partitions[partition]?.leader ?? -1);
+  await Promise.all(Array.from(byLeader, ([leader, led]) => askOne(leader, led).catch(unheard)));
+  return places.map(({ partition, topic }) => told.get(keyOf(topic, partition)) ?? null);
+}

@@ -1,0 +1,113 @@
+import type { Broker } from "../../server/kafka/broker.ts";
+import { Cluster } from "../../cluster/client/cluster.ts";
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import type { Credentials } from "../../cluster/client/sasl_login.ts";
+import { isAnyHost } from "../../io/net.ts";
+import { openTlsIdentity, ownTlsDialer, tlsDialer } from "../../io/runtime/tls.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
+import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
+import type { Entrance } from "./entrance.ts";
+
+const CLIENT_ID = "millrace-page";
+/** Somebody is waiting in front of a screen. */
+const ANSWER_MS_MAX = 30_000;
+
+/** Answers come in order, and controllers without a leader never answer: they get a connection apart. */
+type Purpose = "brokers" | "controllers";
+
+/**
+ * Link: the connections of one user of the page to the cluster. They are those of any Kafka client, so
+ * logins, ACLs and quotas hold, and what other brokers lead is found there.
+ *
+ * Owner: Visitors; it can be used again after `close`. Errors: those of `Cluster.connect`.
+ */
+export class Link {
+  readonly #broker: Broker;
+  readonly #entrance: Entrance;
+  readonly #login: Credentials | null;
+  readonly #clusters = new Map<Purpose, Promise<Cluster>>();
+  #streams = new Set<TcpStream>();
+
+  constructor(broker: Broker, entrance: Entrance, login: Credentials | null) {
+    this.#broker = broker;
+    this.#entrance = entrance;
+    this.#login = login;
+  }
+
+  /** It knows where each broker is. */
+  async cluster(purpose: Purpose = "brokers"): Promise<Cluster> {
+    const connecting = this.#clusters.get(purpose) ?? this.#connect();
+    this.#clusters.set(purpose, connecting);
+    const cluster = await connecting.catch((error: unknown) => {
+      this.close();
+      throw error;
+    });
+    const { image, nodeId } = this.#broker.store;
+    for (const id of [...image.brokers.keys(), nodeId]) {
+      const address = this.addressOf(id);
+      if (address !== undefined) cluster.learn(id, address.host, address.port);
+    }
+    return cluster;
+  }
+
+  /** As clients are told. */
+  addressOf(id: number): { readonly host: string; readonly port: number } | undefined {
+    const { config, image, nodeId } = this.#broker.store;
+    const { listener } = this.#entrance;
+    if (id !== nodeId) return image.brokers.get(id)?.endpoints.find(({ name }) => name === listener);
+    const { host, port } = config.listeners.advertised.get(listener) ?? this.#own;
+    return { host, port: port === 0 ? this.#own.port : port };
+  }
+
+  close(): void {
+    const streams = this.#streams;
+    this.#streams = new Set();
+    this.#clusters.clear();
+    for (const stream of streams) stream.close();
+  }
+
+  get #own() {
+    const { host, port } = this.#broker.addresses.find((each) => each.listener === this.#entrance.listener)!;
+    return { host: isAnyHost(host) ? "127.0.0.1" : host, port };
+  }
+
+  #connect(): Promise<Cluster> {
+    const login = this.#login;
+    const options = { dialer: this.#dialer(), answerMsMax: ANSWER_MS_MAX, ...(login !== null && { login }) };
+    const { host, port } = this.#own;
+    return Cluster.connect(formatHostAndPort(host, port), CLIENT_ID, this.#broker.clock, options);
+  }
+
+  #dialer(): Dialer {
+    const { config, nodeId } = this.#broker.store;
+    const { tls } = this.#entrance;
+    // Without the key of this node: with it, the user would be taken for a broker.
+    const settings = tls && { ...tls, keystore: null };
+    // With a trust store that cannot be loaded, this node is still reached.
+    const identity = settings && openTlsIdentity(settings, { fallback: { ...settings, truststore: null } });
+    const checksHost = config.effectiveText("ssl.endpoint.identification.algorithm") !== "";
+    const toSelf = identity === null ? SYSTEM_DIALER : ownTlsDialer(identity);
+    const toOthers = identity === null ? SYSTEM_DIALER : tlsDialer(identity, checksHost);
+    const [own, streams] = [this.#own, this.#streams];
+    return {
+      connect: async (host, port, { onData, onEnd }) => {
+        let stream: TcpStream | null = null;
+        const ended = (error: Error | null) => {
+          if (stream !== null) streams.delete(stream);
+          onEnd(error);
+        };
+        const events = { onData, onEnd: ended };
+        // From inside a container, what this node advertises may lead nowhere.
+        const isSelf = [own, this.addressOf(nodeId)!].some((one) => one.host === host && one.port === port);
+        stream = isSelf
+          ? await toSelf.connect(own.host, own.port, events)
+          : await toOthers.connect(host, port, events);
+        streams.add(stream);
+        if (streams === this.#streams) return stream;
+        stream.close();
+        throw new ConnectionLost("the web UI has closed its connections");
+      },
+    };
+  }
+}

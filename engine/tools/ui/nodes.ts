@@ -1,0 +1,106 @@
+import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
+import { risksOf } from "../client/cluster_risks.ts";
+import type { PartitionState } from "../client/cluster_risks.ts";
+import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
+import { Turn } from "../../io/turn.ts";
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { formatHostAndPort } from "../../core/config/listener.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import type { Ask, ClusterView, Overview } from "./browser/api.ts";
+import { stateOf } from "./topics.ts";
+import { demand, may } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+
+const ROWS_MAX = 8;
+const ailments = new WeakMap<MetadataImage, readonly string[]>();
+
+export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInService: boolean }[] {
+  if (peers === null) return [{ id: nodeId, isInService: true }];
+  return Array.from(image.brokers.values(), ({ fenced, id }) => ({ id, isInService: !fenced })).sort(
+    (one, other) => one.id - other.id,
+  );
+}
+
+export function overview(visit: Visit, { since }: Ask<"overview">): Overview {
+  demand(visit, DESCRIBE_CLUSTER);
+  const {
+    broker: { store },
+    image,
+    pulse,
+  } = visit;
+  const brokers = brokersOf(store);
+  const free = store.directories.map(({ dir, disk }) => (disk.fault === null ? disk.freeBytes(dir) : 0));
+  return {
+    topics: image.topicCount,
+    partitions: image.partitionCount,
+    brokers: brokers.length,
+    brokersInService: brokers.filter(({ isInService }) => isInService).length,
+    upMs: pulse.use().upMs,
+    freeBytes: Math.min(...free),
+    problems: [
+      ...ownProblems(visit),
+      ...brokers.filter(({ isInService }) => !isInService).map(({ id }) => `node ${id} is not in service`),
+      ...ailmentsOf(image),
+    ],
+    samples: pulse.samples.filter(({ time }) => time > since),
+    busiest: pulse.busy
+      .values()
+      .filter(({ name }) => may(visit, DESCRIBE_TOPIC, name))
+      .take(ROWS_MAX)
+      .toArray(),
+  };
+}
+
+/** Of this node's disk and logs, which the cluster's metadata does not show. */
+function ownProblems(visit: Visit): string[] {
+  const { disk, problems } = visit.broker.store;
+  return [
+    ...(disk.fault === null ? [] : [disk.fault.message]),
+    ...problems.list(ROWS_MAX).problems
+      .filter(({ topic }) => topic === null || may(visit, DESCRIBE_TOPIC, topic))
+      .map(({ reason, topic }) => (topic === null ? reason : `${topic}: ${reason}`)),
+  ];
+}
+
+function ailmentsOf(image: MetadataImage): readonly string[] {
+  const lines =
+    ailments.get(image) ??
+    [...Map.groupBy(image.topics(), stateOf)]
+      .filter(([state]) => state !== "healthy")
+      .map(
+        ([state, { length }]) =>
+          `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`,
+      );
+  ailments.set(image, lines);
+  return lines;
+}
+
+/** What `millrace cluster` tells. */
+export async function describeCluster(visit: Visit): Promise<ClusterView> {
+  demand(visit, DESCRIBE_CLUSTER);
+  const {
+    broker: { store },
+    clock,
+    link,
+  } = visit;
+  const quorum = await quorumOf(await link.cluster("controllers"));
+  const turn = new Turn(clock);
+  const partitions: PartitionState[] = [];
+  for (const topic of store.image.topics()) {
+    if (turn.isOver) await turn.next();
+    if (!may(visit, DESCRIBE_TOPIC, topic.name)) continue;
+    const minInSync = store.logConfigOf(topic).minInsyncReplicas;
+    topic.partitions.forEach(({ isr, leader, replicas }, partition) =>
+      partitions.push({ topic: topic.name, partition, leader, replicas, isr, minInSync }),
+    );
+  }
+  const brokers = brokersOf(store).map((broker) => {
+    const address = link.addressOf(broker.id);
+    return {
+      ...broker,
+      address: address === undefined ? null : formatHostAndPort(address.host, address.port),
+    };
+  });
+  const state = { clusterId: store.clusterId, brokers, partitions, quorum };
+  return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(visit) };
+}

@@ -1,0 +1,195 @@
+import { Authorizer } from "../../server/security/authorizer.ts";
+import type { Broker } from "../../server/kafka/broker.ts";
+import type { HttpAnswer, HttpRequest } from "../../server/net/http.ts";
+import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import type { Cancel } from "../../io/clock.ts";
+import { authorizerSettings } from "../../core/config/authorizer_settings.ts";
+import { CompressionError } from "../../core/model/compression.ts";
+import { KafkaError, UsageError, describeError } from "../../core/model/errors.ts";
+import { ANONYMOUS, USER } from "../../core/model/principal.ts";
+import { RecordsError } from "../../core/model/records.ts";
+import type { Session } from "./browser/api.ts";
+import type { Entrance } from "./entrance.ts";
+import { PageFiles } from "./files.ts";
+import { brokersOf } from "./nodes.ts";
+import { Pulse } from "./pulse.ts";
+import type { ProcessUse } from "./pulse.ts";
+import { Refusal } from "./refusal.ts";
+import { parsed } from "./request_body.ts";
+import { LOGIN, ROUTES } from "./routes.ts";
+import type { Kind, Route } from "./routes.ts";
+import { SAFE_HEADERS, checkCall, checkHost } from "./same_site.ts";
+import { record } from "./shapes.ts";
+import { may } from "./visit.ts";
+import { Visitors, isWrongPassword } from "./visitors.ts";
+import type { Visitor } from "./visitors.ts";
+
+export interface PageOptions {
+  readonly broker: Broker;
+  readonly entrance: Entrance;
+  readonly token: string;
+  /** Host names by which browsers may come. */
+  readonly names: readonly string[];
+  readonly version: string;
+  readonly use: () => ProcessUse;
+}
+
+const API = "/api/";
+const BEAT_MS = 1_000;
+/** Charts go on for so long after the last look. */
+const WATCHED_MS = 15 * 60_000;
+const CALLS_MAX = { look: 32, records: 4, change: 8, login: 4 } as const;
+const LOGIN_BYTES_MAX = 16 * 1024;
+/** What the log says of a change: never a value, which may be a secret. */
+const LOGGED_FIELDS = ["topic", "group", "kind", "name", "setting"];
+
+/**
+ * Page: answers browsers.
+ *
+ *   request -> same_site -> visitors -> routes -> link -> brokers
+ *
+ * Owner: `serve`, from the first request on. Errors: none; each becomes an answer.
+ */
+export class Page {
+  readonly #options: PageOptions;
+  readonly #files = new PageFiles();
+  readonly #visitors: Visitors;
+  readonly #pulse: Pulse;
+  readonly #authorizer: Authorizer | null;
+  readonly #calls = { look: 0, records: 0, change: 0, login: 0 };
+  readonly #cancelBeat: Cancel;
+  #lookedAt = -Infinity;
+
+  constructor(options: PageOptions) {
+    const { broker, entrance, token, use } = options;
+    const { clock, logger, store } = broker;
+    this.#options = options;
+    this.#visitors = new Visitors(broker, entrance, token);
+    this.#pulse = new Pulse(broker, use);
+    const settings = authorizerSettings(store.config);
+    this.#authorizer = settings === null ? null : new Authorizer(settings, () => store.image, logger);
+    this.#cancelBeat = clock.every(BEAT_MS, () => {
+      this.#visitors.sweep(clock.monotonicMs());
+      if (clock.monotonicMs() - this.#lookedAt < WATCHED_MS) void this.#pulse.beat();
+      else this.#pulse.forget();
+    });
+  }
+
+  stop(): void {
+    this.#cancelBeat();
+    this.#visitors.sweep(Infinity);
+  }
+
+  async answer(request: HttpRequest): Promise<HttpAnswer> {
+    const answer = await this.#answer(request).catch((error: unknown) => {
+      const { message, status } = this.#refusalOf(error);
+      return jsonAnswer(status, { error: message });
+    });
+    return { ...answer, headers: { ...SAFE_HEADERS, ...answer.headers } };
+  }
+
+  async #answer(request: HttpRequest): Promise<HttpAnswer> {
+    checkHost(request, this.#options.names);
+    if (!request.path.startsWith(API)) return this.#files.answer(request);
+    checkCall(request);
+    return jsonAnswer("200 OK", (await this.#call(request.path.slice(API.length), request)) ?? {});
+  }
+
+  async #call(name: string, request: HttpRequest): Promise<unknown> {
+    const token = request.headers.get("authorization")?.replace(/^Bearer /, "") ?? "";
+    const visitor = this.#visitors.find(token);
+    if (name === "session") return this.#session(visitor, request);
+    if (name === "logout") return this.#visitors.logOut(token);
+    if (name === "login") return { token: await this.#logIn(request) };
+    if (visitor === null) throw new Refusal("stranger", "sign in first");
+    if (!Object.hasOwn(ROUTES, name)) throw new Refusal("missing", "there is no such call");
+    const route: Route = ROUTES[name as keyof typeof ROUTES];
+    try {
+      return await this.#counted(route.kind, () => this.#serve(name, route, visitor, request));
+    } catch (error) {
+      if (isWrongPassword(error)) this.#visitors.logOut(token);
+      throw error;
+    }
+  }
+
+  async #logIn({ body, remoteAddress: peer }: HttpRequest): Promise<string> {
+    const ask = LOGIN(parsed(body.subarray(0, LOGIN_BYTES_MAX)), "the request");
+    try {
+      return await this.#counted("login", () => this.#visitors.logIn(ask));
+    } catch (error) {
+      // The listener sees this node's own address; whoever bans guessers needs the browser's.
+      if (isWrongPassword(error)) this.#options.broker.logger.warn("a login to the web UI failed", { peer });
+      throw error;
+    }
+  }
+
+  async #serve(name: string, route: Route, visitor: Visitor, request: HttpRequest): Promise<unknown> {
+    const { broker } = this.#options;
+    const { clock, logger, store } = broker;
+    const { link, mayChange, user } = visitor;
+    if (route.kind === "change" && !mayChange) {
+      throw new Refusal("stranger", "a change needs the token that the broker printed at its start");
+    }
+    const ask = record<object>(route.fields)(parsed(request.body), "the request");
+    this.#lookedAt = clock.monotonicMs();
+    const cluster = await link.cluster();
+    const rights = this.#rightsOf(visitor, request);
+    const visit = { broker, clock, cluster, image: store.image, link, pulse: this.#pulse, rights };
+    const result = await route.serve(visit, ask);
+    if (route.kind === "change") {
+      const about = Object.fromEntries(Object.entries(ask).filter(([key]) => LOGGED_FIELDS.includes(key)));
+      // Floods are gathered by their words: many changes of one kind must not hide one of another.
+      logger.info(`a change was made in the web UI (${name})`, {
+        ...about,
+        user,
+        peer: request.remoteAddress,
+      });
+    }
+    return result;
+  }
+
+  async #counted<Result>(kind: Kind | "login", work: () => Promise<Result>): Promise<Result> {
+    if (this.#calls[kind] >= CALLS_MAX[kind]) throw new Refusal("busy", "the web UI is busy: try again");
+    this.#calls[kind]++;
+    try {
+      return await work();
+    } finally {
+      this.#calls[kind]--;
+    }
+  }
+
+  #rightsOf({ user }: Visitor, { remoteAddress }: HttpRequest) {
+    const principal = user === null ? ANONYMOUS : { type: USER, name: user };
+    return this.#authorizer?.rightsOf(principal, remoteAddress) ?? null;
+  }
+
+  #session(visitor: Visitor | null, request: HttpRequest): Session {
+    const {
+      broker: { store },
+      entrance: { entry, mechanisms },
+      version,
+    } = this.#options;
+    if (visitor === null) return { entry, mechanisms, user: null, mayChange: false, node: null };
+    const seesCluster = may({ rights: this.#rightsOf(visitor, request) }, DESCRIBE_CLUSTER);
+    const node = { id: store.nodeId, version, brokers: brokersOf(store).map(({ id }) => id), seesCluster };
+    return { entry, mechanisms, user: visitor.user, mayChange: visitor.mayChange, node };
+  }
+
+  #refusalOf(error: unknown): Pick<Refusal, "message" | "status"> {
+    if (error instanceof Refusal) return error;
+    if (error instanceof KafkaError)
+      return new Refusal(isWrongPassword(error) ? "stranger" : "bad", error.message);
+    if (error instanceof ConnectionLost || error instanceof UsageError)
+      return new Refusal("away", error.message);
+    if (error instanceof RecordsError || error instanceof CompressionError) {
+      return new Refusal("bad", `the batch cannot be read: ${error.message}`);
+    }
+    this.#options.broker.logger.error(`the web UI failed: ${describeError(error)}`);
+    return { status: "500 Internal Server Error", message: "the web UI failed: the broker's log says why" };
+  }
+}
+
+function jsonAnswer(status: string, value: unknown): HttpAnswer {
+  return { status, headers: { "Content-Type": "application/json" }, body: JSON.stringify(value) };
+}

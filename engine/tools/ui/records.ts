@@ -1,0 +1,119 @@
+import { READ_TOPIC } from "../../server/security/needs.ts";
+import { refuseError } from "../../cluster/client/coordinators.ts";
+import type { TopicImage } from "../../cluster/metadata/image.ts";
+import { AbortedProducers } from "../../core/model/aborted_producers.ts";
+import { batchesIn, packedRecordsOf } from "../../core/model/batch_run.ts";
+import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
+import { ATTRIBUTES_AT, baseOffsetOf, crcOf, nextOffsetOf } from "../../core/model/record_batch.ts";
+import { RecordsError, readRecords } from "../../core/model/records.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
+import { Turn } from "../../io/turn.ts";
+import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import { scans } from "../../io/scans.ts";
+import type { Ask, WholeMessage } from "./browser/api.ts";
+import { Refusal } from "./refusal.ts";
+import { topicFor } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
+
+/** This reader lives in a broker: it may take less memory than one in a process of its own. */
+const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
+const SHOWN_BYTES_MAX = 8 * 1024 * 1024;
+const HEADERS_MAX = 1_000;
+
+export interface Reading {
+  readonly topic: TopicImage;
+  readonly partition: number;
+  readonly offset: number;
+  readonly bytesMax: number;
+  readonly committed: boolean;
+}
+
+/** Offsets [from, to). */
+export interface FetchedBatch {
+  readonly from: number;
+  readonly to: number;
+  /** Unpacks beside the loop. It, or its records, throw CompressionError or RecordsError. */
+  open(): Promise<Iterable<StoredRecord>>;
+}
+
+/** Each of them waits for remote.fetch.max.wait.ms. */
+const REMOTE_FETCHES_MAX = 20;
+
+/** Waits only for remote storage. None: the log has nothing from that offset on. */
+export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
+  const { bytesMax, committed, offset, partition, topic } = reading;
+  const client = await visit.cluster.broker(topic.partitions[partition].leader);
+  const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }];
+  const answer = await client.call(
+    { request: fetchRequest, response: fetchResponse },
+    {
+      maxWaitMs: 0,
+      minBytes: 0,
+      maxBytes: bytesMax,
+      isolationLevel: Number(committed),
+      topics: [{ topic: topic.name, topicId: topic.id, partitions }],
+      forgottenTopicsData: [],
+    },
+  );
+  const result = answer.responses.at(0)?.partitions.at(0);
+  refuseError(result?.errorCode ?? answer.errorCode, `${topic.name} ${partition} at ${offset}`);
+  if (result?.records == null || result.records.length === 0) {
+    if (answer.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
+    const end = (committed ? result?.lastStableOffset : result?.highWatermark) ?? -1;
+    if (offset >= end || !isTiered(visit.broker.store.image, topic.name)) return [];
+    if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(visit, reading, attempt + 1);
+    throw new Refusal("busy", "these records are in remote storage, which does not respond: retry later");
+  }
+  const tools = {
+    codecs: visit.broker.codecs,
+    crc32c: scans().crc32c,
+    unpackedBytesMax: UNPACKED_BYTES_MAX,
+  };
+  const bytes = startsLegacy(result.records)
+    ? (await upgradedRun(result.records, tools)).bytes
+    : result.records;
+  const aborted = new AbortedProducers(result.abortedTransactions ?? []);
+  return Array.from(batchesIn(bytes, 0, bytes.length), (span) => {
+    const isHidden = aborted.covers(bytes, span);
+    const open = async () => {
+      const crc = tools.crc32c(bytes, span.start + ATTRIBUTES_AT, span.end);
+      if (crc !== crcOf(bytes, span.start)) throw new RecordsError("its CRC does not match");
+      const packed = isHidden ? null : packedRecordsOf(bytes, span);
+      if (packed === null) return [];
+      const unpacked = await tools.codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
+      return readRecords(bytes, span.start, unpacked);
+    };
+    return { from: baseOffsetOf(bytes, span.start), to: nextOffsetOf(bytes, span.start), open };
+  });
+}
+
+export function sizeOf({ headers, key, value }: StoredRecord): number {
+  const own = (key?.length ?? 0) + (value?.length ?? 0);
+  return headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), own);
+}
+
+export async function wholeMessage(visit: Visit, ask: Ask<"message">): Promise<WholeMessage> {
+  const topic = topicFor(visit, READ_TOPIC, ask.topic, ask.partition);
+  const batches = await fetchBatches(visit, { ...ask, topic, bytesMax: 1, committed: false });
+  const turn = new Turn(visit.clock);
+  for (const record of (await batches.find(({ to }) => to > ask.offset)?.open()) ?? []) {
+    if (turn.isOver) await turn.next();
+    if (record.offset !== ask.offset) continue;
+    if (sizeOf(record) > SHOWN_BYTES_MAX) {
+      throw new Refusal(
+        "bad",
+        "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`",
+      );
+    }
+    const coded = (bytes: Uint8Array | null) => bytes?.toBase64() ?? null;
+    return {
+      time: record.timestamp,
+      key: coded(record.key),
+      value: coded(record.value),
+      headers: record.headers.slice(0, HEADERS_MAX).map(({ key, value }) => ({ key, value: coded(value) })),
+      headerCount: record.headers.length,
+    };
+  }
+  throw new Refusal("missing", `partition ${ask.partition} has no message at offset ${ask.offset}`);
+}

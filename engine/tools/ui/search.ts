@@ -1,0 +1,233 @@
+import { READ_TOPIC } from "../../server/security/needs.ts";
+import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { Turn } from "../../io/turn.ts";
+import type { TopicImage } from "../../cluster/metadata/image.ts";
+import { CompressionError } from "../../core/model/compression.ts";
+import { RecordsError } from "../../core/model/records.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
+import type { Found, MessageQuery, MessageRow, Stretch } from "./browser/api.ts";
+import { offsetsOf } from "./leaders.ts";
+import { ROWS_MAX } from "./listing.ts";
+import { Needle, PIECE_BYTES } from "./needle.ts";
+import { fetchBatches, sizeOf } from "./records.ts";
+import { placesOf } from "./topics.ts";
+import { topicFor } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+
+/** A call begins no step after this. The browser asks again, so a search ends when nobody waits for it. */
+const CALL_MS = 250;
+const FETCH_BYTES = 256 * 1024;
+/** Unpacked. A step backwards aims at the first; any step ends at the second. */
+const STEP_BYTES = 1024 * 1024;
+const STEP_BYTES_MAX = 4 * STEP_BYTES;
+const FIRST_STEP = 16;
+const STEP_GROWTH_MAX = 8;
+/** What a record costs beside its bytes. */
+const RECORD_BYTES = 64;
+const NOTES_MAX = 5;
+
+/** `unread` lies beyond `hits`, which are in the order of reading. */
+interface Lane {
+  unread: Stretch;
+  hits: MessageRow[];
+}
+
+/** One step forwards over offsets [from, to). */
+interface Scan {
+  from: number;
+  to: number;
+  bytes: number;
+  firstTime: number | null;
+  lastTime: number | null;
+  readonly hits: StoredRecord[];
+}
+
+export async function findMessages(visit: Visit, query: MessageQuery): Promise<Found> {
+  const topic = topicFor(visit, READ_TOPIC, query.topic, query.partition);
+  const places = placesOf(topic).filter(({ partition }) => (query.partition ?? partition) === partition);
+  const starts = await offsetsOf(visit, places, EARLIEST);
+  const latest = await offsetsOf(visit, places, LATEST, query.committed);
+  const isByTime = query.start === "time" && query.rest === null;
+  const timed = isByTime ? await offsetsOf(visit, places, query.at) : starts;
+  const rest = query.rest === null ? null : new Map(query.rest.map((one) => [one.partition, one]));
+  const search = new Search(visit, topic, query);
+  const ends = topic.partitions.map((_, partition) => query.after?.[partition] ?? null);
+  const stretches = places.flatMap(({ partition }, at): Stretch[] => {
+    const [start, end, found] = [starts[at], latest[at], timed[at]];
+    if (start === null || end === null || found === null) {
+      search.note(`partition ${partition} is skipped: no leader responds`);
+      return [];
+    }
+    const from = ends[partition] ?? (query.start === "offset" ? query.at : found < 0 ? end : found);
+    ends[partition] = end;
+    const one =
+      rest === null ? { partition, from, to: end, time: null, step: FIRST_STEP } : rest.get(partition);
+    // Retention may have taken some since the call before.
+    return one === undefined ? [] : [{ ...one, from: Math.max(one.from, start), to: Math.min(one.to, end) }];
+  });
+  return { ...(await search.run(stretches)), ends };
+}
+
+/**
+ * Search: one call's part of a walk over partitions, merged by timestamp. The broker keeps nothing between
+ * two calls: the browser brings back what is left.
+ *
+ * Invariants:
+ *  S1  over all calls each match is told once, those of a partition in the order of reading
+ *  S2  every call takes a step, which shortens a stretch or its `step`: a walk ends
+ */
+class Search {
+  readonly #visit: Visit;
+  readonly #topic: TopicImage;
+  readonly #query: MessageQuery;
+  readonly #isBackwards: boolean;
+  readonly #needle: Needle;
+  readonly #turn: Turn;
+  readonly #notes = new Set<string>();
+
+  constructor(visit: Visit, topic: TopicImage, query: MessageQuery) {
+    this.#visit = visit;
+    this.#topic = topic;
+    this.#query = query;
+    this.#isBackwards = query.start === "newest";
+    this.#needle = new Needle(query.text);
+    this.#turn = new Turn(visit.clock);
+  }
+
+  note(line: string): void {
+    if (this.#notes.size < NOTES_MAX) this.#notes.add(line);
+  }
+
+  async run(stretches: readonly Stretch[]): Promise<Omit<Found, "ends">> {
+    const lanes = stretches.map((unread): Lane => ({ unread, hits: [] }));
+    const call = new Turn(this.#visit.clock, CALL_MS);
+    const rows: MessageRow[] = [];
+    for (let steps = 0; rows.length < this.#query.rowsMax;) {
+      if (this.#turn.isOver) await this.#turn.next();
+      const lane = this.#foremost(lanes);
+      if (lane === null) break;
+      if (lane.hits.length > 0) rows.push(lane.hits.shift()!);
+      else if (steps++ > 0 && call.isOver) break;
+      else await (this.#isBackwards ? this.#stepBack(lane) : this.#stepOn(lane));
+    }
+    const rest = lanes.map((lane) => this.#restOf(lane)).filter(({ from, to }) => from < to);
+    return { rows, rest, passed: lengthOf(stretches) - lengthOf(rest), notes: [...this.#notes] };
+  }
+
+  /** Whose next message comes first; before all, one of which nothing is known. */
+  #foremost(lanes: readonly Lane[]): Lane | null {
+    let [best, bestRank]: [Lane | null, number] = [null, Infinity];
+    for (const lane of lanes) {
+      if (lane.hits.length === 0 && lane.unread.from >= lane.unread.to) continue;
+      const time = lane.hits.at(0)?.time ?? lane.unread.time;
+      if (time === null) return lane;
+      const rank = this.#isBackwards ? -time : time;
+      if (rank < bestRank) [best, bestRank] = [lane, rank];
+    }
+    return best;
+  }
+
+  #restOf({ hits, unread }: Lane): Stretch {
+    if (hits.length === 0) return unread;
+    const [{ offset, time }] = hits;
+    return this.#isBackwards ? { ...unread, to: offset + 1, time } : { ...unread, from: offset, time };
+  }
+
+  async #stepOn(lane: Lane): Promise<void> {
+    const { unread } = lane;
+    const { hits, lastTime, to } = await this.#scan(unread, unread.from);
+    await this.#keep(lane, hits);
+    lane.unread = { ...unread, from: to, time: lastTime ?? unread.time };
+  }
+
+  /** A log can only be read forwards: goes `step` offsets back, and reads from there to the end. */
+  async #stepBack(lane: Lane): Promise<void> {
+    const { unread } = lane;
+    const start = Math.max(unread.from, unread.to - unread.step);
+    const { bytes, firstTime, from, hits, to } = await this.#scan(unread, start);
+    const length = unread.to - start;
+    if (to < unread.to) {
+      lane.unread = { ...unread, step: Math.ceil(length / STEP_GROWTH_MAX) };
+      return;
+    }
+    await this.#keep(lane, hits.reverse());
+    const isFull = hits.length === ROWS_MAX;
+    const growth = Math.min(isFull ? 1 : STEP_GROWTH_MAX, STEP_BYTES / bytes);
+    const step = Math.min(Math.ceil(length * growth), unread.to);
+    lane.unread = isFull
+      ? { ...unread, step, to: hits.at(-1)!.offset, time: hits.at(-1)!.timestamp }
+      : { ...unread, step, to: from, time: firstTime ?? unread.time };
+  }
+
+  async #keep(lane: Lane, hits: readonly StoredRecord[]): Promise<void> {
+    const { partition } = lane.unread;
+    for (const hit of hits) {
+      if (this.#turn.isOver) await this.#turn.next();
+      const [key, value] = [this.#needle.excerptOf(hit.key), this.#needle.excerptOf(hit.value)];
+      lane.hits.push({ partition, offset: hit.offset, time: hit.timestamp, key, value, bytes: sizeOf(hit) });
+    }
+  }
+
+  /** Takes the first batch whole, as far as it is in the stretch: it is unpacked anyway. */
+  async #scan(stretch: Stretch, start: number): Promise<Scan> {
+    const scan: Scan = { from: start, to: start, bytes: 0, firstTime: null, lastTime: null, hits: [] };
+    const { partition } = stretch;
+    const reading = {
+      topic: this.#topic,
+      partition,
+      bytesMax: FETCH_BYTES,
+      committed: this.#query.committed,
+    };
+    for (;;) {
+      const offset = scan.to;
+      const batches = (await fetchBatches(this.#visit, { ...reading, offset })).filter(
+        ({ to }) => to > offset,
+      );
+      if (batches.length === 0) return { ...scan, to: stretch.to };
+      for (const batch of batches) {
+        if (this.#turn.isOver) await this.#turn.next();
+        scan.from = Math.min(scan.from, batch.from);
+        scan.to = batch.to;
+        scan.bytes += RECORD_BYTES;
+        try {
+          await this.#look(await batch.open(), stretch, scan);
+        } catch (error) {
+          if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
+          this.note(`partition ${partition}: the batch at ${batch.from} is left out: ${error.message}`);
+          scan.bytes += STEP_BYTES_MAX;
+        }
+        if (scan.to >= stretch.to || scan.bytes >= STEP_BYTES_MAX || this.#hasEnough(scan)) return scan;
+      }
+      if (!this.#isBackwards) return scan;
+    }
+  }
+
+  /** Keeps the ROWS_MAX hits that are told first. */
+  async #look(records: Iterable<StoredRecord>, { from, to }: Stretch, scan: Scan): Promise<void> {
+    const [needle, turn] = [this.#needle, this.#turn];
+    for (const record of records) {
+      if (turn.isOver) await turn.next();
+      if (record.offset < from) continue;
+      if (record.offset >= to) return;
+      const bytes = sizeOf(record) + RECORD_BYTES * (1 + record.headers.length);
+      scan.bytes += bytes;
+      scan.firstTime ??= record.timestamp;
+      scan.lastTime = record.timestamp;
+      const isHit =
+        this.#query.text === "" ||
+        (bytes <= PIECE_BYTES ? needle.isIn(record) : await needle.isInLarge(record, turn));
+      if (isHit && scan.hits.push(record) > ROWS_MAX) scan.hits.shift();
+      if (!this.#hasEnough(scan)) continue;
+      scan.to = record.offset + 1;
+      return;
+    }
+  }
+
+  #hasEnough({ hits }: Scan): boolean {
+    return !this.#isBackwards && hits.length === ROWS_MAX;
+  }
+}
+
+function lengthOf(stretches: readonly Stretch[]): number {
+  return stretches.reduce((sum, { from, to }) => sum + Math.max(0, to - from), 0);
+}

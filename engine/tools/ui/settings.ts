@@ -1,0 +1,50 @@
+import { ALTER_CLUSTER_CONFIGS, ALTER_TOPIC_CONFIGS } from "../../server/security/needs.ts";
+import { DESCRIBE_CLUSTER_CONFIGS, DESCRIBE_TOPIC_CONFIGS } from "../../server/security/needs.ts";
+import { refuseError } from "../../cluster/client/coordinators.ts";
+import { ConfigResourceType } from "../../cluster/metadata/image.ts";
+import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../../core/wire/api/44_incremental_alter_configs.ts";
+import type { Ask, Resource, Setting } from "./browser/api.ts";
+import { demand } from "./visit.ts";
+import type { Visit } from "./visit.ts";
+
+/** By Kafka's number of a config's source. */
+const SOURCES = ["unknown", "topic", "broker", "cluster", "at start", "default"];
+const [SET, DELETE] = [0, 1];
+
+export async function listSettings(visit: Visit, ask: Resource): Promise<Setting[]> {
+  if (ask.kind === "topic") demand(visit, DESCRIBE_TOPIC_CONFIGS, ask.name);
+  else demand(visit, DESCRIBE_CLUSTER_CONFIGS);
+  const { client, resource } = await ownerOf(visit, ask);
+  const { results: [result] } = await client.call(
+    { request: describeConfigsRequest, response: describeConfigsResponse },
+    { resources: [{ ...resource, configurationKeys: null }], includeDocumentation: true },
+  );
+  refuseError(result.errorCode, ask.name, result.errorMessage);
+  return result.configs
+    .map(({ configSource, documentation: help, isSensitive, name, readOnly: isReadOnly, value }) =>
+      ({ name, value, source: SOURCES[configSource] ?? "unknown", isReadOnly, isSensitive, help }))
+    .sort((one, other) => one.name < other.name ? -1 : 1);
+}
+
+export async function changeSetting(visit: Visit, ask: Ask<"set">): Promise<void> {
+  if (ask.kind === "topic") demand(visit, ALTER_TOPIC_CONFIGS, ask.name);
+  else demand(visit, ALTER_CLUSTER_CONFIGS);
+  const { client, resource } = await ownerOf(visit, ask);
+  const config = { name: ask.setting, configOperation: ask.value === null ? DELETE : SET, value: ask.value };
+  const { responses: [result] } = await client.call(
+    { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
+    { resources: [{ ...resource, configs: [config] }], validateOnly: false },
+  );
+  refuseError(result.errorCode, ask.setting, result.errorMessage);
+}
+
+/** Only a broker itself knows its settings. */
+async function ownerOf({ broker, cluster }: Visit, { kind, name }: Resource) {
+  const resourceType = kind === "topic" ? ConfigResourceType.TOPIC : ConfigResourceType.BROKER;
+  const client = await cluster.broker(kind === "topic" ? broker.store.nodeId : Number(name));
+  return { client, resource: { resourceType, resourceName: name } };
+}

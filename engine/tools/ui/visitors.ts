@@ -1,0 +1,110 @@
+import { isSameSecret } from "../../core/base/constant_time.ts";
+import type { Broker } from "../../server/kafka/broker.ts";
+import { secretBytes } from "../../io/crypto/hmac.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { MechanismName } from "../../core/config/listener_security.ts";
+import type { Ask } from "./browser/api.ts";
+import type { Entrance } from "./entrance.ts";
+import { Link } from "./link.ts";
+import { Refusal } from "./refusal.ts";
+
+const LOGINS_MAX = 64;
+const LOGIN_IDLE_MS = 3_600_000;
+const LOGIN_MS_MAX = 12 * 3_600_000;
+const LINK_IDLE_MS = 120_000;
+const TOKEN_BYTES = 24;
+
+export interface Visitor {
+  /** Null: anonymous. */
+  readonly user: string | null;
+  readonly mayChange: boolean;
+  readonly link: Link;
+  readonly cameAt: number;
+  seenAt: number;
+}
+
+/** Who uses the page, by the token that the browser shows. A password is kept in memory with its login. */
+export class Visitors {
+  readonly #broker: Broker;
+  readonly #entrance: Entrance;
+  readonly #token: Uint8Array;
+  readonly #reader: Visitor;
+  readonly #holder: Visitor;
+  readonly #logins = new Map<string, Visitor>();
+
+  constructor(broker: Broker, entrance: Entrance, token: string) {
+    this.#broker = broker;
+    this.#entrance = entrance;
+    this.#token = Buffer.from(token);
+    this.#reader = this.#visitor(null, false, new Link(broker, entrance, null));
+    this.#holder = this.#visitor(null, true, new Link(broker, entrance, null));
+  }
+
+  /** Null: a stranger. */
+  find(token: string): Visitor | null {
+    const { entry, isOpen } = this.#entrance;
+    const holdsToken = entry === "token" && isSameSecret(Buffer.from(token), this.#token);
+    const visitor = holdsToken ? this.#holder : isOpen ? this.#reader : this.#logins.get(token) ?? null;
+    if (visitor !== null) visitor.seenAt = this.#broker.clock.monotonicMs();
+    return visitor;
+  }
+
+  /** The broker judges the password. Resolves with the token of the login. */
+  async logIn({ mechanism: name, password, user }: Ask<"login">): Promise<string> {
+    // SCRAM first: it does not hand the password over.
+    const mechanisms = this.#entrance.mechanisms
+      .filter((each) => name === "" || each === name)
+      .sort((one, other) => Number(one === "PLAIN") - Number(other === "PLAIN"));
+    if (mechanisms.length === 0) {
+      throw new Refusal("bad", `this broker takes no password${name === "" ? "" : ` by ${name}`}`);
+    }
+    // PLAIN parts its fields by this character: the broker must read the same name as we do.
+    if (`${user}${password}`.includes("\0")) throw new Refusal("bad", "no name or password holds a NUL");
+    const link = await this.#linkOf(user, password, mechanisms);
+    if (this.#logins.size >= LOGINS_MAX) {
+      const all = [...this.#logins];
+      this.logOut((all.find(([, other]) => other.user === user) ?? all[0]!)[0]);
+    }
+    const token = secretBytes(TOKEN_BYTES).toHex();
+    this.#logins.set(token, this.#visitor(user, true, link));
+    return token;
+  }
+
+  logOut(token: string): void {
+    this.#logins.get(token)?.link.close();
+    this.#logins.delete(token);
+  }
+
+  /** Ends what is too old at that time. */
+  sweep(nowMs: number): void {
+    for (const { link, seenAt } of [this.#reader, this.#holder, ...this.#logins.values()]) {
+      if (nowMs - seenAt > LINK_IDLE_MS) link.close();
+    }
+    for (const [token, { cameAt, seenAt }] of this.#logins) {
+      if (nowMs - seenAt > LOGIN_IDLE_MS || nowMs - cameAt > LOGIN_MS_MAX) this.logOut(token);
+    }
+  }
+
+  /** Each mechanism has users and passwords of its own, and people seldom know which one has theirs. */
+  async #linkOf(user: string, password: string, mechanisms: readonly MechanismName[]): Promise<Link> {
+    const [mechanism, ...others] = mechanisms;
+    const link = new Link(this.#broker, this.#entrance, { mechanism, password, user });
+    try {
+      await link.cluster();
+      return link;
+    } catch (error) {
+      if (others.length === 0 || !isWrongPassword(error)) throw error;
+      return this.#linkOf(user, password, others);
+    }
+  }
+
+  #visitor(user: string | null, mayChange: boolean, link: Link): Visitor {
+    const nowMs = this.#broker.clock.monotonicMs();
+    return { user, mayChange, link, cameAt: nowMs, seenAt: nowMs };
+  }
+}
+
+export function isWrongPassword(error: unknown): boolean {
+  return error instanceof KafkaError && error.errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED;
+}
