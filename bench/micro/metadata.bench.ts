@@ -9,7 +9,7 @@ import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";
 import { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
 import { interpretDecode, interpretEncode } from "../../engine/cluster/raft/record_interpreter.ts";
 import type { MetadataRecord } from "../../engine/cluster/metadata/records.ts";
-import { configRecord } from "../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../engine/cluster/metadata/configs/topic_configs.ts";
 import { decode, encode } from "../../engine/core/wire/codec.ts";
 import { compileDecoder } from "../../engine/core/wire/compile_decoder.ts";
 import { compileEncoder } from "../../engine/core/wire/compile_encoder.ts";

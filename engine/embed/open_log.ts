@@ -1,9 +1,9 @@
 import { systemDisk } from "../io/system/disk_system.ts";
-import { AlterOperation } from "../cluster/metadata/plan_configs.ts";
+import { AlterOperation } from "../cluster/metadata/plans/plan_configs.ts";
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import type { TopicImage } from "../cluster/metadata/image.ts";
-import type { Outcome } from "../cluster/metadata/plan.ts";
-import { ownTopicConfigs } from "../cluster/metadata/topic_configs.ts";
+import type { Outcome } from "../cluster/metadata/plans/plan.ts";
+import { ownTopicConfigs } from "../cluster/metadata/configs/topic_configs.ts";
 import { incrementalAlterConfigs } from "../cluster/store/metadata_changes.ts";
 import { ErrorCode, errorName } from "../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";

@@ -11,7 +11,7 @@ import type { Logger } from "../io/logger.ts";
 import type { Net } from "../io/net.ts";
 import type { Random } from "../io/random.ts";
 import type { LogEnvironment } from "../storage/segment/log_environment.ts";
-import { firstRecords } from "../cluster/metadata/format.ts";
+import { firstRecords } from "../cluster/metadata/log/format.ts";
 import { KNOWN_FEATURES } from "../cluster/metadata/known_features.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
 import { memberNumber, quorumPlace } from "../core/config/member_config.ts";

@@ -1,12 +1,12 @@
 /** ZooKeeper's protocol inside a node of a Kafka cluster: `serve --zookeeper-port`. */
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
 import { VoteGiver } from "../cluster/member/vote_giver.ts";
-import { newDirectoryId } from "../cluster/metadata/format.ts";
+import { newDirectoryId } from "../cluster/metadata/log/format.ts";
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
-import type { Plan } from "../cluster/metadata/plan.ts";
-import { configRecord } from "../cluster/metadata/topic_configs.ts";
-import { TREE_CONFIG, TREE_VOTERS_CONFIG, treeOf } from "../cluster/metadata/znode_configs.ts";
+import type { Plan } from "../cluster/metadata/plans/plan.ts";
+import { configRecord } from "../cluster/metadata/configs/topic_configs.ts";
+import { TREE_CONFIG, TREE_VOTERS_CONFIG, treeOf } from "../cluster/metadata/configs/znode_configs.ts";
 import { makeDirectories } from "../cluster/store/held_directories.ts";
 import { ConnectionLost } from "../cluster/client/connection_lost.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";

@@ -1,5 +1,5 @@
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
-import { TREE_VOTERS_CONFIG, znodeVotersOf } from "../cluster/metadata/znode_configs.ts";
+import { TREE_VOTERS_CONFIG, znodeVotersOf } from "../cluster/metadata/configs/znode_configs.ts";
 import { isOfPeer } from "../cluster/raft/peers.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import { ErrorCode } from "../core/model/error_code.ts";

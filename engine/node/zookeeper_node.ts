@@ -1,6 +1,6 @@
 /** The role of `millrace zookeeper` in startNode: the znodes, without a broker or a controller. */
 import { connectPeer } from "../cluster/client/peer_security.ts";
-import { formatDirectory } from "../cluster/metadata/format.ts";
+import { formatDirectory } from "../cluster/metadata/log/format.ts";
 import { makeDirectories } from "../cluster/store/held_directories.ts";
 import { parseBrokerConfig } from "../core/config/broker_config.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";

@@ -1,8 +1,8 @@
 /** A cluster for tests of single events: asked step by step, with waits for conditions. */
 import type { Call } from "../../engine/cluster/client/client.ts";
 import type { Log } from "../../engine/storage/log/log.ts";
-import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
-import { planDeleteTopics } from "../../engine/cluster/metadata/plan_topic_deletion.ts";
+import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
+import { planDeleteTopics } from "../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
 import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
 import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
 import type { RecordInput } from "../../engine/core/model/records.ts";

@@ -1,8 +1,8 @@
 /** What a cluster has finalized: today's levels, or those that an older Apache Kafka formatted it with. */
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
-import { BOOTSTRAP_FILE } from "../../engine/cluster/metadata/format.ts";
+import { BOOTSTRAP_FILE } from "../../engine/cluster/metadata/log/format.ts";
 import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
-import { encodeSnapshot } from "../../engine/cluster/metadata/snapshot.ts";
+import { encodeSnapshot } from "../../engine/cluster/metadata/log/snapshot.ts";
 import type { LeaderEpoch, TimestampMs } from "../../engine/core/model/offsets.ts";
 import { loadNative } from "../../native/native.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";

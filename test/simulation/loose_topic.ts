@@ -3,7 +3,7 @@
  * an epoch before an election that says so.
  */
 import { RecoveryState } from "../../engine/cluster/controller/partition_change.ts";
-import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
 import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { committedRecords } from "../support/committed_view.ts";

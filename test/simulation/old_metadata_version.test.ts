@@ -1,6 +1,6 @@
 /** A cluster whose metadata.version is from before log directories were recorded, and its upgrade. */
 import { expect, spyOn, test } from "bun:test";
-import * as format from "../../engine/cluster/metadata/format.ts";
+import * as format from "../../engine/cluster/metadata/log/format.ts";
 import { featureLevelRecord } from "../../engine/cluster/metadata/image_records.ts";
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../engine/core/wire/api/57_update_features.ts";
 import { WholeHarness } from "./whole_harness.ts";

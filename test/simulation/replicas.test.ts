@@ -1,7 +1,7 @@
 /** Three brokers, a topic with three replicas: what is written is everywhere, and outlives its leader. */
 import { expect, test } from "bun:test";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
-import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
 import { SteadyCluster } from "./steady_cluster.ts";
 import { World } from "./world.ts";

@@ -1,6 +1,6 @@
 /** A follower whose log has to be cut is followed on, however long its disk takes for that. */
 import { expect, test } from "bun:test";
-import { planCreateTopics } from "../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
 import { SteadyCluster } from "./steady_cluster.ts";

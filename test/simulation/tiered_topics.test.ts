@@ -1,8 +1,8 @@
 /** Apache Kafka's controllers can assign a tiered topic to a Millrace broker, which must not serve it. */
 import { expect, test } from "bun:test";
 import { ConfigResourceType } from "../../engine/cluster/metadata/image.ts";
-import { DONE } from "../../engine/cluster/metadata/plan.ts";
-import { configRecord } from "../../engine/cluster/metadata/topic_configs.ts";
+import { DONE } from "../../engine/cluster/metadata/plans/plan.ts";
+import { configRecord } from "../../engine/cluster/metadata/configs/topic_configs.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../engine/core/wire/api/02_list_offsets.ts";
 import { ClusterHarness } from "./cluster_harness.ts";

@@ -1,7 +1,7 @@
 /** The node that `millrace serve` runs, under a supervisor that starts it again when it gives up. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { SimulatedClock } from "../support/simulated/time_simulated.ts";
-import { formatDirectory } from "../../engine/cluster/metadata/format.ts";
+import { formatDirectory } from "../../engine/cluster/metadata/log/format.ts";
 import type { ControlRecord } from "../../engine/cluster/raft/raft_batch.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";

@@ -7,7 +7,7 @@ import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { LogFields, Logger } from "../../engine/io/logger.ts";
 import type { Random } from "../../engine/io/random.ts";
 import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
-import { MetadataLog } from "../../engine/cluster/metadata/metadata_log.ts";
+import { MetadataLog } from "../../engine/cluster/metadata/log/metadata_log.ts";
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { AppendStart } from "../../engine/cluster/store/adoption.ts";

@@ -25,11 +25,11 @@ import {
   listTransactionsRequest, listTransactionsResponse,
 } from "../../core/wire/api/66_list_transactions.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
-import { allBrokers } from "./brokers.ts";
+import { allBrokers } from "./cluster/brokers.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../shell/connection_flags.ts";
 import { tableText } from "../shell/table.ts";
-import { allTopics } from "./topic_names.ts";
+import { allTopics } from "./topics/topic_names.ts";
 
 const MS_PER_MINUTE = 60_000;
 const HANGING_MINUTES_DEFAULT = 15;

@@ -1,6 +1,6 @@
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { findErrorMessage } from "../../cluster/client/error_message.ts";
-import { recoveriesOf } from "../../cluster/metadata/tiered_topics.ts";
+import { recoveriesOf } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { locationText } from "../../cluster/tier/owner_file.ts";
 import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
 import type { StoreNotes } from "../../cluster/tier/store_notes.ts";

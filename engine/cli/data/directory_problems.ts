@@ -1,11 +1,11 @@
-import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
+import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Disk } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import { checkDirectory } from "../../tools/inspect/check.ts";
 import type { Problem } from "../../tools/inspect/check_report.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { loadMetadata } from "../../cluster/metadata/metadata_reader.ts";
+import { loadMetadata } from "../../cluster/metadata/log/metadata_reader.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import {
   LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata,

@@ -6,7 +6,7 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { inspectDirectory } from "../../storage/directory/directory_state.ts";
 import type { ExpectedIdentity } from "../../storage/directory/directory_state.ts";
-import { formatDirectory, formatFurther, newDirectoryId } from "../../cluster/metadata/format.ts";
+import { formatDirectory, formatFurther, newDirectoryId } from "../../cluster/metadata/log/format.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import { scramRecord } from "../../server/security/scram_credentials.ts";
 import { UsageError } from "../../core/model/errors.ts";

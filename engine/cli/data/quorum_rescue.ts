@@ -10,7 +10,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { becomeSoleVoter } from "../../cluster/member/sole_voter.ts";
 import { DEFAULT_DIRECTORY, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { newDirectoryId } from "../../cluster/metadata/format.ts";
+import { newDirectoryId } from "../../cluster/metadata/log/format.ts";
 import { holdAll } from "../../cluster/store/held_directories.ts";
 import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import type { StoreOptions } from "../../cluster/store/store_parts.ts";

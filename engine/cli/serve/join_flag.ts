@@ -5,7 +5,7 @@ import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { refuseError } from "../../cluster/client/coordinators.ts";
 import { securityTowardsBrokers, securityTowardsControllers } from "../../cluster/client/peer_security.ts";
 import { SystemRandom } from "../../io/random.ts";
-import { newDirectoryId } from "../../cluster/metadata/format.ts";
+import { newDirectoryId } from "../../cluster/metadata/log/format.ts";
 import { KNOWN_FEATURES } from "../../cluster/metadata/known_features.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";

@@ -1,7 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { hasElr } from "../metadata/eligible_leaders.ts";
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
-import { ownTopicConfigs } from "../metadata/topic_configs.ts";
+import { ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { ElectionKind } from "./election.ts";

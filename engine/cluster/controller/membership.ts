@@ -1,6 +1,6 @@
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { brokerChangeRecord } from "../metadata/image_records.ts";
-import { isReassigning } from "../metadata/placement.ts";
+import { isReassigning } from "../metadata/plans/placement.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";

@@ -1,6 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerImage, PartitionImage } from "../metadata/image.ts";
-import { isReassigning } from "../metadata/placement.ts";
+import { isReassigning } from "../metadata/plans/placement.ts";
 import { brokerRegistrationChangeVersion, recordsDirectories } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";

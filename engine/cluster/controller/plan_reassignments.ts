@@ -1,7 +1,7 @@
-import { checkAssignment, isReassigning } from "../metadata/placement.ts";
+import { checkAssignment, isReassigning } from "../metadata/plans/placement.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
-import { DONE, Refusal, attempt, refused } from "../metadata/plan.ts";
-import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
+import { DONE, Refusal, attempt, refused } from "../metadata/plans/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ClusterView } from "./cluster_view.ts";
 import type { ElectionKind } from "./election.ts";

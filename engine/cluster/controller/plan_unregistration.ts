@@ -1,5 +1,5 @@
-import { DONE, refused } from "../metadata/plan.ts";
-import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
+import { DONE, refused } from "../metadata/plans/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { unregisterBroker } from "./membership.ts";

@@ -2,7 +2,7 @@ import { isSameData } from "../../core/base/same_data.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { METADATA_VERSION_FEATURE } from "../metadata/image.ts";
-import { Refusal } from "../metadata/plan.ts";
+import { Refusal } from "../metadata/plans/plan.ts";
 import { recordsDirectories, registerBrokerVersion } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";

@@ -1,9 +1,9 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { MetadataImage } from "../metadata/image.ts";
-import type { Outcome, PlanContext } from "../metadata/plan.ts";
-import { refused } from "../metadata/plan.ts";
-import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
-import { planCreateTopics } from "../metadata/plan_topics.ts";
+import type { Outcome, PlanContext } from "../metadata/plans/plan.ts";
+import { refused } from "../metadata/plans/plan.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plans/plan_topics.ts";
+import { planCreateTopics } from "../metadata/plans/plan_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";

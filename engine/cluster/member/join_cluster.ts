@@ -10,7 +10,7 @@ import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
-import { changedTiering } from "../metadata/tiered_topics.ts";
+import { changedTiering } from "../metadata/configs/tiered_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";

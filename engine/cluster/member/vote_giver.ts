@@ -1,7 +1,7 @@
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
-import { isActive } from "../metadata/placement.ts";
+import { isActive } from "../metadata/plans/placement.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { ReplicaKey } from "../raft/election.ts";

@@ -4,9 +4,9 @@ import { REFUSED_BROKER_CONFIGS, findBrokerConfig } from "../../core/config/brok
 import type { BrokerConfigDefinition } from "../../core/config/broker_config_definition.ts";
 import { parseConfigValue } from "../../core/config/config_definition.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import type { Outcome } from "./plan.ts";
-import { refused } from "./plan.ts";
-import { isOfOneTopic } from "./topic_configs.ts";
+import type { Outcome } from "./plans/plan.ts";
+import { refused } from "./plans/plan.ts";
+import { isOfOneTopic } from "./configs/topic_configs.ts";
 
 type Values = ReadonlyMap<string, string>;
 

@@ -5,7 +5,7 @@ import { ConfigResourceType, METADATA_VERSION_FEATURE } from "./image.ts";
 import { NO_LEADER_CHANGE } from "./image_delta.ts";
 import { ELR_FEATURE, partitionVersion } from "./record_versions.ts";
 import type { MetadataRecord } from "./records.ts";
-import { configRecord } from "./topic_configs.ts";
+import { configRecord } from "./configs/topic_configs.ts";
 
 export const MIN_ISR_CONFIG = "min.insync.replicas";
 

@@ -3,8 +3,8 @@ import { harmfulConfigs, stateKeptIn } from "../../core/config/internal_topic_co
 import type { LogConfig } from "../../core/config/log_config.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import type { TopicImage } from "./image.ts";
-import type { PlanContext } from "./plan.ts";
-import { isTiered } from "./tiered_topics.ts";
+import type { PlanContext } from "./plans/plan.ts";
+import { isTiered } from "./configs/tiered_topics.ts";
 
 export function internalGrowthRefusal(topic: string): string | null {
   const state = stateKeptIn(topic);

@@ -7,7 +7,7 @@ import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import type { MetadataImage } from "./image.ts";
 import { ImageDelta } from "./image_delta.ts";
-import { encodeRaftBatch } from "./metadata_batch.ts";
+import { encodeRaftBatch } from "./log/metadata_batch.ts";
 import type { MetadataRecord } from "./records.ts";
 
 export interface LedMetadataOptions {

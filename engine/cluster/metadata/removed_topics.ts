@@ -6,7 +6,7 @@ import { scans } from "../../io/scans.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { listLogFiles } from "../raft/find_snapshot.ts";
 import { RaftBatchError } from "../raft/raft_batch.ts";
-import { readRaftBatches } from "./metadata_batch.ts";
+import { readRaftBatches } from "./log/metadata_batch.ts";
 
 /** Which of `topicIds` the metadata log's files record as deleted, up to `lastOffset`. Throws DiskFault. */
 export function removedTopics(

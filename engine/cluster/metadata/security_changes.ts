@@ -2,7 +2,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { isSecurityConfig } from "../../core/config/broker_config_security.ts";
 import { listenerSettingHint } from "../../core/config/ineffective_security.ts";
 import { securityInForce } from "../../core/config/stored_security.ts";
-import type { PlanContext } from "./plan.ts";
+import type { PlanContext } from "./plans/plan.ts";
 
 /** A null value takes the config back. */
 type Changes = ReadonlyMap<string, string | null>;

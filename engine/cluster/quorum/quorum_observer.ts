@@ -5,7 +5,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
-import { hasChangeableVoters } from "../metadata/metadata_log.ts";
+import { hasChangeableVoters } from "../metadata/log/metadata_log.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";

@@ -1,9 +1,9 @@
 import type { Client } from "../client/client.ts";
 import { EMPTY_IMAGE } from "../metadata/image.ts";
 import type { MetadataImage } from "../metadata/image.ts";
-import { readRaftBatches } from "../metadata/metadata_batch.ts";
-import { MetadataReplay } from "../metadata/metadata_replay.ts";
-import { decodeSnapshot } from "../metadata/snapshot.ts";
+import { readRaftBatches } from "../metadata/log/metadata_batch.ts";
+import { MetadataReplay } from "../metadata/log/metadata_replay.ts";
+import { decodeSnapshot } from "../metadata/log/snapshot.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";

@@ -4,7 +4,7 @@ import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { EpochHistory } from "../../storage/log/epoch_history.ts";
 import type { Log } from "../../storage/log/log.ts";
-import type { CopyRate } from "../metadata/copy_rate.ts";
+import type { CopyRate } from "../metadata/configs/copy_rate.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";

@@ -1,5 +1,5 @@
 import type { Logger } from "../../io/logger.ts";
-import { groupConfigProblems } from "../metadata/group_configs.ts";
+import { groupConfigProblems } from "../metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";

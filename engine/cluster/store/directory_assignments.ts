@@ -2,9 +2,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { LOST_DIRECTORY } from "../controller/directories.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
-import type { PlaceOf } from "../metadata/place_replicas.ts";
+import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
 import { recordsDirectories } from "../metadata/record_versions.ts";
-import { isTiered } from "../metadata/tiered_topics.ts";
+import { isTiered } from "../metadata/configs/tiered_topics.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 
 /** A replica of this broker. */

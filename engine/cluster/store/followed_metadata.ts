@@ -3,8 +3,8 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
-import type { CommitListener } from "../metadata/metadata_log.ts";
-import type { Outcome } from "../metadata/plan.ts";
+import type { CommitListener } from "../metadata/log/metadata_log.ts";
+import type { Outcome } from "../metadata/plans/plan.ts";
 import type { Planner, StoreMetadata, Validation } from "./store_metadata.ts";
 
 /** Where the followed records lie on this node, if they do. */

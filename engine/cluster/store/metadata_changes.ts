@@ -1,17 +1,17 @@
-import type { DescribeRequest, DescribedResource } from "../metadata/describe_configs.ts";
-import { describeResource } from "../metadata/describe_configs.ts";
+import type { DescribeRequest, DescribedResource } from "../metadata/configs/describe_configs.ts";
+import { describeResource } from "../metadata/configs/describe_configs.ts";
 import type { MetadataImage } from "../metadata/image.ts";
-import type { Outcome } from "../metadata/plan.ts";
-import { refused } from "../metadata/plan.ts";
-import type { AlteredResource, FullAlteration, IncrementalAlteration } from "../metadata/plan_configs.ts";
-import { planAlterConfigs, planIncrementalAlterConfigs } from "../metadata/plan_configs.ts";
-import type { GrownTopic, PartitionsRequest } from "../metadata/plan_partitions.ts";
-import { planCreatePartitions } from "../metadata/plan_partitions.ts";
-import type { DeletedTopic, TopicReference } from "../metadata/plan_topic_deletion.ts";
-import { planDeleteTopics } from "../metadata/plan_topic_deletion.ts";
+import type { Outcome } from "../metadata/plans/plan.ts";
+import { refused } from "../metadata/plans/plan.ts";
+import type { AlteredResource, FullAlteration, IncrementalAlteration } from "../metadata/plans/plan_configs.ts";
+import { planAlterConfigs, planIncrementalAlterConfigs } from "../metadata/plans/plan_configs.ts";
+import type { GrownTopic, PartitionsRequest } from "../metadata/plans/plan_partitions.ts";
+import { planCreatePartitions } from "../metadata/plans/plan_partitions.ts";
+import type { DeletedTopic, TopicReference } from "../metadata/plans/plan_topic_deletion.ts";
+import { planDeleteTopics } from "../metadata/plans/plan_topic_deletion.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plans/plan_topics.ts";
 import type { RemoteController } from "./remote_controller.ts";
 import type { Planner, Validation } from "./store_metadata.ts";
 

@@ -1,7 +1,7 @@
 import { planElections, planReassignments } from "../controller/plan_reassignments.ts";
 import type { Reassignment, WantedElection } from "../controller/plan_reassignments.ts";
 import { planUnregisterBroker } from "../controller/plan_unregistration.ts";
-import type { Outcome } from "../metadata/plan.ts";
+import type { Outcome } from "../metadata/plans/plan.ts";
 import type { MetadataAccess } from "./metadata_changes.ts";
 
 /** What administrators want of partitions and brokers. The outcomes are in the order of the wishes. */

@@ -1,7 +1,7 @@
-import type { Outcome, Plan, PlanContext } from "../metadata/plan.ts";
-import { DONE } from "../metadata/plan.ts";
-import type { ProducerIdBlock } from "../metadata/plan_producer_ids.ts";
-import { planProducerIds } from "../metadata/plan_producer_ids.ts";
+import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
+import { DONE } from "../metadata/plans/plan.ts";
+import type { ProducerIdBlock } from "../metadata/plans/plan_producer_ids.ts";
+import { planProducerIds } from "../metadata/plans/plan_producer_ids.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { CHANGE } from "./store_metadata.ts";

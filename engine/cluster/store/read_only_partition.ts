@@ -6,7 +6,7 @@ import { inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { ReadOnlyLog } from "../../storage/log/read_only_log.ts";
 import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
-import { loadMetadata } from "../metadata/metadata_reader.ts";
+import { loadMetadata } from "../metadata/log/metadata_reader.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";

@@ -6,8 +6,8 @@ import type { LogDirectories } from "../../storage/directory/log_directories.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ConfigResourceType, configKey } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
-import { changedTiering, isTiered, tieredReason } from "../metadata/tiered_topics.ts";
-import { ownTopicConfigs } from "../metadata/topic_configs.ts";
+import { changedTiering, isTiered, tieredReason } from "../metadata/configs/tiered_topics.ts";
+import { ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { stateKeptIn, withoutHarmfulConfigs } from "../../core/config/internal_topic_config.ts";

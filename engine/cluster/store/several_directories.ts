@@ -7,10 +7,10 @@ import { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { MemberDirectory } from "../../storage/directory/log_directories.ts";
 import type { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
-import { directoryIdOf, formatFurther } from "../metadata/format.ts";
+import { directoryIdOf, formatFurther } from "../metadata/log/format.ts";
 import type { MetadataImage } from "../metadata/image.ts";
-import type { PlaceOf } from "../metadata/place_replicas.ts";
-import type { RegisteredDirectories } from "../metadata/plan_broker.ts";
+import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
+import type { RegisteredDirectories } from "../metadata/plans/plan_broker.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { hasMetadataFiles } from "./lost_metadata.ts";
 

@@ -1,7 +1,7 @@
 import { MIN_ISR_CONFIG } from "../metadata/eligible_leaders.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
-import { ownTopicConfigs } from "../metadata/topic_configs.ts";
+import { ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 
 /** A broker with a full disk waits this many heartbeats for each broker with a lower id. */

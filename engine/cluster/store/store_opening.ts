@@ -2,7 +2,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { MetadataLog } from "../metadata/metadata_log.ts";
+import { MetadataLog } from "../metadata/log/metadata_log.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { holdAll, makeDirectories } from "./held_directories.ts";
 import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";

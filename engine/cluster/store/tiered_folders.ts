@@ -8,7 +8,7 @@ import type { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
-import type { FoundFolder } from "../metadata/plan_adoption.ts";
+import type { FoundFolder } from "../metadata/plans/plan_adoption.ts";
 
 /** Throws DiskFault. */
 export function markTiered(

@@ -1,7 +1,7 @@
-import type { Outcome, PlanContext } from "../metadata/plan.ts";
-import { DONE, refused } from "../metadata/plan.ts";
-import type { CreatedTopic, TopicRequest } from "../metadata/plan_topics.ts";
-import { planCreateTopics } from "../metadata/plan_topics.ts";
+import type { Outcome, PlanContext } from "../metadata/plans/plan.ts";
+import { DONE, refused } from "../metadata/plans/plan.ts";
+import type { CreatedTopic, TopicRequest } from "../metadata/plans/plan_topics.ts";
+import { planCreateTopics } from "../metadata/plans/plan_topics.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";

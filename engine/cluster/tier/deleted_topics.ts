@@ -4,7 +4,7 @@ import type { Problem } from "../../core/model/problem.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import type { TopicImage } from "../metadata/image.ts";
 import { removedTopics } from "../metadata/removed_topics.ts";
-import { topicsWithCopies } from "../metadata/tiered_topics.ts";
+import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import type { Catalog } from "./catalog.ts";
 import { deleteSegments } from "./delete_segments.ts";
 import { metadataPartitionOf } from "./metadata_records.ts";

@@ -7,7 +7,7 @@ import type { LogDirectories } from "../../storage/directory/log_directories.ts"
 import type { Log } from "../../storage/log/log.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { MetadataImage } from "../metadata/image.ts";
-import { RECOVERY_EPOCHS } from "../metadata/tiered_topics.ts";
+import { RECOVERY_EPOCHS } from "../metadata/configs/tiered_topics.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Downloads } from "./downloads.ts";
 import { Job } from "./job.ts";

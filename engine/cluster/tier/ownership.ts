@@ -10,7 +10,7 @@ import type { OwnerFile } from "./owner_file.ts";
 import { SegmentState } from "./remote_segment.ts";
 import { sharedRun } from "./shared_run.ts";
 import type { TierContext } from "./tier_context.ts";
-import { recoveriesOf } from "../metadata/tiered_topics.ts";
+import { recoveriesOf } from "../metadata/configs/tiered_topics.ts";
 import type { OwnerMarker } from "./store_notes.ts";
 
 /** Names a partition whose remote records the store lacks. `isStrict`: also if the catalog lacks them. */

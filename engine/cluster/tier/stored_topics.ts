@@ -1,7 +1,7 @@
 /** Which topics can be recovered from a store alone. Promises reject with KafkaError. */
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { TopicRequest } from "../metadata/plan_topics.ts";
-import { recoveriesOf } from "../metadata/tiered_topics.ts";
+import type { TopicRequest } from "../metadata/plans/plan_topics.ts";
+import { recoveriesOf } from "../metadata/configs/tiered_topics.ts";
 import { lastEpochOf } from "./remote_segment.ts";
 import type { RemoteSegment } from "./remote_segment.ts";
 import type { StoreNotes, TopicNote } from "./store_notes.ts";

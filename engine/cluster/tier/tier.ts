@@ -13,7 +13,7 @@ import type { Partition } from "../../storage/partition/partition.ts";
 import type { RemotePart } from "../../storage/partition/remote_part.ts";
 import { Places } from "../../storage/segment/places.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
-import { topicsWithCopies } from "../metadata/tiered_topics.ts";
+import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog.ts";
 import { DeletedTopics } from "./deleted_topics.ts";
 import { Downloads } from "./downloads.ts";

@@ -12,8 +12,8 @@ import type { Partition } from "../../storage/partition/partition.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { Call } from "../client/client.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
-import type { Outcome } from "../metadata/plan.ts";
-import type { TopicRequest } from "../metadata/plan_topics.ts";
+import type { Outcome } from "../metadata/plans/plan.ts";
+import type { TopicRequest } from "../metadata/plans/plan_topics.ts";
 import { StoreNotes } from "./store_notes.ts";
 import type { Transfers } from "./transfers.ts";
 

@@ -2,7 +2,7 @@
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
 import { configTexts, requireKnown } from "../options.ts";
 import { toRecordInput } from "../record.ts";
-import type { TopicRequest } from "../../cluster/metadata/plan_topics.ts";
+import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordInput } from "../../core/model/records.ts";
 import type { TestRecord, TestTopic, TestTopics } from "./api.ts";

@@ -9,7 +9,7 @@ import { scratchDirectory, scratchDisk } from "../../io/system/disk_scratch.ts";
 import type { LeapingClock } from "../../io/leaping_clock.ts";
 import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Listener } from "../../io/net.ts";
-import { formatDirectory } from "../../cluster/metadata/format.ts";
+import { formatDirectory } from "../../cluster/metadata/log/format.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Net } from "../../io/net.ts";
 import type { Platform } from "../../io/platform.ts";

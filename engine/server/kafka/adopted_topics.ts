@@ -6,7 +6,7 @@ import type { InternalTopic } from "../coordinators/runtime/internal_topic.ts";
 import { partitionCountOf } from "../coordinators/runtime/partition_count.ts";
 import type { PlacedKey } from "../coordinators/runtime/partition_count.ts";
 import { storedKeys } from "../coordinators/runtime/stored_keys.ts";
-import type { FoundFolder, KnownTopic } from "../../cluster/metadata/plan_adoption.ts";
+import type { FoundFolder, KnownTopic } from "../../cluster/metadata/plans/plan_adoption.ts";
 import { shareKeyText } from "../coordinators/share/share_state.ts";
 import { appendAdopting } from "../../cluster/store/adoption.ts";
 import type { AdoptionSource, AppendStart } from "../../cluster/store/adoption.ts";

@@ -1,8 +1,8 @@
-import { separateDuplicates } from "../../cluster/metadata/plan.ts";
-import { resourceKey } from "../../cluster/metadata/plan_configs.ts";
+import { separateDuplicates } from "../../cluster/metadata/plans/plan.ts";
+import { resourceKey } from "../../cluster/metadata/plans/plan_configs.ts";
 import type {
   AlteredResource, FullAlteration, IncrementalAlteration,
-} from "../../cluster/metadata/plan_configs.ts";
+} from "../../cluster/metadata/plans/plan_configs.ts";
 import type { NodeCall } from "./call.ts";
 import { mapInTurns } from "./turns.ts";
 

@@ -3,8 +3,8 @@
  * its controller_mutation_rate as those of CreateTopics do.
  */
 import type { CreateTopics } from "../coordinators/group/streams/internal_topics.ts";
-import type { Outcome } from "../../cluster/metadata/plan.ts";
-import type { TopicRequest } from "../../cluster/metadata/plan_topics.ts";
+import type { Outcome } from "../../cluster/metadata/plans/plan.ts";
+import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { Call } from "./call.ts";
 import { OVER_QUOTA } from "./quotas/mutations.ts";

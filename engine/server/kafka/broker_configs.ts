@@ -2,8 +2,8 @@ import { tryTls } from "../../io/runtime/tls.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import {
   resourceKey, planAlterConfigs, planIncrementalAlterConfigs,
-} from "../../cluster/metadata/plan_configs.ts";
-import type { AlteredResource } from "../../cluster/metadata/plan_configs.ts";
+} from "../../cluster/metadata/plans/plan_configs.ts";
+import type { AlteredResource } from "../../cluster/metadata/plans/plan_configs.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { decode, encode } from "../../core/wire/codec.ts";
 import { alterConfigsRequest } from "../../core/wire/api/33_alter_configs.ts";

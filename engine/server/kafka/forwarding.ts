@@ -6,7 +6,7 @@ import { responseHeader } from "../../core/wire/headers.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import { REQUEST_HEAP_BYTES_MAX } from "../../core/wire/wire_limits.ts";
 import type { Writer } from "../../core/wire/writer.ts";
-import type { AlteredResource } from "../../cluster/metadata/plan_configs.ts";
+import type { AlteredResource } from "../../cluster/metadata/plans/plan_configs.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { mayAskForTokens } from "../../core/model/principal.ts";
 import type { RemoteController } from "../../cluster/store/remote_controller.ts";

@@ -2,11 +2,11 @@ import type { Logger, LogLevel } from "../../io/logger.ts";
 import { isAdjustable } from "../../io/logger.ts";
 import type {
   DescribedConfig, DescribeRequest, DescribedResource,
-} from "../../cluster/metadata/describe_configs.ts";
-import type { Outcome } from "../../cluster/metadata/plan.ts";
-import { DONE, refused } from "../../cluster/metadata/plan.ts";
-import type { AlteredResource, IncrementalAlteration } from "../../cluster/metadata/plan_configs.ts";
-import { AlterOperation } from "../../cluster/metadata/plan_configs.ts";
+} from "../../cluster/metadata/configs/describe_configs.ts";
+import type { Outcome } from "../../cluster/metadata/plans/plan.ts";
+import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
+import type { AlteredResource, IncrementalAlteration } from "../../cluster/metadata/plans/plan_configs.ts";
+import { AlterOperation } from "../../cluster/metadata/plans/plan_configs.ts";
 import { ConfigSource, UNKNOWN_CONFIG_TYPE } from "../../core/config/config_definition.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 

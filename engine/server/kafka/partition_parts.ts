@@ -1,4 +1,4 @@
-import type { Outcome } from "../../cluster/metadata/plan.ts";
+import type { Outcome } from "../../cluster/metadata/plans/plan.ts";
 import type { NodeCall } from "./call.ts";
 import { mapInTurns } from "./turns.ts";
 

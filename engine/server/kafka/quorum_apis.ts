@@ -1,4 +1,4 @@
-import { znodeVotersOf } from "../../cluster/metadata/znode_configs.ts";
+import { znodeVotersOf } from "../../cluster/metadata/configs/znode_configs.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
 import { FORWARDED_WRITE_API, RAFT_APIS, VOTER_CHANGE_APIS } from "../../cluster/raft/quorum_table.ts";
 import type { FindQuorum, QuorumApi, QuorumTable } from "../../cluster/raft/quorum_table.ts";

@@ -1,7 +1,7 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
-import { CopyRate } from "../../cluster/metadata/copy_rate.ts";
-import type { ThrottledNode } from "../../cluster/metadata/copy_rate.ts";
+import { CopyRate } from "../../cluster/metadata/configs/copy_rate.ts";
+import type { ThrottledNode } from "../../cluster/metadata/configs/copy_rate.ts";
 
 /** More than the longest time that a follower waits for an answer: else it would wait without need. */
 const AHEAD_MS_MAX = 1_000;

@@ -5,8 +5,8 @@ import {
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
-import { DONE, refused } from "../../cluster/metadata/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/plan.ts";
+import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import { AclLookup } from "./acl_lookup.ts";

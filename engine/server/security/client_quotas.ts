@@ -1,7 +1,7 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
-import { DONE, refused } from "../../cluster/metadata/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/plan.ts";
+import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
 import { preservedRecords, storedQuota } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 

@@ -2,8 +2,8 @@ import type { HashName } from "../../io/crypto/hmac.ts";
 import { keptKeysOf } from "../../io/crypto/scram_keys.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plan.ts";
-import { DONE, refused, separateDuplicates } from "../../cluster/metadata/plan.ts";
+import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/plan.ts";
+import { DONE, refused, separateDuplicates } from "../../cluster/metadata/plans/plan.ts";
 import { preservedRecords, preservedScramCredential } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 

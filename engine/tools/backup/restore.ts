@@ -8,9 +8,9 @@ import { META_PROPERTIES_FILE, formatMetaProperties } from "../../storage/direct
 import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/log/partition_metadata.ts";
 import { LOG_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
 import { SHARED_SYNC_MIN } from "../../storage/segment/syncer.ts";
-import { BOOTSTRAP_FILE, newDirectoryId } from "../../cluster/metadata/format.ts";
+import { BOOTSTRAP_FILE, newDirectoryId } from "../../cluster/metadata/log/format.ts";
 import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/raft/quorum_state.ts";
-import { encodeSnapshot } from "../../cluster/metadata/snapshot.ts";
+import { encodeSnapshot } from "../../cluster/metadata/log/snapshot.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
@@ -32,7 +32,7 @@ import { batchesOfChunk, shortened } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/owner_file.ts";
-import { topicsWithCopies } from "../../cluster/metadata/tiered_topics.ts";
+import { topicsWithCopies } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { RewoundMark } from "../../cluster/metadata/rewound.ts";
 
 /** Throws UsageError unless the plan can be carried out in these directories. */

@@ -1,9 +1,9 @@
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { readRaftBatches } from "../../cluster/metadata/metadata_batch.ts";
-import { MetadataReplay } from "../../cluster/metadata/metadata_replay.ts";
-import { decodeSnapshot } from "../../cluster/metadata/snapshot.ts";
-import type { Snapshot } from "../../cluster/metadata/snapshot.ts";
+import { readRaftBatches } from "../../cluster/metadata/log/metadata_batch.ts";
+import { MetadataReplay } from "../../cluster/metadata/log/metadata_replay.ts";
+import { decodeSnapshot } from "../../cluster/metadata/log/snapshot.ts";
+import type { Snapshot } from "../../cluster/metadata/log/snapshot.ts";
 import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { batchChunksOf } from "./manifest.ts";

@@ -7,7 +7,7 @@ import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts
 import {
   CLEANED_SUFFIX, DELETED_SUFFIX, SNAPSHOT_SUFFIX, SWAP_SUFFIX, segmentPath,
 } from "../../storage/segment/segment_names.ts";
-import { BOOTSTRAP_FILE } from "../../cluster/metadata/format.ts";
+import { BOOTSTRAP_FILE } from "../../cluster/metadata/log/format.ts";
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { QUORUM_STATE_FILE } from "../../cluster/raft/quorum_state.ts";
@@ -25,7 +25,7 @@ import { SegmentCopier, listSegments } from "./segment_copier.ts";
 import type { Tools } from "./tools.ts";
 import { Unsteady, steadily } from "./unsteady.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
-import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
+import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { readOwnerFile } from "../../cluster/tier/owner_file.ts";
 

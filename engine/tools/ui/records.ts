@@ -14,7 +14,7 @@ import type { Ask, WholeMessage } from "./browser/api.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
-import { isTiered } from "../../cluster/metadata/tiered_topics.ts";
+import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 
 /** This reader lives in a broker: it may take less memory than one in a process of its own. */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;

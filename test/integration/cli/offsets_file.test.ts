@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { offsetLine, readOffsetsFile } from "../../../engine/cli/admin/offsets_file.ts";
+import { offsetLine, readOffsetsFile } from "../../../engine/cli/admin/groups/offsets_file.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-offsets-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -4,7 +4,7 @@ import { Controller } from "../../../engine/cluster/controller/controller.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { featureLevelRecord } from "../../../engine/cluster/metadata/image_records.ts";
 import { KNOWN_FEATURES } from "../../../engine/cluster/metadata/known_features.ts";
-import { planCreateTopics } from "../../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";

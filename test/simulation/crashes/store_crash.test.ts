@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
-import { ownTopicConfigs } from "../../../engine/cluster/metadata/topic_configs.ts";
+import { ownTopicConfigs } from "../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { deleteTopics, incrementalAlterConfigs } from "../../../engine/cluster/store/metadata_changes.ts";
 import type { Store } from "../../../engine/cluster/store/store.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";

@@ -1,7 +1,7 @@
 /** Voters on simulated machines that an operator starts, stops and edits by hand. No supervisor restarts them. */
-import { formatDirectory } from "../../../engine/cluster/metadata/format.ts";
+import { formatDirectory } from "../../../engine/cluster/metadata/log/format.ts";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
-import { configRecord } from "../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DataDirectoryError } from "../../../engine/core/model/errors.ts";
 import type { Logger } from "../../../engine/io/logger.ts";
 import type { Dialer } from "../../../engine/io/tcp_stream.ts";

@@ -12,7 +12,7 @@ import { SimulatedClock } from "../../support/simulated/time_simulated.ts";
 import { createLogEnvironment } from "../../../engine/storage/segment/log_environment.ts";
 import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
 import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";
-import { configRecord } from "../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../engine/cluster/metadata/configs/topic_configs.ts";
 import type { LedLog } from "../../../engine/cluster/quorum/metadata_quorum.ts";
 import type { QuorumRequests } from "../../../engine/cluster/raft/quorum_requests.ts";
 import { QuorumVoter } from "../../../engine/cluster/quorum/quorum_voter.ts";

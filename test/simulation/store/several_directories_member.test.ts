@@ -9,7 +9,7 @@ import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { parseMetaProperties } from "../../../engine/storage/directory/meta_properties.ts";
 import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";
 import type { PartitionImage } from "../../../engine/cluster/metadata/image.ts";
-import { formatDirectory } from "../../../engine/cluster/metadata/format.ts";
+import { formatDirectory } from "../../../engine/cluster/metadata/log/format.ts";
 import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { DataDirectoryError } from "../../../engine/core/model/errors.ts";
 import { ClusterMember } from "../../../engine/cluster/member/cluster_member.ts";

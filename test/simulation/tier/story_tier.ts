@@ -8,9 +8,9 @@
  *  HistoryIsServed      in the end every acknowledged record can be read, and copying goes on
  */
 import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";
-import { newPartition } from "../../../engine/cluster/metadata/placement.ts";
+import { newPartition } from "../../../engine/cluster/metadata/plans/placement.ts";
 import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";
-import { topicConfigRecord } from "../../../engine/cluster/metadata/topic_configs.ts";
+import { topicConfigRecord } from "../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { batchesIn } from "../../../engine/core/model/batch_run.ts";
 import { REMOTE_METADATA_TOPIC } from "../../../engine/core/model/topic_name.ts";
 import { SimulatedBucket } from "../../support/simulated/objects_simulated.ts";

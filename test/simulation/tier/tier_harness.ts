@@ -1,7 +1,7 @@
 /** A simulated cluster with tiered storage, and one topic "t" whose segments hold a few records each. */
 import { expect } from "bun:test";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
-import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plan_configs.ts";
+import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { AbortedProducers } from "../../../engine/core/model/aborted_producers.ts";
 import { batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";

@@ -1,7 +1,7 @@
 /** The download cache: its room, its directory, and many partitions at once. */
 import { expect, test } from "bun:test";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
-import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plan_configs.ts";
+import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { batchesIn } from "../../../engine/core/model/batch_run.ts";
 import { nextOffsetOf } from "../../../engine/core/model/record_batch.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../engine/core/wire/api/21_delete_records.ts";
 import { TierHarness } from "./tier_harness.ts";
-import { planCreateTopics } from "../../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { StoreNotes } from "../../../engine/cluster/tier/store_notes.ts";
 import { recoveryRequest, storedTopics } from "../../../engine/cluster/tier/stored_topics.ts";
 import { DirectTransfers } from "../../../engine/cluster/tier/transfers.ts";

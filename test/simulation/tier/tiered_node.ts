@@ -1,7 +1,7 @@
 /** A simulated single node with the tiered topic "t". Several may share one world and its bucket. */
 import { expect } from "bun:test";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
-import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plan_configs.ts";
+import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.ts";
 import { nextOffsetOf } from "../../../engine/core/model/record_batch.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";

@@ -6,7 +6,7 @@ import { Client } from "../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
-import { formatDirectory } from "../../../engine/cluster/metadata/format.ts";
+import { formatDirectory } from "../../../engine/cluster/metadata/log/format.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../engine/core/wire/schema.ts";
 import { Program, freePort } from "../programs/process.ts";

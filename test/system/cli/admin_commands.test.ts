@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parsePairs } from "../../../engine/cli/admin/config_changes.ts";
-import { durationMs, timeOf } from "../../../engine/cli/admin/group_reset.ts";
+import { parsePairs } from "../../../engine/cli/admin/configs/config_changes.ts";
+import { durationMs, timeOf } from "../../../engine/cli/admin/groups/group_reset.ts";
 import { tableText } from "../../../engine/cli/shell/table.ts";
 import { cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
-import { loadMetadata } from "../../../engine/cluster/metadata/metadata_reader.ts";
+import { loadMetadata } from "../../../engine/cluster/metadata/log/metadata_reader.ts";
 import { fixedVoters, votersOf } from "../../../engine/cluster/raft/voter_set.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
-import { loadMetadata } from "../../../engine/cluster/metadata/metadata_reader.ts";
+import { loadMetadata } from "../../../engine/cluster/metadata/log/metadata_reader.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";

@@ -1,9 +1,9 @@
 /** What `millrace cluster` makes of a cluster, and where more replicas go. */
 import { describe, expect, test } from "bun:test";
-import { lossText } from "../../../engine/cli/admin/cluster.ts";
+import { lossText } from "../../../engine/cli/admin/cluster/cluster.ts";
 import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
 import type { ClusterState, PartitionState } from "../../../engine/tools/client/cluster_risks.ts";
-import { planFactor } from "../../../engine/cluster/metadata/replication_factor.ts";
+import { planFactor } from "../../../engine/cluster/metadata/plans/replication_factor.ts";
 
 const BROKERS = [1, 2, 3].map((id) => ({ id, isInService: true }));
 const VOTERS = [1, 2, 3].map((id) => ({ id, isFollowing: true }));

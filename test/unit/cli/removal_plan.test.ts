@@ -1,7 +1,7 @@
 /** When nodes may be removed, and where their replicas go. */
 import { expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
-import { checkVotes, planRemoval } from "../../../engine/cli/admin/removal_plan.ts";
+import { checkVotes, planRemoval } from "../../../engine/cli/admin/cluster/removal_plan.ts";
 import type { DescribedQuorum } from "../../../engine/cluster/client/described_quorum.ts";
 import { directoryOf } from "../../support/clusters.ts";
 

@@ -1,5 +1,5 @@
 import type { Cancel, Clock } from "../../../io/clock.ts";
-import { groupConfig } from "../../../cluster/metadata/group_configs.ts";
+import { groupConfig } from "../../../cluster/metadata/configs/group_configs.ts";
 import { resetDurationMs } from "../../../core/config/group_config.ts";
 import type { Store } from "../../../cluster/store/store.ts";
 import type { ShareCoordinator } from "./share_coordinator.ts";

@@ -1,6 +1,6 @@
 /** Rights for the APIs of topics, their partitions and their configs. */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
-import { UNKNOWN_TOPIC_NAME } from "../../../cluster/metadata/plan.ts";
+import { UNKNOWN_TOPIC_NAME } from "../../../cluster/metadata/plans/plan.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";

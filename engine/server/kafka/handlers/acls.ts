@@ -13,7 +13,7 @@ import {
   planAclCreation,
   planAclDeletion,
 } from "../../security/acls.ts";
-import { DONE } from "../../../cluster/metadata/plan.ts";
+import { DONE } from "../../../cluster/metadata/plans/plan.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Acl } from "../../../core/model/acl.ts";

@@ -1,6 +1,6 @@
 /**
  * CreatePartitions (37), versions 0-3: more partitions for topics that exist; `count` is the number in
- * all. Each topic is granted or refused on its own (cluster/metadata/plan_partitions.ts).
+ * all. Each topic is granted or refused on its own (cluster/metadata/plans/plan_partitions.ts).
  */
 import * as changes from "../../../cluster/store/metadata_changes.ts";
 import {

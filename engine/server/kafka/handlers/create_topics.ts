@@ -1,7 +1,7 @@
 /**
  * CreateTopics (19), versions 2-7: topics with partitions and configs, each granted or refused on its
  * own. -1 partitions or replicas mean the broker's defaults, in any version. The rules are the
- * controller's (cluster/metadata/plan_topics.ts); an answer says success once the record is durable.
+ * controller's (cluster/metadata/plans/plan_topics.ts); an answer says success once the record is durable.
  */
 import { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
 import { findApi } from "../../../core/wire/apis.ts";

@@ -12,7 +12,7 @@ import {
   tokenSettings,
 } from "../../security/delegation_tokens.ts";
 import type { TokenOutcome } from "../../security/delegation_tokens.ts";
-import type { Plan, PlanContext } from "../../../cluster/metadata/plan.ts";
+import type { Plan, PlanContext } from "../../../cluster/metadata/plans/plan.ts";
 import { storedTokens } from "../../../cluster/metadata/preserved.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { mayAskForTokens, parsePrincipal } from "../../../core/model/principal.ts";

@@ -4,7 +4,7 @@
  * what it is for.
  */
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
-import { resourceKey } from "../../../cluster/metadata/plan_configs.ts";
+import { resourceKey } from "../../../cluster/metadata/plans/plan_configs.ts";
 import * as changes from "../../../cluster/store/metadata_changes.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import {

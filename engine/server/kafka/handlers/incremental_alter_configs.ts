@@ -4,9 +4,9 @@
  * a whole or not at all.
  */
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
-import { separateDuplicates } from "../../../cluster/metadata/plan.ts";
-import { resourceKey } from "../../../cluster/metadata/plan_configs.ts";
-import type { IncrementalAlteration } from "../../../cluster/metadata/plan_configs.ts";
+import { separateDuplicates } from "../../../cluster/metadata/plans/plan.ts";
+import { resourceKey } from "../../../cluster/metadata/plans/plan_configs.ts";
+import type { IncrementalAlteration } from "../../../cluster/metadata/plans/plan_configs.ts";
 import * as changes from "../../../cluster/store/metadata_changes.ts";
 import {
   incrementalAlterConfigsRequest,

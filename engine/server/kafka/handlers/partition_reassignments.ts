@@ -2,7 +2,7 @@
  * AlterPartitionReassignments (45), versions 0-1; ListPartitionReassignments (46), version 0. On a single
  * node the only assignment that is allowed is the one that is there; it is granted, and nothing moves.
  */
-import { isReassigning } from "../../../cluster/metadata/placement.ts";
+import { isReassigning } from "../../../cluster/metadata/plans/placement.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { reassignPartitions } from "../../../cluster/store/partition_changes.ts";
 import {

@@ -8,8 +8,8 @@
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
-import type { MetricsClient } from "../../../cluster/metadata/client_metrics_configs.ts";
-import { metricsSubscription } from "../../../cluster/metadata/client_metrics_configs.ts";
+import type { MetricsClient } from "../../../cluster/metadata/configs/client_metrics_configs.ts";
+import { metricsSubscription } from "../../../cluster/metadata/configs/client_metrics_configs.ts";
 import { Codec } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import {

@@ -5,8 +5,8 @@
  * Version 0 cannot ask for a downgrade: what it says about it is not looked at, as in Kafka. Up to version
  * 1 each feature has a result of its own, when all went well.
  */
-import type { PlanContext } from "../../../cluster/metadata/plan.ts";
-import { planUpdateFeatures } from "../../../cluster/metadata/plan_features.ts";
+import type { PlanContext } from "../../../cluster/metadata/plans/plan.ts";
+import { planUpdateFeatures } from "../../../cluster/metadata/plans/plan_features.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../../core/wire/api/57_update_features.ts";
 import { findApi } from "../../../core/wire/apis.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
-import { ownTopicConfigs } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { ownTopicConfigs } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { openSharedStore } from "../../../../engine/embed/shared_store.ts";

@@ -1,12 +1,12 @@
 /** The metadata log of a cluster as one keeps it who has no vote: only what is committed is seen, whatever the disk does. */
 import { describe, expect, test } from "bun:test";
-import { encodeRaftBatch } from "../../../../engine/cluster/metadata/metadata_batch.ts";
+import { encodeRaftBatch } from "../../../../engine/cluster/metadata/log/metadata_batch.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
 import { stampRaftBatch } from "../../../../engine/cluster/raft/raft_batch.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 import { FollowedLog } from "../../../../engine/cluster/quorum/followed_log.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../../engine/cluster/client/client_security.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { certificatePath } from "../../../support/certificates.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { registerBroker } from "../../../../engine/cluster/controller/registration.ts";
 import type { BrokerRegistration, RegistrationContext } from "../../../../engine/cluster/controller/registration.ts";
-import { Refusal } from "../../../../engine/cluster/metadata/plan.ts";
+import { Refusal } from "../../../../engine/cluster/metadata/plans/plan.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { broker, clusterView, directoryOf, partition, partitionsAfter } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";

@@ -1,14 +1,14 @@
 /** Whole configurations: the start and every change while running are held against the same rules. */
 import { describe, expect, test } from "bun:test";
-import { groupConfig } from "../../../../engine/cluster/metadata/group_configs.ts";
+import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plan_configs.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
 
 const { BROKER, GROUP, TOPIC } = ConfigResourceType;
 const { APPEND, DELETE, SET, SUBTRACT } = AlterOperation;

@@ -1,11 +1,11 @@
 /** Configs beside those of topics: what brokers, groups and metrics subscriptions may be set to, and how it shows. */
 import { describe, expect, test } from "bun:test";
-import { describeResource } from "../../../../engine/cluster/metadata/describe_configs.ts";
-import { groupConfig } from "../../../../engine/cluster/metadata/group_configs.ts";
+import { describeResource } from "../../../../engine/cluster/metadata/configs/describe_configs.ts";
+import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { metricsSubscription } from "../../../../engine/cluster/metadata/client_metrics_configs.ts";
-import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plan_configs.ts";
+import { metricsSubscription } from "../../../../engine/cluster/metadata/configs/client_metrics_configs.ts";
+import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { BrokerConfig, parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";

@@ -5,9 +5,9 @@ import { ConfigResourceType, EMPTY_IMAGE } from "../../../../engine/cluster/meta
 import { ImageDelta } from "../../../../engine/cluster/metadata/image_delta.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { SharedMap } from "../../../../engine/cluster/metadata/shared_map.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { NODE_ID, bootstrapped, contentOf, numberedId, planContext, replayed } from "../../../support/images.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plan_topics.ts";
+import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
 
 const topicRequest = (name: string, numPartitions = 1) =>
   ({ name, numPartitions, replicationFactor: -1, assignments: [], configs: [] });

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { planAlterConfigs } from "../../../../engine/cluster/metadata/plan_configs.ts";
-import { planCreatePartitions } from "../../../../engine/cluster/metadata/plan_partitions.ts";
-import { planDeleteTopics } from "../../../../engine/cluster/metadata/plan_topic_deletion.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plan_topics.ts";
-import type { PlanContext } from "../../../../engine/cluster/metadata/plan.ts";
+import { planAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
+import { planCreatePartitions } from "../../../../engine/cluster/metadata/plans/plan_partitions.ts";
+import { planDeleteTopics } from "../../../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
+import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
+import type { PlanContext } from "../../../../engine/cluster/metadata/plans/plan.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";

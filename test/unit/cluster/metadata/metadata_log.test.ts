@@ -5,10 +5,10 @@
 import { describe, expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
-import { loadMetadata } from "../../../../engine/cluster/metadata/metadata_reader.ts";
-import type { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts";
+import { loadMetadata } from "../../../../engine/cluster/metadata/log/metadata_reader.ts";
+import type { MetadataLog } from "../../../../engine/cluster/metadata/log/metadata_log.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { crashVariants, enumerateCrashes, enumerateFaults } from "../../../support/crash_states.ts";
 import { contentOf, numberedId } from "../../../support/images.ts";

@@ -4,17 +4,17 @@ import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { ConfigSource } from "../../../../engine/core/config/config_definition.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
-import { describeResource } from "../../../../engine/cluster/metadata/describe_configs.ts";
+import { describeResource } from "../../../../engine/cluster/metadata/configs/describe_configs.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
-import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plan_configs.ts";
-import { planCreatePartitions } from "../../../../engine/cluster/metadata/plan_partitions.ts";
-import { planProducerIds } from "../../../../engine/cluster/metadata/plan_producer_ids.ts";
-import { planStop } from "../../../../engine/cluster/metadata/plan_broker.ts";
-import { planDeleteTopics } from "../../../../engine/cluster/metadata/plan_topic_deletion.ts";
-import type { TopicRequest } from "../../../../engine/cluster/metadata/plan_topics.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plan_topics.ts";
-import { ownTopicConfigs, orphanedConfigRecords } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
+import { planCreatePartitions } from "../../../../engine/cluster/metadata/plans/plan_partitions.ts";
+import { planProducerIds } from "../../../../engine/cluster/metadata/plans/plan_producer_ids.ts";
+import { planStop } from "../../../../engine/cluster/metadata/plans/plan_broker.ts";
+import { planDeleteTopics } from "../../../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
+import type { TopicRequest } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
+import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
+import { ownTopicConfigs, orphanedConfigRecords } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DIRECTORY_ID, NODE_ID, bootstrapped, numberedId, planContext, replayed } from "../../../support/images.ts";
 
 const topic = (name: string, more: Partial<TopicRequest> = {}): TopicRequest =>

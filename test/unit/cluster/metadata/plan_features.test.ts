@@ -1,7 +1,7 @@
 /** A feature is raised when every node of the cluster knows it. */
 import { expect, test } from "bun:test";
-import type { PlanContext } from "../../../../engine/cluster/metadata/plan.ts";
-import { planUpdateFeatures } from "../../../../engine/cluster/metadata/plan_features.ts";
+import type { PlanContext } from "../../../../engine/cluster/metadata/plans/plan.ts";
+import { planUpdateFeatures } from "../../../../engine/cluster/metadata/plans/plan_features.ts";
 import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { broker, clusterImage } from "../../../support/clusters.ts";
 

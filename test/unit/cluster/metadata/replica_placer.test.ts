@@ -1,8 +1,8 @@
 /** Where replicas of new partitions go. */
 import { describe, expect, test } from "bun:test";
-import { ReplicaPlacer } from "../../../../engine/cluster/metadata/replica_placer.ts";
-import type { UsableBroker } from "../../../../engine/cluster/metadata/replica_placer.ts";
-import { Refusal } from "../../../../engine/cluster/metadata/plan.ts";
+import { ReplicaPlacer } from "../../../../engine/cluster/metadata/plans/replica_placer.ts";
+import type { UsableBroker } from "../../../../engine/cluster/metadata/plans/replica_placer.ts";
+import { Refusal } from "../../../../engine/cluster/metadata/plans/plan.ts";
 import { Chance } from "../../../support/chance.ts";
 
 const brokers = (racks: Readonly<Record<string, readonly number[]>>, fenced: readonly number[] = []): UsableBroker[] =>

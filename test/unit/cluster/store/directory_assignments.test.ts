@@ -9,7 +9,7 @@ import { featureLevelRecord, partitionRecord } from "../../../../engine/cluster/
 import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
 import { LOST_DIRECTORY } from "../../../../engine/cluster/controller/directories.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { NODE_ID, bootstrapped, numberedId, replayed } from "../../../support/images.ts";
 import { NOW, microtasks } from "../../../support/log_harness.ts";
 import { TickingClock } from "../../../support/store_harness.ts";

@@ -4,7 +4,7 @@ import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import type { Logger } from "../../../../engine/io/logger.ts";
-import { formatFurther } from "../../../../engine/cluster/metadata/format.ts";
+import { formatFurther } from "../../../../engine/cluster/metadata/log/format.ts";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { DataDirectoryError, DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";

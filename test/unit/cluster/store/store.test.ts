@@ -5,7 +5,7 @@ import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
-import { MetadataLog } from "../../../../engine/cluster/metadata/metadata_log.ts";
+import { MetadataLog } from "../../../../engine/cluster/metadata/log/metadata_log.ts";
 import { createPartitions, deleteTopics, describeConfigs, incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";

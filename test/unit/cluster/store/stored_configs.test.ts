@@ -1,8 +1,8 @@
 /** A data directory that carries configs which an earlier release, or a Kafka, took: it starts, and tells them by name. */
 import { expect, test } from "bun:test";
-import { groupConfig } from "../../../../engine/cluster/metadata/group_configs.ts";
+import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { configRecord } from "../../../../engine/cluster/metadata/topic_configs.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";

@@ -1,6 +1,6 @@
 import type { Uuid } from "../../../../core/base/uuid.ts";
 import { endOfTick } from "../../../../io/turn.ts";
-import { groupConfig } from "../../../../cluster/metadata/group_configs.ts";
+import { groupConfig } from "../../../../cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../../io/clock.ts";
 import type { Logger } from "../../../../io/logger.ts";
-import type { CreatedTopic, TopicRequest } from "../../../../cluster/metadata/plan_topics.ts";
+import type { CreatedTopic, TopicRequest } from "../../../../cluster/metadata/plans/plan_topics.ts";
 import { ErrorCode, errorName } from "../../../../core/model/error_code.ts";
 import { KafkaError } from "../../../../core/model/errors.ts";
 import type { InternalTopic } from "./configure.ts";

@@ -1,4 +1,4 @@
-import { groupConfig } from "../../../../cluster/metadata/group_configs.ts";
+import { groupConfig } from "../../../../cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { BrokerConfig } from "../../../../core/config/broker_config.ts";
 

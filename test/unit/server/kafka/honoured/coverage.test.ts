@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from "../../../../../engine/server/coordinators/runtime/internal_topic.ts";
 import { rulesOf } from "../../../../../engine/server/coordinators/group/consumer/rules.ts";
-import { groupConfig, groupConfigProblems } from "../../../../../engine/cluster/metadata/group_configs.ts";
+import { groupConfig, groupConfigProblems } from "../../../../../engine/cluster/metadata/configs/group_configs.ts";
 import { parseBrokerConfig } from "../../../../../engine/core/config/broker_config.ts";
 import type { BrokerConfig } from "../../../../../engine/core/config/broker_config.ts";
 import { BROKER_CONFIGS } from "../../../../../engine/core/config/broker_config_table.ts";

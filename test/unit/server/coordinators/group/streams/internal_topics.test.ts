@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { InternalTopics } from "../../../../../../engine/server/coordinators/group/streams/internal_topics.ts";
 import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
-import type { CreatedTopic } from "../../../../../../engine/cluster/metadata/plan_topics.ts";
+import type { CreatedTopic } from "../../../../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
 import { KafkaError } from "../../../../../../engine/core/model/errors.ts";
 import { ManualClock } from "../../../../../support/manual_clock.ts";

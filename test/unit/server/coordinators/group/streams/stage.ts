@@ -7,7 +7,7 @@ import { StreamsGroups } from "../../../../../../engine/server/coordinators/grou
 import type { StreamsHeartbeatAnswer } from "../../../../../../engine/server/coordinators/group/streams/streams_groups.ts";
 import type { StreamsHeartbeatRequest } from "../../../../../../engine/server/coordinators/group/streams/streams_heartbeat.ts";
 import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
-import type { CreatedTopic, TopicRequest } from "../../../../../../engine/cluster/metadata/plan_topics.ts";
+import type { CreatedTopic, TopicRequest } from "../../../../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { parseBrokerConfig } from "../../../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
 import { ManualClock } from "../../../../../support/manual_clock.ts";

@@ -1,0 +1,26 @@
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { describeClusterRequest, describeClusterResponse } from "../../../core/wire/api/60_describe_cluster.ts";
+
+export interface ListedBroker {
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+  readonly rack: string | null;
+  readonly isFenced: boolean;
+}
+
+/** The brokers of the cluster by id; `cluster.broker(id)` connects to each. */
+export async function allBrokers(cluster: Cluster, includeFencedBrokers = false): Promise<ListedBroker[]> {
+  const answer = await cluster.any(
+    { request: describeClusterRequest, response: describeClusterResponse },
+    { includeClusterAuthorizedOperations: false, includeFencedBrokers },
+  );
+  refuseError(answer.errorCode, "the cluster", answer.errorMessage);
+  return answer.brokers
+    .map(({ brokerId, host, port, rack, isFenced }) => {
+      cluster.learn(brokerId, host, port);
+      return { id: brokerId, host, port, rack, isFenced };
+    })
+    .sort((one, other) => one.id - other.id);
+}

@@ -1,0 +1,149 @@
+import { didYouMean } from "../../../core/base/spelling.ts";
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
+import { SystemClock } from "../../../io/clock.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { formatHostAndPort } from "../../../core/config/listener.ts";
+import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import { allBrokers } from "./brokers.ts";
+import { risksOf } from "../../../tools/client/cluster_risks.ts";
+import type { PartitionState, Risk } from "../../../tools/client/cluster_risks.ts";
+import { askQuorum, summaryOf } from "../../../tools/client/cluster_summary.ts";
+import type { State } from "../../../tools/client/cluster_summary.ts";
+import { removeNodes } from "./cluster_remove.ts";
+import type { Command, Flags, Terminal } from "../../shell/command.ts";
+import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
+import { warningLine } from "../../shell/error_line.ts";
+import { tableText } from "../../shell/table.ts";
+import { configsOf } from "../topics/topic_description.ts";
+
+const REACH_MS_MAX = 3_000;
+
+/** `millrace cluster`: one screen: who leads, who is in sync, what is at risk, and what to do about it. */
+export const clusterCommand: Command = {
+  name: "cluster",
+  summary: "Show cluster health, risks and suggested fixes; remove nodes.",
+  positionals: "[remove ID...]",
+  flags: {
+    ...CONNECTION_FLAGS,
+    json: { kind: "switch", help: "print JSON" },
+    "fewer-replicas": { kind: "switch", help: "remove: proceed even if too few brokers remain" },
+    "lose-records": { kind: "switch", help: "remove: proceed even if records would be lost" },
+  },
+  notes: `
+Exits with code 1 if a partition is offline or rejects acks=all.
+
+remove permanently decommissions nodes, running or not: it reassigns their replicas, removes them from the
+controller quorum and shuts down running brokers. After Ctrl-C, run the same command again to resume.`,
+  run(flags, [action, ...ids], terminal) {
+    if (action === "remove") return removeNodes(flags, ids, terminal);
+    if (action !== undefined) {
+      const hint = didYouMean(action, ["remove"]);
+      throw new UsageError(`${action}: write \`millrace cluster [remove ID]\`${hint}`);
+    }
+    return tell(flags, terminal);
+  },
+};
+
+function tell(flags: Flags, terminal: Terminal): Promise<number> {
+  return withCluster(flags, async (cluster) => {
+    const state = await stateOf(cluster);
+    const risks = risksOf(state);
+    if (state.isQuorumHidden === true) {
+      terminal.error(warningLine("this user may not describe the cluster: the controllers are not checked"));
+    }
+    terminal.out(flags.switch("json")
+      ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
+      : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`);
+    return risks.some(({ kind }) => kind === "down") ? 1 : 0;
+  });
+}
+
+async function stateOf(cluster: Cluster): Promise<State> {
+  // Apache Kafka before 4.0 cannot be asked for fenced brokers.
+  const found = await allBrokers(cluster, true).catch(() => allBrokers(cluster));
+  const metadata = await cluster.any(
+    { request: metadataRequest, response: metadataResponse },
+    { topics: null, allowAutoTopicCreation: false },
+  );
+  const topics = metadata.topics.map((topic) => ({ ...topic, name: topic.name! }));
+  const configs = await configsOf(cluster, topics.map(({ name }) => name));
+  const partitions = topics.flatMap(({ name: topic, partitions: all }) => all.map((each): PartitionState => ({
+    topic,
+    partition: each.partitionIndex,
+    leader: each.leaderId,
+    replicas: each.replicaNodes,
+    isr: each.isrNodes,
+    minInSync: configs.get(topic)!.minInSync,
+  })));
+  const inService = found.filter(({ isFenced }) => !isFenced);
+  // Brokers that do not run are known by the replicas that they have.
+  const missing = new Set(partitions.flatMap(({ replicas }) => replicas));
+  for (const { id } of inService) missing.delete(id);
+  return {
+    clusterId: metadata.clusterId,
+    brokers: [
+      ...await Promise.all(inService.map(async ({ host, id, port }) => {
+        const address = formatHostAndPort(host, port);
+        cluster.learn(id, host, port);
+        const isReached = await isReachable(cluster, id);
+        const reach = isReached ? { isRunning: true } : { unreachableAt: address };
+        return { id, isInService: true, address, ...reach };
+      })),
+      ...await Promise.all(Array.from(missing, async (id) => {
+        const isRunning = found.some((broker) => broker.id === id) && await isReachable(cluster, id);
+        return { id, isInService: false, isRunning, address: null };
+      })),
+    ].sort((one, other) => one.id - other.id),
+    partitions,
+    ...await askQuorum(cluster),
+  };
+}
+
+/** Only whether something answers: it may well refuse this user. */
+function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  new SystemClock().after(REACH_MS_MAX, () => resolve(false));
+  cluster.broker(brokerId).then(
+    (client) => {
+      client.close();
+      resolve(true);
+    },
+    (error: unknown) => resolve(!(error instanceof ConnectionLost)),
+  );
+  return promise;
+}
+
+function stateText(state: State): string {
+  const { clusterId, nodes } = summaryOf(state);
+  const rows = nodes.map(({ address, controller, id, inSync, isInService, leads, replicas }) => [
+    String(id),
+    address ?? "-",
+    isInService === null ? "-" : isInService ? "in service" : "not there",
+    controller ?? "-",
+    String(leads),
+    `${inSync} of ${replicas}`,
+  ]);
+  return `cluster ${clusterId ?? "-"}\n\n` +
+    tableText(["node", "address", "broker", "controller", "leads", "replicas in sync"], rows);
+}
+
+function risksText(risks: readonly Risk[]): string {
+  if (risks.length === 0) return "Nothing is at risk.\n";
+  return risks.map(({ advice, kind, what }) => `${kind}: ${what}\n  -> ${advice}\n`).join("");
+}
+
+/** For a node that cannot simply be started again. */
+export function lossText(state: State): string {
+  // Both --replace and remove need an active controller.
+  if (state.quorum === null && state.isQuorumHidden !== true) {
+    return "\nIf a majority of the controllers is permanently lost: see `millrace quorum rescue`\n";
+  }
+  const away = summaryOf(state).nodes
+    .filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
+    .find((node) => node.isInService === false || node.controller === "silent");
+  const there = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
+  if (away === undefined || there === undefined) return "";
+  return `\nIf node ${away.id} has lost its disk, add --join ${there.address} --replace ${away.id}\n` +
+    `If it is permanently lost: millrace cluster remove ${away.id}\n`;
+}

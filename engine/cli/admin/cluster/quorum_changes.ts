@@ -1,0 +1,63 @@
+import { hostname } from "node:os";
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { controllerEndpoints } from "../../../cluster/member/controller_endpoints.ts";
+import { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wire/api/80_add_raft_voter.ts";
+import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
+import type { Flags, Terminal } from "../../shell/command.ts";
+import { describeQuorum } from "../../../cluster/client/described_quorum.ts";
+import { updateFeatures } from "./features.ts";
+import { directoriesOf, metaOf } from "../../data/node_directory.ts";
+import { readServerConfig } from "../../shell/server_properties.ts";
+import { znodeRisk } from "./removal_plan.ts";
+
+const WAIT_MS = 30_000;
+const UPGRADE = 1;
+
+/** `kraft.version` 1: from then on controllers can be added and removed. There is no way back. */
+export async function letChange(cluster: Cluster, terminal: Terminal): Promise<void> {
+  await updateFeatures(cluster, [{ feature: "kraft.version", maxVersionLevel: 1, upgradeType: UPGRADE }]);
+  terminal.out("controllers can be added and removed from now on\n");
+}
+
+/** On the machine of the controller that is to vote: its directory and listener are in its properties. */
+export async function addController(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<void> {
+  const path = flags.required("config", "the server.properties of the controller that is to be added");
+  const config = readServerConfig(path);
+  const [dir] = directoriesOf(config);
+  const meta = metaOf(dir);
+  if (meta?.directoryId == null) {
+    throw new UsageError(`${dir} is not formatted: run this where the controller runs`);
+  }
+  const listeners = controllerEndpoints(config, hostname());
+  if (listeners.length === 0) throw new UsageError(`--config ${path}: no controller: see process.roles`);
+  const call = { request: addRaftVoterRequest, response: addRaftVoterResponse };
+  const { clusterId, directoryId } = meta;
+  const answer = await cluster.any(call, {
+    clusterId, timeoutMs: WAIT_MS, voterId: config.nodeId, voterDirectoryId: directoryId, listeners,
+  });
+  refuseError(answer.errorCode, `controller ${config.nodeId}`, answer.errorMessage);
+  terminal.out(`controller ${config.nodeId} votes now\n`);
+}
+
+export async function removeController(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<void> {
+  const id = flags.number("controller-id", 0);
+  if (id === undefined) throw new UsageError("--controller-id is missing: the controller to remove");
+  const quorum = await describeQuorum(cluster);
+  const { clusterId, voters } = quorum;
+  const given = flags.text("controller-directory-id");
+  const isWanted = (directoryId: string) => given === undefined || directoryId === given;
+  const found = voters.filter((voter) => voter.id === id && isWanted(voter.directoryId));
+  if (found.length === 0) throw new UsageError(`--controller-id ${id}: no voter has this id`);
+  if (found.length > 1) {
+    const ids = found.map(({ directoryId }) => directoryId).join(", ");
+    throw new UsageError(`--controller-directory-id is missing: controller ${id} has votes for ${ids}`);
+  }
+  const call = { request: removeRaftVoterRequest, response: removeRaftVoterResponse };
+  const answer = await cluster.any(call, { clusterId, voterId: id, voterDirectoryId: found[0]!.directoryId });
+  refuseError(answer.errorCode, `controller ${id}`, answer.errorMessage);
+  terminal.out(`controller ${id} is no longer a voter\n`);
+  const risk = znodeRisk(quorum, [id]);
+  if (risk !== null) terminal.error(`keep its disk: ${risk}\n`);
+}

@@ -1,0 +1,86 @@
+/** What `millrace cluster remove` does, and when it does nothing. */
+import { hasFixedVoters, isFollowing } from "../../../cluster/client/described_quorum.ts";
+import type { DescribedQuorum } from "../../../cluster/client/described_quorum.ts";
+import { planFactor } from "../../../cluster/metadata/plans/replication_factor.ts";
+import type { PlacedPartition } from "../../../cluster/metadata/plans/replication_factor.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+
+export interface Removal {
+  readonly ids: readonly number[];
+  readonly allowsFewer: boolean;
+  readonly allowsLoss: boolean;
+}
+
+export interface LedPartition extends PlacedPartition {
+  /** -1: nobody. */
+  readonly leader: number;
+}
+
+/** Throws UsageError unless the controllers can go on without these nodes. */
+export function checkVotes(quorum: DescribedQuorum, ids: readonly number[]): void {
+  const staying = quorum.voters.filter(({ id }) => !ids.includes(id));
+  if (staying.length === quorum.voters.length) return;
+  if (staying.length === 0) {
+    throw new UsageError("no controller would be left: add nodes until others are voters");
+  }
+  if (hasFixedVoters(quorum)) {
+    const advice = "run `millrace quorum upgrade` while all of them run (`serve --replace` brings one back)";
+    throw new UsageError(`the controllers are fixed: ${advice}`);
+  }
+  const silent = staying.filter((voter) => !isFollowing(quorum, voter)).map(({ id }) => id);
+  if (2 * silent.length < staying.length) return;
+  throw new UsageError(`too few controllers would run: start ${silent.join(", ")} first, or remove it, too`);
+}
+
+/** Why the znodes, which have a quorum of their own, would be lost with these nodes; or null. */
+export function znodeRisk(quorum: DescribedQuorum, ids: readonly number[]): string | null {
+  const { observers, voters, znodeVoters = [] } = quorum;
+  const leaving = znodeVoters.filter((id) => ids.includes(id));
+  if (leaving.length === 0) return null;
+  if (leaving.length === znodeVoters.length) {
+    const advice = "run other nodes with --zookeeper-port until three of them vote";
+    return `only node ${leaving.join(", ")} is sure to have the znodes: ${advice}`;
+  }
+  const running = [...voters, ...observers].filter((each) => isFollowing(quorum, each));
+  const isDown = (id: number): boolean => running.every((each) => each.id !== id);
+  const staying = znodeVoters.filter((id) => !ids.includes(id));
+  if ([znodeVoters, staying].every((some) => 2 * some.filter(isDown).length < some.length)) return null;
+  return `too few voters of the znodes would run: start ${znodeVoters.filter(isDown).join(", ")} first`;
+}
+
+/**
+ * New replicas for the partitions that have some on these nodes: in other racks, and where the fewest are.
+ * `inService`: all brokers that are. Throws UsageError.
+ */
+export function planRemoval(
+  partitions: readonly LedPartition[],
+  inService: readonly { readonly id: number; readonly rack: string | null }[],
+  { allowsFewer, allowsLoss, ids }: Removal,
+): Omit<PlacedPartition, "isr">[] {
+  const brokers = inService.filter(({ id }) => !ids.includes(id));
+  if (brokers.length === 0) throw new UsageError("no broker would be left in service");
+  const factors = new Map<PlacedPartition, number>();
+  const without = partitions.map((before) => {
+    const replicas = before.replicas.filter((id) => !ids.includes(id));
+    if (replicas.length === before.replicas.length) return before;
+    const refuse = (why: string) => new UsageError(`partition ${before.topic}-${before.partition} ${why}`);
+    const away = replicas.find((id) => !brokers.some((broker) => broker.id === id));
+    if (away !== undefined) throw refuse(`is on node ${away}, which is down: start it, or remove it, too`);
+    if (before.leader < 0 && !allowsLoss) {
+      throw refuse("has records that only a stopped node has: start that, or add --lose-records");
+    }
+    if (before.replicas.length > brokers.length && !allowsFewer) {
+      const advice = "let another node join first, or add --fewer-replicas";
+      throw refuse(`has ${before.replicas.length} replicas, more than brokers would be left: ${advice}`);
+    }
+    const after = { ...before, replicas };
+    factors.set(after, Math.min(before.replicas.length, brokers.length));
+    return after;
+  });
+  const whole = [...factors].filter(([{ replicas }, factor]) => replicas.length === factor);
+  return [
+    ...whole.map(([{ partition, replicas, topic }]) => ({ topic, partition, replicas })),
+    ...[...new Set(factors.values())].flatMap((factor) =>
+      planFactor(without, (each) => factors.get(each) === factor, brokers, factor)),
+  ];
+}

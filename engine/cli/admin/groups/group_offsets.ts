@@ -1,0 +1,70 @@
+import {
+  GROUP_KEY, coordinatorOf, refuseError, retryWhilePassing,
+} from "../../../cluster/client/coordinators.ts";
+import { byTopicPartition } from "../../../tools/client/groups.ts";
+import type { TopicPartition } from "../../../tools/client/groups.ts";
+import { findErrorMessage } from "../../../cluster/client/error_message.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/api/47_offset_delete.ts";
+import { existingTopic } from "../../shell/connection_flags.ts";
+import type { GroupWork } from "./group_work.ts";
+import { tableText } from "../../shell/table.ts";
+
+/** The partitions that `--topic NAME` and `--topic NAME:0,1` name. Throws UsageError. */
+export async function namedPartitions({ cluster, flags }: GroupWork): Promise<TopicPartition[]> {
+  const named: TopicPartition[] = [];
+  for (const text of flags.list("topic")) {
+    const [, topic = "", list] = /^(.*?)(?::([\d,\s]+))?$/.exec(text)!;
+    const { leaders } = await existingTopic(cluster, topic);
+    const partitions = list?.split(",").map(Number) ?? [...leaders.keys()];
+    for (const partition of partitions) {
+      if (partition >= leaders.length) {
+        throw new UsageError(
+          `--topic ${text}: ${topic} has ${leaders.length} partitions, numbered from 0`,
+        );
+      }
+      named.push({ topic, partition });
+    }
+  }
+  return named.sort(byTopicPartition);
+}
+
+/** `groups --delete-offsets` */
+export async function deleteOffsets(work: GroupWork, groupIds: readonly string[]): Promise<number> {
+  const { clock, cluster, terminal } = work;
+  const named = await namedPartitions(work);
+  if (named.length === 0)
+    throw new UsageError("--topic is missing: name the topics whose offsets to delete");
+  let failures = 0;
+  for (const groupId of groupIds) {
+    const client = await coordinatorOf(cluster, clock, GROUP_KEY, groupId);
+    const topics = [...new Set(named.map(({ topic }) => topic))].map((name) => ({
+      name,
+      partitions: named
+        .filter(({ topic }) => topic === name)
+        .map(({ partition }) => ({ partitionIndex: partition })),
+    }));
+    const answer = await retryWhilePassing(clock, async () => {
+      const done = await client.call(
+        { request: offsetDeleteRequest, response: offsetDeleteResponse },
+        { groupId, topics },
+      );
+      refuseError(done.errorCode, `group ${groupId}`);
+      return done;
+    });
+    const rows = answer.topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ errorCode, partitionIndex }) => {
+        const isDone = errorCode === ErrorCode.NONE;
+        if (!isDone) failures++;
+        return [
+          name,
+          String(partitionIndex),
+          isDone ? "Successful" : `Error: ${findErrorMessage(errorCode)}`,
+        ];
+      }),
+    );
+    terminal.out(`${tableText(["TOPIC", "PARTITION", "STATUS"], rows)}`);
+  }
+  return failures === 0 ? 0 : 1;
+}

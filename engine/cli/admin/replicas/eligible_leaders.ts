@@ -1,0 +1,43 @@
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import {
+  describeTopicPartitionsRequest,
+  describeTopicPartitionsResponse,
+} from "../../../core/wire/api/75_describe_topic_partitions.ts";
+import { nameOf } from "./reassignment_file.ts";
+
+/** Replicas out of sync that could lead without loss; and those that were the last such ones (KIP-966). */
+export interface EligibleLeaders {
+  readonly elr: readonly number[];
+  readonly lastKnown: readonly number[];
+}
+
+type Cursor = { readonly topicName: string; readonly partitionIndex: number } | null;
+
+/** By partition; none of brokers that do not tell them. */
+export async function eligibleLeaders(
+  cluster: Cluster,
+  topics: readonly string[],
+): Promise<Map<string, EligibleLeaders>> {
+  const found = new Map<string, EligibleLeaders>();
+  if (topics.length === 0 || cluster.versionOf(describeTopicPartitionsRequest) < 0) return found;
+  let cursor: Cursor = null;
+  do {
+    const answer: { readonly nextCursor: Cursor } & Awaited<ReturnType<typeof page>> =
+      await page(cluster, topics, cursor);
+    for (const { name, partitions } of answer.topics) {
+      for (const { eligibleLeaderReplicas, lastKnownElr, partitionIndex } of partitions) {
+        const partition = nameOf({ topic: name!, partition: partitionIndex });
+        found.set(partition, { elr: eligibleLeaderReplicas ?? [], lastKnown: lastKnownElr ?? [] });
+      }
+    }
+    cursor = answer.nextCursor;
+  } while (cursor !== null);
+  return found;
+}
+
+function page(cluster: Cluster, topics: readonly string[], cursor: Cursor) {
+  return cluster.any(
+    { request: describeTopicPartitionsRequest, response: describeTopicPartitionsResponse },
+    { topics: topics.map((name) => ({ name })), cursor },
+  );
+}

@@ -1,0 +1,99 @@
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { findErrorMessage } from "../../../cluster/client/error_message.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import {
+  alterPartitionReassignmentsRequest,
+  alterPartitionReassignmentsResponse,
+} from "../../../core/wire/api/45_alter_partition_reassignments.ts";
+import {
+  listPartitionReassignmentsRequest,
+  listPartitionReassignmentsResponse,
+} from "../../../core/wire/api/46_list_partition_reassignments.ts";
+import type { PartitionName } from "./reassignment_file.ts";
+import { byName } from "./reassignment_file.ts";
+
+const TIMEOUT_MS = 30_000;
+
+/** A partition on its way: `replicas` holds the old and the new ones. */
+export interface Reassignment extends PartitionName {
+  readonly replicas: readonly number[];
+  readonly addingReplicas: readonly number[];
+  readonly removingReplicas: readonly number[];
+}
+
+/** All of the cluster, by topic and partition. */
+export async function currentReassignments(cluster: Cluster): Promise<Reassignment[]> {
+  const answer = await cluster.any(
+    { request: listPartitionReassignmentsRequest, response: listPartitionReassignmentsResponse },
+    { timeoutMs: TIMEOUT_MS, topics: null },
+  );
+  refuseError(answer.errorCode, "the reassignments", answer.errorMessage);
+  return answer.topics
+    .flatMap(({ name, partitions }) =>
+      partitions.map(({ addingReplicas, partitionIndex, removingReplicas, replicas }) =>
+        ({ topic: name, partition: partitionIndex, replicas, addingReplicas, removingReplicas })))
+    .sort(byName);
+}
+
+/** Null replicas: back to those before. Throws UsageError, which names every partition that was refused. */
+export async function reassign(
+  cluster: Cluster,
+  wanted: readonly (PartitionName & { readonly replicas: readonly number[] | null })[],
+  allowReplicationFactorChange: boolean,
+): Promise<void> {
+  const answer = await cluster.any(
+    { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse },
+    {
+      timeoutMs: TIMEOUT_MS,
+      allowReplicationFactorChange,
+      topics: [...Map.groupBy(wanted, ({ topic }) => topic)].map(([name, some]) => ({
+        name,
+        partitions: some.map(({ partition, replicas }) => ({ partitionIndex: partition, replicas })),
+      })),
+    },
+  );
+  refuseError(answer.errorCode, "the reassignment", answer.errorMessage);
+  const refused = answer.responses.flatMap(({ name, partitions }) =>
+    partitions
+      .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      .map(({ errorCode, errorMessage, partitionIndex }) =>
+        `${name}-${partitionIndex}: ${errorMessage || findErrorMessage(errorCode)}`));
+  if (refused.length > 0) throw new UsageError(`the cluster refused ${refused.join("; ")}`);
+}
+
+/** By topic the replicas of each partition. Topics that are not there are left out. */
+export async function replicasOf(
+  cluster: Cluster,
+  topics: readonly string[],
+): Promise<Map<string, readonly (readonly number[])[]>> {
+  const answer = await cluster.any(
+    { request: metadataRequest, response: metadataResponse },
+    { topics: [...new Set(topics)].map((name) => ({ name })), allowAutoTopicCreation: false },
+  );
+  const found = new Map<string, readonly (readonly number[])[]>();
+  for (const { errorCode, name, partitions } of answer.topics) {
+    if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || name === null) continue;
+    refuseError(errorCode, `topic ${name}`);
+    const replicas: (readonly number[])[] = [];
+    for (const { partitionIndex, replicaNodes } of partitions) replicas[partitionIndex] = replicaNodes;
+    found.set(name, replicas);
+  }
+  return found;
+}
+
+export async function allPartitions(cluster: Pick<Cluster, "any">) {
+  const { topics } = await cluster.any(
+    { request: metadataRequest, response: metadataResponse },
+    { topics: null, allowAutoTopicCreation: false },
+  );
+  return topics.flatMap(({ name, partitions }) => partitions.map((each) => ({
+    topic: name!,
+    partition: each.partitionIndex,
+    leader: each.leaderId,
+    replicas: each.replicaNodes,
+    isr: each.isrNodes,
+  })));
+}

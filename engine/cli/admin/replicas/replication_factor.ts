@@ -1,0 +1,23 @@
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import { planFactor } from "../../../cluster/metadata/plans/replication_factor.ts";
+import type { PlacedPartition } from "../../../cluster/metadata/plans/replication_factor.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { allBrokers } from "../cluster/brokers.ts";
+import { reassign } from "./reassignments.ts";
+
+/** `topics --alter --replication-factor`. Returns how many partitions are on their way to it. */
+export async function changeFactor(
+  cluster: Cluster,
+  partitions: readonly PlacedPartition[],
+  topics: readonly string[],
+  factor: number,
+): Promise<number> {
+  const brokers = (await allBrokers(cluster)).filter(({ isFenced }) => !isFenced);
+  if (factor > brokers.length) {
+    const count = brokers.length === 1 ? "1 broker is" : `${brokers.length} brokers are`;
+    throw new UsageError(`--replication-factor ${factor}: only ${count} in service`);
+  }
+  const moved = planFactor(partitions, ({ topic }) => topics.includes(topic), brokers, factor);
+  if (moved.length > 0) await reassign(cluster, moved, true);
+  return moved.length;
+}

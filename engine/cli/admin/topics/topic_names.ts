@@ -1,0 +1,33 @@
+import type { Cluster, TopicPlace } from "../../../cluster/client/cluster.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+
+export interface ListedTopic extends TopicPlace {
+  readonly isInternal: boolean;
+}
+
+/** Every topic of the cluster, sorted by name. */
+export async function allTopics(cluster: Cluster): Promise<ListedTopic[]> {
+  const answer = await cluster.any(
+    { request: metadataRequest, response: metadataResponse },
+    { topics: cluster.versionOf(metadataRequest) === 0 ? [] : null, allowAutoTopicCreation: false },
+  );
+  for (const broker of answer.brokers) cluster.learn(broker.nodeId, broker.host, broker.port);
+  const topics: ListedTopic[] = [];
+  for (const { name, topicId, isInternal, partitions } of answer.topics) {
+    if (name === null) continue;
+    const leaders: number[] = [];
+    for (const partition of partitions) leaders[partition.partitionIndex] = partition.leaderId;
+    topics.push({ name, id: topicId, leaders, isInternal });
+  }
+  return topics.sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+/** Topics whose whole name matches; dots stand for any character, as in Kafka's tools. */
+export function wholeName(flag: string, pattern: string): RegExp {
+  try {
+    return new RegExp(`^(?:${pattern})$`);
+  } catch {
+    throw new UsageError(`${flag} ${pattern}: not a regular expression`);
+  }
+}

@@ -1,0 +1,70 @@
+import type { Clock } from "../../../io/clock.ts";
+import { ConfigResourceType } from "../image.ts";
+import type { MetadataImage } from "../image.ts";
+import type { BrokerConfig } from "../../../core/config/broker_config.ts";
+import type { MonotonicMs } from "../../../core/model/offsets.ts";
+
+/** What is in force at this node now. */
+export interface ThrottledNode {
+  readonly nodeId: number;
+  readonly config: Pick<BrokerConfig, "effectiveText">;
+  readonly image: Pick<MetadataImage, "configs">;
+}
+
+interface Replica {
+  readonly topic: string;
+  readonly index: number;
+}
+
+/**
+ * CopyRate: how much a node copies of throttled replicas, as their leader or as their follower, against the
+ * rate that is allowed:
+ *
+ *   rate 5 MB/s    copied 2 MB |=======> 400 ms ahead
+ *
+ * `SIDE.replication.throttled.rate` is the node's, `SIDE.replication.throttled.replicas` of a topic names the
+ * replicas. Owner: whoever copies. Concurrency: none. Errors: none.
+ */
+export class CopyRate {
+  readonly #side: "leader" | "follower";
+  readonly #node: ThrottledNode;
+  readonly #clock: Clock;
+  #rate = 0;
+  /** When all that was copied would have been copied at the rate. */
+  #paidUntilMs = 0;
+
+  constructor(side: "leader" | "follower", node: ThrottledNode, clock: Clock) {
+    this.#side = side;
+    this.#node = node;
+    this.#clock = clock;
+  }
+
+  copied(replica: Replica, byteCount: number): void {
+    if (byteCount === 0 || !this.#isThrottled(replica)) return;
+    const nowMs = this.#clock.monotonicMs();
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + byteCount * 1_000 / this.#rate;
+  }
+
+  /** How long nothing should be copied to be back at the rate; 0 for a replica that is not throttled. */
+  msAhead(replica: Replica): number {
+    if (!this.#isThrottled(replica)) return 0;
+    return Math.max(0, this.#paidUntilMs - this.#clock.monotonicMs());
+  }
+
+  #isThrottled({ index, topic }: Replica): boolean {
+    const { config, image, nodeId } = this.#node;
+    const text = config.effectiveText(`${this.#side}.replication.throttled.rate`);
+    if (text === null) return false;
+    this.#useRate(Number(text), this.#clock.monotonicMs());
+    const configs = image.configs(ConfigResourceType.TOPIC, topic);
+    const names = configs.get(`${this.#side}.replication.throttled.replicas`)?.split(",") ?? [];
+    return names.some((name) => name.trim() === "*" || name.trim() === `${index}:${nodeId}`);
+  }
+
+  /** What was copied at another rate is forgotten: after a very low one nothing would go for long. */
+  #useRate(rate: number, nowMs: MonotonicMs): void {
+    if (rate === this.#rate) return;
+    this.#rate = rate;
+    this.#paidUntilMs = nowMs;
+  }
+}

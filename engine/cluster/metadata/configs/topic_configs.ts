@@ -1,0 +1,92 @@
+import type { Uuid } from "../../../core/base/uuid.ts";
+import { BATCH_CHECK_CONFIG } from "../../../core/config/log_config.ts";
+import { FLUSH_MODE_CONFIG } from "../../../core/config/topic_config.ts";
+import type { MetadataImage, TopicImage } from "../image.ts";
+import { ConfigResourceType } from "../image.ts";
+import type { MetadataRecord } from "../records.ts";
+
+/**
+ * Topic configs that Kafka does not know. They are recorded as configs of all brokers, under the topic's id:
+ *
+ *   ConfigRecord { BROKER, "", "flush.mode.topic.<topic id>", "os" }
+ *
+ * Kafka skips topic configs that it does not know when it replays them (4.3's SupportedConfigChecker)
+ * and so drops them from its snapshots, but keeps broker configs of any name: there the choice
+ * survives, and hinders nobody who alters the topic's other configs with Kafka.
+ */
+const UNKNOWN_TO_KAFKA: ReadonlySet<string> = new Set([BATCH_CHECK_CONFIG, FLUSH_MODE_CONFIG]);
+const OF_ONE_TOPIC = ".topic.";
+const ALL_BROKERS = "";
+
+/** The configs set on the topic itself, those that Kafka does not know among them. */
+export function ownTopicConfigs(image: MetadataImage, topic: TopicImage): ReadonlyMap<string, string> {
+  const recorded = image.configs(ConfigResourceType.TOPIC, topic.name);
+  const ours = unknownToKafka(image, topic.id);
+  return ours.length === 0 ? recorded : new Map([...recorded, ...ours]);
+}
+
+/** The record that sets (or with null takes back) a config of a topic. */
+export function topicConfigRecord(
+  topicName: string,
+  topicId: Uuid,
+  name: string,
+  value: string | null,
+): MetadataRecord {
+  if (UNKNOWN_TO_KAFKA.has(name)) {
+    return configRecord(ConfigResourceType.BROKER, ALL_BROKERS, recordedName(name, topicId), value);
+  }
+  return configRecord(ConfigResourceType.TOPIC, topicName, name, value);
+}
+
+/** What has to be taken back, beside the topic itself, when a topic is deleted. */
+export function topicRemovalRecords(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
+  return unknownToKafka(image, topicId).map(([name]) =>
+    configRecord(ConfigResourceType.BROKER, ALL_BROKERS, recordedName(name, topicId), null));
+}
+
+/** Takes back what topics left behind that were deleted by a Kafka, which knows nothing of these names. */
+export function orphanedConfigRecords(image: MetadataImage): MetadataRecord[] {
+  const records: MetadataRecord[] = [];
+  for (const name of image.configs(ConfigResourceType.BROKER, ALL_BROKERS).keys()) {
+    const id = topicIdIn(name);
+    if (id !== null && image.topicById(id) === undefined) {
+      records.push(configRecord(ConfigResourceType.BROKER, ALL_BROKERS, name, null));
+    }
+  }
+  return records;
+}
+
+/** True for the broker configs that are really a topic's: nobody sets them by hand. */
+export function isOfOneTopic(name: string): boolean {
+  return topicIdIn(name) !== null;
+}
+
+export function configRecord(
+  resourceType: number,
+  resourceName: string,
+  name: string,
+  value: string | null,
+): MetadataRecord {
+  return { kind: "config", version: 0, value: { resourceType, resourceName, name, value } };
+}
+
+function recordedName(name: string, topicId: Uuid): string {
+  return name + OF_ONE_TOPIC + topicId;
+}
+
+/** The topic that a broker config of this name is about, or null. */
+function topicIdIn(name: string): Uuid | null {
+  const at = name.lastIndexOf(OF_ONE_TOPIC);
+  if (at < 0 || !UNKNOWN_TO_KAFKA.has(name.slice(0, at))) return null;
+  return name.slice(at + OF_ONE_TOPIC.length) as Uuid;
+}
+
+function unknownToKafka(image: MetadataImage, topicId: Uuid): [name: string, value: string][] {
+  const recorded = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
+  const found: [string, string][] = [];
+  for (const name of UNKNOWN_TO_KAFKA) {
+    const value = recorded.get(recordedName(name, topicId));
+    if (value !== undefined) found.push([name, value]);
+  }
+  return found;
+}

@@ -1,0 +1,84 @@
+import type { Uuid } from "../../../core/base/uuid.ts";
+import type { BrokerConfig } from "../../../core/config/broker_config.ts";
+import type { ErrorCode } from "../../../core/model/error_code.ts";
+import { ErrorCode as Code } from "../../../core/model/error_code.ts";
+import type { TlsSettings } from "../../../core/config/tls_settings.ts";
+import type { MetadataImage } from "../image.ts";
+import type { MetadataRecord } from "../records.ts";
+import type { LogsOf } from "../../../core/model/log_report.ts";
+
+/**
+ * Planning: a request and an image give the records that grant it, and an answer for each part of it.
+ * Nothing is written; the plan is thrown away when the request only asks for validation.
+ */
+export interface PlanContext {
+  readonly image: MetadataImage;
+  /** With the dynamic values of the image applied. */
+  readonly config: BrokerConfig;
+  /** A new random id at each call. */
+  readonly newId: () => Uuid;
+  /** Chance, for where replicas go. */
+  readonly below: Below;
+  /** Why this node cannot load these stores, or null. Absent: the plan is not for the node that would. */
+  readonly tryTls?: (settings: TlsSettings) => string | null;
+  /** Absent on a single node. */
+  readonly logsOf?: LogsOf;
+}
+
+/** An integer in [0, bound). */
+export type Below = (bound: number) => number;
+
+export interface Plan<Result> {
+  readonly records: readonly MetadataRecord[];
+  readonly results: readonly Result[];
+}
+
+/** Why a part of a request is refused. Thrown inside a plan, and turned into the part's result. */
+export class Refusal extends Error {
+  readonly outcome: Outcome;
+
+  constructor(errorCode: ErrorCode, message: string | null) {
+    super(message ?? "refused");
+    this.outcome = { errorCode, errorMessage: message };
+  }
+}
+
+/** NONE with no message, or the refusal's. */
+export interface Outcome {
+  readonly errorCode: ErrorCode;
+  readonly errorMessage: string | null;
+}
+
+export const DONE: Outcome = { errorCode: Code.NONE, errorMessage: null };
+
+export function refused(errorCode: ErrorCode, errorMessage: string): Outcome {
+  return { errorCode, errorMessage };
+}
+
+export const UNKNOWN_TOPIC_NAME = refused(
+  Code.UNKNOWN_TOPIC_OR_PARTITION,
+  "This server does not host this topic-partition.",
+);
+export const UNKNOWN_TOPIC_ID = refused(Code.UNKNOWN_TOPIC_ID, "This server does not host this topic ID.");
+export const TOO_MANY_PARTITIONS = "Excessively large number of partitions per request.";
+
+/** Runs `part`; a Refusal becomes its outcome, anything else goes on. */
+export function attempt<Value>(part: () => Value): { readonly value: Value } | { readonly refusal: Outcome } {
+  try {
+    return { value: part() };
+  } catch (error) {
+    if (error instanceof Refusal) return { refusal: error.outcome };
+    throw error;
+  }
+}
+
+/** Names that occur once, and those that occur more often, each in the order of their first place. */
+export function separateDuplicates(names: Iterable<string>): { unique: Set<string>; repeated: Set<string> } {
+  const unique = new Set<string>();
+  const repeated = new Set<string>();
+  for (const name of names) {
+    if (unique.delete(name)) repeated.add(name);
+    else if (!repeated.has(name)) unique.add(name);
+  }
+  return { unique, repeated };
+}

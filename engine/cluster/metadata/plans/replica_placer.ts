@@ -1,0 +1,146 @@
+import { Refusal } from "./plan.ts";
+import type { Below } from "./plan.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+
+/** A broker that may be given replicas. */
+export interface UsableBroker {
+  readonly id: number;
+  readonly rack: string | null;
+  readonly isFenced: boolean;
+}
+
+/** Brokers taken in turn: each new partition begins one further on. */
+class Ring {
+  readonly #ids: number[];
+  #start: number;
+  #taken = 0;
+
+  constructor(ids: readonly number[], below: Below) {
+    this.#ids = ids.toSorted((one, other) => one - other);
+    this.#start = ids.length === 0 ? 0 : below(ids.length);
+  }
+
+  /** Null: this partition has them all. */
+  next(): number | null {
+    if (this.#taken === this.#ids.length) return null;
+    return this.#ids[(this.#start + this.#taken++) % this.#ids.length]!;
+  }
+
+  moveOn(): void {
+    this.#taken = 0;
+    if (this.#ids.length > 0) this.#start = (this.#start + 1) % this.#ids.length;
+  }
+
+  shuffle(below: Below): void {
+    shuffle(this.#ids, below);
+  }
+}
+
+interface Rack {
+  readonly inService: Ring;
+  readonly fenced: Ring;
+}
+
+/**
+ * ReplicaPlacer: the replicas of new partitions, one partition after the other.
+ *
+ *   racks      a: 1 4    b: 2 5    c: 3
+ *   partition 0   1 2 3       1: 5 3 4       2: 3 1 2 ...
+ *
+ * Replicas spread over the racks, leaders over racks and brokers. The first replica, which is to lead, is
+ * in service. When each broker has led once the order is drawn anew, so that the same brokers do not always
+ * go together.
+ *
+ * Errors: Refusal INVALID_REPLICATION_FACTOR.
+ */
+export class ReplicaPlacer {
+  readonly #racks: Rack[];
+  readonly #below: Below;
+  readonly #brokerCount: number;
+  readonly #inServiceCount: number;
+  #firstRack: number;
+  #placed = 0;
+
+  constructor(brokers: readonly UsableBroker[], below: Below) {
+    const byRack = new Map<string | null, UsableBroker[]>();
+    for (const broker of brokers) byRack.set(broker.rack, [...byRack.get(broker.rack) ?? [], broker]);
+    const names = [...byRack.keys()].sort((one, other) => ((one ?? "") < (other ?? "") ? -1 : 1));
+    this.#racks = names.map((name) => {
+      const ids = (isFenced: boolean) =>
+        byRack.get(name)!.filter((broker) => broker.isFenced === isFenced).map(({ id }) => id);
+      return { inService: new Ring(ids(false), below), fenced: new Ring(ids(true), below) };
+    });
+    this.#below = below;
+    this.#brokerCount = brokers.length;
+    this.#inServiceCount = brokers.filter(({ isFenced }) => !isFenced).length;
+    this.#firstRack = this.#racks.length === 0 ? 0 : below(this.#racks.length);
+  }
+
+  place(replicationFactor: number): number[] {
+    this.#check(replicationFactor);
+    if (this.#placed === this.#inServiceCount && this.#inServiceCount > 1) this.#drawAnew();
+    const leader = this.#takeLeader();
+    const replicas = [leader.id];
+    let mustSkip = true; // once: the leader's rack has given one
+    for (let rack = this.#firstRack; replicas.length < replicationFactor; rack = this.#after(rack)) {
+      if (rack === leader.rack && mustSkip) {
+        mustSkip = false;
+        continue;
+      }
+      const { fenced, inService } = this.#racks[rack]!;
+      const id = inService.next() ?? fenced.next();
+      if (id !== null) replicas.push(id);
+    }
+    this.#placed++;
+    this.#firstRack = this.#after(this.#firstRack);
+    for (const { fenced, inService } of this.#racks) {
+      inService.moveOn();
+      fenced.moveOn();
+    }
+    return replicas;
+  }
+
+  #check(replicationFactor: number): void {
+    const refuse = (text: string) => new Refusal(ErrorCode.INVALID_REPLICATION_FACTOR, text);
+    if (replicationFactor < 1) {
+      const rule = "the replication factor must be positive";
+      throw refuse(`Invalid replication factor ${replicationFactor}: ${rule}.`);
+    }
+    const failed = `Unable to replicate the partition ${replicationFactor} time(s): `;
+    if (this.#inServiceCount === 0) {
+      throw refuse(`${failed}All brokers are currently fenced or in controlled shutdown.`);
+    }
+    if (replicationFactor > this.#brokerCount) {
+      const reason = `only ${this.#brokerCount} broker(s) are registered`;
+      const target = `The target replication factor of ${replicationFactor}`;
+      throw refuse(`${failed}${target} cannot be reached because ${reason}.`);
+    }
+  }
+
+  #takeLeader(): { id: number; rack: number } {
+    for (let rack = this.#firstRack; ; rack = this.#after(rack)) {
+      const id = this.#racks[rack]!.inService.next();
+      if (id !== null) return { id, rack };
+    }
+  }
+
+  #after(rack: number): number {
+    return (rack + 1) % this.#racks.length;
+  }
+
+  #drawAnew(): void {
+    this.#placed = 0;
+    shuffle(this.#racks, this.#below);
+    for (const { fenced, inService } of this.#racks) {
+      inService.shuffle(this.#below);
+      fenced.shuffle(this.#below);
+    }
+  }
+}
+
+function shuffle<Item>(items: Item[], below: Below): void {
+  for (let last = items.length - 1; last > 0; last--) {
+    const other = below(last + 1);
+    [items[last], items[other]] = [items[other]!, items[last]!];
+  }
+}
