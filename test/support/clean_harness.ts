@@ -1,7 +1,7 @@
 /** Cleaning one log by hand, as LogCleaner does, and what readers see of it. */
 import { cleanLog } from "../../engine/storage/cleaner/clean_log.ts";
 import type { CleaningResult, CleaningSettings } from "../../engine/storage/cleaner/clean_log.ts";
-import { CleaningBudget, CleaningPace } from "../../engine/storage/log/clean_pace.ts";
+import { CleaningBudget, CleaningPace } from "../../engine/storage/cleaner/clean_pace.ts";
 import { dirtyRange } from "../../engine/storage/cleaner/clean_selection.ts";
 import type { DirtyRange } from "../../engine/storage/cleaner/clean_selection.ts";
 import type { Log } from "../../engine/storage/log/log.ts";

@@ -22,7 +22,7 @@ import { impairedReplicas } from "../store/impaired_replicas.ts";
 import { Peers } from "../store/peers.ts";
 import { ReplicaRoles } from "../store/replica_roles.ts";
 import type { ServedNode } from "../store/served_topics.ts";
-import { SelfFencing } from "../store/standing_back.ts";
+import { SelfFencing } from "./self_fencing.ts";
 import type { Joined, Joining } from "../store/store_parts.ts";
 import { leaderlessLogs } from "../store/leaderless_logs.ts";
 import type { LogReport } from "../../core/model/log_report.ts";

@@ -11,7 +11,7 @@ import type { PlacedPartition } from "../metadata/plans/replication_factor.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
-import { minIsrOf } from "../store/standing_back.ts";
+import { minIsrOf } from "./self_fencing.ts";
 import type { ControllerRole } from "./controller_role.ts";
 
 export interface InternalCopiesOptions {

@@ -26,7 +26,7 @@ import { ClusterMember } from "./cluster_member.ts";
 import type { MemberSettings } from "./cluster_member.ts";
 import { DirectoryAssignments } from "../store/directory_assignments.ts";
 import type { ReplicaPlace } from "../store/directory_assignments.ts";
-import { EpochRepair } from "../store/epoch_repair.ts";
+import { EpochRepair } from "./epoch_repair.ts";
 import { FollowedMetadata } from "../store/followed_metadata.ts";
 import { RemoteController } from "../store/remote_controller.ts";
 import type { BrokerDirectories } from "../store/several_directories.ts";

@@ -3,7 +3,7 @@ import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
-import { SlicedWork } from "../../storage/segment/sliced_work.ts";
+import { SlicedWork } from "../../io/async/sliced_work.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { batchBytesOf } from "../../core/model/record_batch.ts";

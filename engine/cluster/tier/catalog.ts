@@ -8,7 +8,7 @@ import { RecordsError, plainBatch } from "../../core/model/records.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { scans } from "../../io/scans.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { TopicImage } from "../metadata/image.ts";
 import { Claims } from "./claims.ts";
 import { metadataLogOf } from "./metadata_log.ts";

@@ -2,7 +2,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
-import { Places } from "../../storage/segment/places.ts";
+import { Places } from "../../io/async/semaphore.ts";
 import { CacheFolder, LOOK_MS } from "./cache_folder.ts";
 import { CachedChunk } from "./cached_chunk.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";

@@ -1,5 +1,5 @@
 import type { ByteRange } from "../../io/object_store.ts";
-import { Places } from "../../storage/segment/places.ts";
+import { Places } from "../../io/async/semaphore.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
 import { ChunkCache, LEFT_MS } from "./chunk_cache.ts";
 import { framesFor, parseFrameTable } from "./compressed_layout.ts";

@@ -3,7 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { rangesOf } from "../../io/object_store.ts";
 import type { ByteSource } from "../../io/object_store.ts";
-import { endOfTick } from "../../io/turn.ts";
+import { endOfTick } from "../../io/async/turn.ts";
 
 const STEP_BYTES = 512 * 1024;
 

@@ -11,7 +11,7 @@ import type {
   RemoteRead,
   TieredLeader,
 } from "../../storage/partition/remote_part.ts";
-import { ColdRead } from "../../storage/segment/cold_read.ts";
+import { ColdRead } from "../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "../../storage/segment/time_index.ts";
 import { collectAborted } from "../../storage/segment/txn_index.ts";
@@ -24,7 +24,7 @@ import type { AgreedSegment } from "./segment_list.ts";
 import type { SegmentOutline } from "./segment_outline.ts";
 import type { TierContext } from "./tier_context.ts";
 import type { TieredReplica } from "./tiered_replica.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 
 type TimeBounds = Pick<TimestampQuery, "from" | "timestamp" | "upTo">;
 

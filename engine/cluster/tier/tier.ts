@@ -11,7 +11,7 @@ import type { ObjectStore } from "../../io/object_store.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { RemotePart } from "../../storage/partition/remote_part.ts";
-import { Places } from "../../storage/segment/places.ts";
+import { Places } from "../../io/async/semaphore.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog.ts";

@@ -11,7 +11,7 @@ import {
   nextOffsetOf,
 } from "../../core/model/record_batch.ts";
 import type { Log } from "../../storage/log/log.ts";
-import { ColdRead } from "../../storage/segment/cold_read.ts";
+import { ColdRead } from "../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { fileSource } from "./file_source.ts";
 import { keysOf } from "./object_layout.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import { endOfTick } from "../../io/turn.ts";
+import { endOfTick } from "../../io/async/turn.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 
 /** Decides how long the syncs of a test's brokers take. */

@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import { Turn, endOfTick } from "../../io/turn.ts";
+import { Turn, endOfTick } from "../../io/async/turn.ts";
 import { TURN_MS_MAX } from "../net/broker_limits.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { OFFSETS_TOPIC } from "../coordinators/runtime/internal_topic.ts";
-import type { Turn } from "../../io/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import { changedPartitions, missingIn } from "../../cluster/metadata/changed_partitions.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { PROBLEM_LEVELS } from "../../core/model/problem.ts";

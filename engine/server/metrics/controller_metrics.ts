@@ -1,4 +1,4 @@
-import type { Turn } from "../../io/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import { changedPartitions, isUncleanElection } from "../../cluster/metadata/changed_partitions.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { ImageListener } from "../../cluster/store/store.ts";

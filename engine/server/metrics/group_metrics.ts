@@ -2,7 +2,7 @@ import type { CommittedOffset } from "../coordinators/group/committed_offset.ts"
 import type { Group } from "../coordinators/group/group.ts";
 import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
 import type { OffsetStore } from "../coordinators/group/offset_store.ts";
-import type { Turn } from "../../io/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";

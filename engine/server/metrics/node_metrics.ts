@@ -8,7 +8,7 @@ import { addRequests } from "./request_metrics.ts";
 import type { RequestTimes } from "../kafka/request_times.ts";
 import { addDisks } from "./storage_metrics.ts";
 import type { Clock } from "../../io/clock.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import { ProcessMetrics } from "./process_metrics.ts";

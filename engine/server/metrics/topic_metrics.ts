@@ -1,4 +1,4 @@
-import type { Turn } from "../../io/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Traffic } from "../../storage/partition/traffic.ts";

@@ -10,12 +10,12 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Scans } from "../../io/scans.ts";
-import type { CleaningPace } from "../log/clean_pace.ts";
+import type { CleaningPace } from "./clean_pace.ts";
 import type { ControlKind } from "./clean_transactions.ts";
 import { CONTROL_ABORT, CONTROL_COMMIT } from "../segment/control_record.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { joined } from "../segment/pieces.ts";
-import { PART_BYTES, splitBatch } from "../log/split_batch.ts";
+import { PART_BYTES, splitBatch } from "./split_batch.ts";
 
 /**
  * Packed bytes that are unpacked on the loop: sending them to a thread would cost more. What grows beyond

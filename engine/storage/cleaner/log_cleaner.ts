@@ -9,14 +9,14 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { cleanLog } from "./clean_log.ts";
 import type { CleaningResult, CleaningSettings } from "./clean_log.ts";
-import { CleaningAborted, CleaningBudget, CleaningPace } from "../log/clean_pace.ts";
+import { CleaningAborted, CleaningBudget, CleaningPace } from "./clean_pace.ts";
 import { dirtiest, dirtyRange, isDirtyEnough } from "./clean_selection.ts";
 import type { CleanableSegment, DirtyRange } from "./clean_selection.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
-import { SlicedWork } from "../segment/sliced_work.ts";
+import { SlicedWork } from "../../io/async/sliced_work.ts";
 import { enforceAndTell } from "../log/told_retention.ts";
 
 /** Kafka's log.cleaner.* configs. */

@@ -17,7 +17,7 @@ import { recoverySummary } from "./recovery_summary.ts";
 import type { ReplicaCopies } from "../scrub/copy_stream.ts";
 import { SCRUB_SETTINGS_DEFAULTS } from "../scrub/scrub_settings.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
-import { SlicedWork } from "../segment/sliced_work.ts";
+import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
 import { enforceAndTell } from "../log/told_retention.ts";

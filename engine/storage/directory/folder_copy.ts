@@ -1,6 +1,6 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from "../segment/segment_names.ts";
 
 export interface FolderPlace {

@@ -1,7 +1,7 @@
 import { isSameData } from "../../core/base/same_data.ts";
 import type { Logger } from "../../io/logger.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { CleaningAborted, CleaningBudget, CleaningPace } from "../log/clean_pace.ts";
+import { CleaningAborted, CleaningBudget, CleaningPace } from "../cleaner/clean_pace.ts";
 import type { LogCleaner } from "../cleaner/log_cleaner.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
@@ -15,7 +15,7 @@ import { repairRange } from "../scrub/repair.ts";
 import type { LogPlace } from "../segment/scrub_note.ts";
 import { isCurrent } from "../scrub/scrub_targets.ts";
 import type { ScrubEntry } from "../scrub/scrub_targets.ts";
-import { Sleeper } from "../scrub/sleeper.ts";
+import { Sleeper } from "../../io/async/lifetime.ts";
 
 export interface RepairerOptions {
   readonly environment: LogEnvironment;

@@ -10,7 +10,7 @@ import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { SlicedWork } from "../segment/sliced_work.ts";
+import { SlicedWork } from "../../io/async/sliced_work.ts";
 import { Findings, placeOf } from "../scrub/findings.ts";
 import type { PartitionDamage } from "../scrub/findings.ts";
 import { damageInRecovery } from "../scrub/recovery_check.ts";
@@ -23,7 +23,7 @@ import { isCurrent, segmentSizes, targetAt } from "../scrub/scrub_targets.ts";
 import type { ScrubEntry, ScrubTarget } from "../scrub/scrub_targets.ts";
 import { SegmentReader } from "../scrub/segment_reader.ts";
 import { scanSegment } from "../scrub/segment_scan.ts";
-import { Sleeper } from "../scrub/sleeper.ts";
+import { Sleeper } from "../../io/async/lifetime.ts";
 
 export interface ScrubberOptions {
   readonly dir: string;

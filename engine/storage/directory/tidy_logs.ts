@@ -1,7 +1,7 @@
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { Log } from "../log/log.ts";
-import type { SlicedWork } from "../segment/sliced_work.ts";
+import type { SlicedWork } from "../../io/async/sliced_work.ts";
 
 /** Logs that share two syncs of the file system. */
 const LOGS_AT_ONCE = 1024;

@@ -18,7 +18,7 @@ import type { Scans } from "../../io/scans.ts";
 import { refuseByHeader, refuseClientHeader } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { totalBytes } from "../segment/pieces.ts";
-import { Places } from "../segment/places.ts";
+import { Places } from "../../io/async/semaphore.ts";
 import { blameEveryRecord, isOfManyRecords } from "./record_blame.ts";
 import { inspectNow, inspectRecords, packedRecords, refuseDamage } from "./record_inspection.ts";
 import type { Inspection } from "./record_inspection.ts";

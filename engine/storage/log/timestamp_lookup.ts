@@ -18,7 +18,7 @@ import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { RecordHeads } from "./record_heads.ts";
-import { Places } from "../segment/places.ts";
+import { Places } from "../../io/async/semaphore.ts";
 
 /** A record found by its time. */
 export interface TimestampHit {

@@ -4,7 +4,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteSource } from "../../io/object_store.ts";
 import { scans } from "../../io/scans.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import { scanStored } from "./run_scan.ts";
 
 export interface VerifiedBatch {

@@ -2,7 +2,7 @@ import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, crcOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
-import type { CleaningPace } from "../log/clean_pace.ts";
+import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import type { Log } from "../log/log.ts";
 import { headAt } from "./batch_head.ts";
 import { copyBatches } from "./copy_stream.ts";

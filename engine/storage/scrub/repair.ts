@@ -1,7 +1,7 @@
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
-import { CleaningAborted } from "../log/clean_pace.ts";
-import type { CleaningPace } from "../log/clean_pace.ts";
+import { CleaningAborted } from "../cleaner/clean_pace.ts";
+import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";

@@ -6,7 +6,7 @@ import {
 } from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { Bookmarks } from "./bookmarks.ts";
-import { ColdRead } from "./cold_read.ts";
+import { ColdRead } from "./pending_read.ts";
 import { HEADERS_READ_BYTES } from "./offset_index.ts";
 import type { LoadedBytes } from "./read_plan.ts";
 

@@ -4,7 +4,7 @@ import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
-import { ColdRead } from "./cold_read.ts";
+import { ColdRead } from "./pending_read.ts";
 import { firstTimestampOf } from "./first_timestamp.ts";
 import type { IndexCache, SealedIndexFile } from "./index_cache.ts";
 import {

@@ -1,7 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
-import { Turn, endOfTick } from "../../io/turn.ts";
+import { Turn, endOfTick } from "../../io/async/turn.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
 

@@ -1,6 +1,6 @@
 import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { VarintCursor } from "../../core/base/varint.ts";
-import { finish } from "../../storage/log/clean_batch.ts";
+import { finish } from "../../storage/cleaner/clean_batch.ts";
 import { endTransactionMarker } from "../../storage/segment/control_record.ts";
 import { UNPACKED_BYTES_MAX, packedRecordsOf, recordsOfBatch } from "../../core/model/batch_run.ts";
 import { describeLegacy } from "../../io/codecs/legacy_message.ts";

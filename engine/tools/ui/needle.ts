@@ -1,4 +1,4 @@
-import type { Turn } from "../../io/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import type { RecordHeader, StoredRecord } from "../../core/model/records.ts";
 import type { Excerpt } from "./browser/api.ts";
 import { jsonPatternOf } from "./json_pattern.ts";

@@ -2,7 +2,7 @@ import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts
 import { risksOf } from "../client/cluster_risks.ts";
 import type { PartitionState } from "../client/cluster_risks.ts";
 import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Store } from "../../cluster/store/store.ts";

@@ -1,6 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { BusyTopic, Sample } from "./browser/api.ts";
 
 const SAMPLES_MAX = 900;

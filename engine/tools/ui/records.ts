@@ -7,7 +7,7 @@ import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import { ATTRIBUTES_AT, baseOffsetOf, crcOf, nextOffsetOf } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
 import type { Ask, WholeMessage } from "./browser/api.ts";

@@ -1,6 +1,6 @@
 import { READ_TOPIC } from "../../server/security/needs.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 import { RecordsError } from "../../core/model/records.ts";

@@ -1,7 +1,7 @@
 import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
 import type { TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { Turn } from "../../io/turn.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import type { Answer, Ask, Placement, TopicFigures, TopicRow } from "./browser/api.ts";
 import { offsetsOf, sizesOf } from "./leaders.ts";

@@ -12,7 +12,7 @@ import { configOf, systemMachine } from "../../../engine/embed/machine.ts";
 import type { ConfigValues } from "../../../engine/embed/options.ts";
 import { scratchDisk } from "../../../engine/io/system/disk_scratch.ts";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
-import { endOfTick } from "../../../engine/io/turn.ts";
+import { endOfTick } from "../../../engine/io/async/turn.ts";
 import { openAlone } from "../../../engine/cluster/store/store_opening.ts";
 import type { TestTopics } from "../../../engine/embed/testing/api.ts";
 import { wantedTopics } from "../../../engine/embed/testing/literals.ts";

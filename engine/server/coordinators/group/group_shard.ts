@@ -5,7 +5,7 @@ import { recordRuns } from "../runtime/state_batch.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { Random } from "../../../io/random.ts";
-import { Turn } from "../../../io/turn.ts";
+import { Turn } from "../../../io/async/turn.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";

@@ -1,6 +1,6 @@
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
-import { endOfTick } from "../../../io/turn.ts";
+import { endOfTick } from "../../../io/async/turn.ts";
 import type { PartitionImage, TopicImage } from "../../../cluster/metadata/image.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../../io/clock.ts";
-import { Turn } from "../../../io/turn.ts";
+import { Turn } from "../../../io/async/turn.ts";
 import { endTransactionMarker } from "../../../storage/segment/control_record.ts";
 import type { FileRange } from "../../../storage/segment/read_plan.ts";
 import { UNPACKED_BYTES_MAX, batchesIn, packedRecordsOf } from "../../../core/model/batch_run.ts";

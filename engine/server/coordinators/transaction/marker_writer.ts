@@ -1,6 +1,6 @@
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
-import { Turn } from "../../../io/turn.ts";
+import { Turn } from "../../../io/async/turn.ts";
 import type { TransactionEnd } from "../../../storage/segment/control_record.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";

@@ -2,7 +2,7 @@ import { Coordinator } from "../runtime/coordinator.ts";
 import { TRANSACTION_STATE_TOPIC } from "../runtime/internal_topic.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
-import { Turn, endOfTick } from "../../../io/turn.ts";
+import { Turn, endOfTick } from "../../../io/async/turn.ts";
 import { ONGOING_ONLY, VerificationGuard } from "../../../storage/segment/verification.ts";
 import { TRANSACTION_VERSION_FEATURE } from "../../../cluster/metadata/record_versions.ts";
 import type { Codecs } from "../../../core/model/compression.ts";

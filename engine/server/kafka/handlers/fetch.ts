@@ -28,7 +28,7 @@
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { Cancel } from "../../../io/clock.ts";
-import { COLD_LOOKS_MAX, ColdRead } from "../../../storage/segment/cold_read.ts";
+import { COLD_LOOKS_MAX, ColdRead } from "../../../storage/segment/pending_read.ts";
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { TOPIC_NAME_LENGTH_MAX } from "../../../core/model/limits.ts";

@@ -4,7 +4,7 @@ import { BrokerMetrics } from "../../../../engine/server/metrics/broker_metrics.
 import { Exposition } from "../../../../engine/server/metrics/exposition.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
-import { Turn } from "../../../../engine/io/turn.ts";
+import { Turn } from "../../../../engine/io/async/turn.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../../../../engine/core/wire/api/08_offset_commit.ts";

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { CLEANER_FILE, OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
-import { CleaningAborted } from "../../../../engine/storage/log/clean_pace.ts";
+import { CleaningAborted } from "../../../../engine/storage/cleaner/clean_pace.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import { clean, readSeen } from "../../../support/clean_harness.ts";

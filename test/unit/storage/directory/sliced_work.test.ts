@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { SlicedWork } from "../../../../engine/storage/segment/sliced_work.ts";
+import { SlicedWork } from "../../../../engine/io/async/sliced_work.ts";
 import type { MonotonicMs } from "../../../../engine/core/model/offsets.ts";
 import { outcomeOf } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";

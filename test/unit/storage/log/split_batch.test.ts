@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
 import { RecordHeads } from "../../../../engine/storage/log/record_heads.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
-import { splitBatch } from "../../../../engine/storage/log/split_batch.ts";
+import { splitBatch } from "../../../../engine/storage/cleaner/split_batch.ts";
 import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import type { Disk, DiskFile } from "../../../../engine/io/disk.ts";
-import { endOfTick } from "../../../../engine/io/turn.ts";
+import { endOfTick } from "../../../../engine/io/async/turn.ts";
 import { FileSyncer, synced } from "../../../../engine/storage/segment/syncer.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 

@@ -1,6 +1,6 @@
 import { assert } from "../../../../core/base/assert.ts";
 import type { StateRecord } from "../../runtime/state_machine.ts";
-import { Turn } from "../../../../io/turn.ts";
+import { Turn } from "../../../../io/async/turn.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";

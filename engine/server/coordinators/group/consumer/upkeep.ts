@@ -1,5 +1,5 @@
 import type { Cancel, Clock } from "../../../../io/clock.ts";
-import { SLICE_MS } from "../../../../io/turn.ts";
+import { SLICE_MS } from "../../../../io/async/turn.ts";
 import { Deadlines } from "../classic/deadlines.ts";
 import type { TimerChange, TimerKind } from "./plan.ts";
 import type { RegexLookup } from "./regex.ts";

@@ -1,5 +1,5 @@
 import type { Uuid } from "../../../../core/base/uuid.ts";
-import { endOfTick } from "../../../../io/turn.ts";
+import { endOfTick } from "../../../../io/async/turn.ts";
 import { groupConfig } from "../../../../cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";

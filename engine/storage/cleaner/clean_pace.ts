@@ -1,6 +1,6 @@
 import { INT64_MAX } from "../../core/base/int64.ts";
 import type { Clock } from "../../io/clock.ts";
-import { SLICE_MS } from "../../io/turn.ts";
+import { SLICE_MS } from "../../io/async/turn.ts";
 
 /** A debt of less is not worth a timer. */
 const DEBT_MS_MIN = 5;

@@ -1,4 +1,4 @@
-import type { Clock } from "../../io/clock.ts";
+import type { Clock } from "../clock.ts";
 
 /** Waits that end early when something has changed, and at once after the stop. */
 export class Sleeper {

@@ -2,7 +2,7 @@
  * The content of the `quorum-state` file of the metadata log: JSON with these field names. Declared
  * here for its binary form and its names alone.
  */
-import { int32, int64, message, nullableArray, string, uuid } from "../schema.ts";
+import { int32, int64, message, nullableArray, string, uuid } from "../../../engine/core/wire/schema.ts";
 
 export const quorumStateData = message({
   name: "QuorumStateData",

@@ -1,5 +1,5 @@
-import type { Cancel, Clock } from "../../io/clock.ts";
-import { SLICE_MS } from "../../io/turn.ts";
+import type { Cancel, Clock } from "../clock.ts";
+import { SLICE_MS } from "./turn.ts";
 
 /**
  * Does a long piece of upkeep in slices, with the loop free in between. `stop` ends all that is under

@@ -1,4 +1,4 @@
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../clock.ts";
 
 /** How long work that nobody waits for may hold the loop at a time: a request that arrives waits as long. */
 export const SLICE_MS = 2;

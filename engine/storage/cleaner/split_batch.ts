@@ -7,7 +7,7 @@ import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { joined } from "../segment/pieces.ts";
 import { EXACT_TIMESTAMP_MAX, finish } from "./clean_batch.ts";
-import { RecordHeads, recordTooLarge } from "./record_heads.ts";
+import { RecordHeads, recordTooLarge } from "../log/record_heads.ts";
 
 /** Unpacked records of one part, or a single larger one: packed on the loop, in a few milliseconds. */
 export const PART_BYTES = 1024 * 1024;
