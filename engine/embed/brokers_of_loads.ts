@@ -1,3 +1,4 @@
+import { ignore } from "../io/async/wait.ts";
 import { startBroker } from "./start_broker.ts";
 import type { EmbeddedBroker, StartBrokerOptions } from "./start_broker.ts";
 
@@ -54,5 +55,3 @@ export class BrokersOfLoads {
     return started.broker;
   }
 }
-
-function ignore(): void {}

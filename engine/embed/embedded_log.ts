@@ -1,3 +1,4 @@
+import { ignore } from "../io/async/wait.ts";
 import { andThen } from "../io/file_steps.ts";
 import { writeInt64 } from "../core/base/int64.ts";
 import type { AppendRefused, AppendResult } from "../storage/log/append_result.ts";
@@ -399,5 +400,3 @@ function codecOf(name: CodecName | undefined): Codec {
   if (codec !== undefined) return codec;
   throw new UsageError(`compression ${String(name)}: give none, gzip, snappy, lz4 or zstd`);
 }
-
-function ignore(): void {}

@@ -1,3 +1,4 @@
+import { ignore } from "../io/async/wait.ts";
 import type { StoredRecord } from "../core/model/records.ts";
 
 /** Records that are there already. */
@@ -98,5 +99,3 @@ export class RecordIterator implements AsyncGenerator<StoredRecord, void, undefi
     return turn;
   }
 }
-
-function ignore(): void {}

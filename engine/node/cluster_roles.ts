@@ -6,6 +6,7 @@ import { holdAll } from "../cluster/store/held_directories.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { openIdentity } from "../cluster/store/store_start.ts";
 import { clusterRole } from "../core/config/member_config.ts";
+import { within } from "../io/async/wait.ts";
 import type { Platform } from "../io/platform.ts";
 import { ControllerNode } from "./controller_node.ts";
 import type { ControllerNodeOptions } from "./controller_node.ts";
@@ -64,13 +65,9 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
     },
     async handOver(waitMsMax) {
       if (isExcluded || isRemoved()) return;
-      const late = Promise.withResolvers<void>();
-      const cancel = clock.after(waitMsMax, () => {
+      await within(clock, waitMsMax, member.leave(), () => {
         logger.warn("controlled shutdown timed out: the broker stops anyway");
-        late.resolve();
       });
-      await Promise.race([member.leave(), late.promise]);
-      cancel();
     },
   };
 }

@@ -11,6 +11,7 @@ import { makeDirectories } from "../cluster/store/held_directories.ts";
 import { ConnectionLost } from "../cluster/client/connection_lost.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import { DataDirectoryError, DiskFault, KafkaError, UsageError } from "../core/model/errors.ts";
+import { sleep } from "../io/async/wait.ts";
 import type { Cancel } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Platform } from "../io/platform.ts";
@@ -122,7 +123,7 @@ class HostedZnodes implements ZnodeRole {
     await this.#looking;
     const untilMs = clock.monotonicMs() + LEAVING_MS_MAX;
     while (this.#isNeededToLeave() && clock.monotonicMs() < untilMs) {
-      await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+      await sleep(clock, LOOK_MS);
     }
     return this.#end();
   }

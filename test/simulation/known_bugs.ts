@@ -60,9 +60,9 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "lost-answer": {
     what: "a leader forgets who it proposed for the in-sync set when the controller's answer is lost",
     file: "engine/cluster/replication/isr_keeper.ts",
-    right: "await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));",
+    right: "await this.#lifetime.sleep(RETRY_MS);",
     wrong: "for (const { partition } of asked) partition.leadership?.refused(); " +
-      "await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve)); return;",
+      "await this.#lifetime.sleep(RETRY_MS); return;",
     also: {
       file: "engine/storage/partition/leadership.ts",
       right: "const counts = this.#counts(id) || this.#isNear(follower, ends) && this.#mayJoin(id, follower);",

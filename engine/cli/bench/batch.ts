@@ -1,5 +1,5 @@
 import type { Codecs } from "../../core/model/compression.ts";
-import { Codec, codecName } from "../../core/model/compression.ts";
+import { Codec } from "../../core/model/compression.ts";
 import type { TimestampMs } from "../../core/model/offsets.ts";
 import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE } from "../../core/model/record_batch.ts";
 import { encodeRecords, sealBatch } from "../../core/model/records.ts";
@@ -51,8 +51,4 @@ function payloads(recordBytes: number, count: number, random: () => number): Uin
     }
     return value;
   });
-}
-
-export function batchText(batch: EncodedBatch, codec: Codec): string {
-  return `${batch.records} records in ${batch.bytes.length} bytes (${codecName(codec)})`;
 }

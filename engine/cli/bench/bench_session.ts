@@ -1,6 +1,7 @@
 import type { ClientSecurity } from "../../cluster/client/client_security.ts";
 import { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import { within } from "../../io/async/wait.ts";
 import type { Random } from "../../io/random.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -90,10 +91,7 @@ export class BenchSession {
 
   /** Throws `error`, which says more than a clean-up that fails for the same reason, or waits for ever. */
   async #giveUp(topics: BenchTopics, error: unknown): Promise<never> {
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#options.clock.after(CLEANING_MS_MAX, late.resolve);
-    await Promise.race([this.#remove(topics).catch(() => {}), late.promise]);
-    cancel();
+    await within(this.#options.clock, CLEANING_MS_MAX, this.#remove(topics).catch(() => {}));
     throw error;
   }
 

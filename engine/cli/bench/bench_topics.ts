@@ -2,6 +2,7 @@ import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { findErrorMessage } from "../../cluster/client/error_message.ts";
 import { topicConfigs } from "../../tools/client/topic_configs.ts";
+import { sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Codec } from "../../core/model/compression.ts";
 import { ErrorCode, isRetriable } from "../../core/model/error_code.ts";
@@ -122,7 +123,7 @@ async function ledPlaces(
         : `the leaders of ${names[0]} do not serve it`;
       throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, what);
     }
-    await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
+    await sleep(clock, POLL_MS);
   }
 }
 

@@ -1,4 +1,5 @@
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
+import { within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ConnectLoad } from "../../io/bun/load_socket.ts";
 import type { MachineUsage, MachineWatch, ProcessUsage } from "./machine_watch.ts";
@@ -277,9 +278,7 @@ class Load {
   }
 
   #sleep(ms: number): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#world.clock.after(ms, resolve);
-    return Promise.race([promise, this.#failed.promise]).finally(cancel);
+    return within(this.#world.clock, ms, this.#failed.promise);
   }
 
   async #until(holds: () => boolean): Promise<void> {

@@ -2,6 +2,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { refuseError } from "../../cluster/client/coordinators.ts";
+import { sleep } from "../../io/async/wait.ts";
 import { SystemClock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
@@ -50,7 +51,7 @@ interface Heir {
 export async function inheritVote(target: JoinTarget, heir: Heir, logger: Logger): Promise<void> {
   const clock = new SystemClock();
   for (let turn = 0; ; turn++) {
-    await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+    await sleep(clock, LOOK_MS);
     try {
       if (await stepToVote(target, heir)) return;
     } catch (error) {

@@ -1,4 +1,5 @@
 import { printable } from "../../core/base/printable.ts";
+import { sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -52,7 +53,7 @@ export async function retryWhilePassing<Result>(
     } catch (error) {
       if (!(error instanceof KafkaError) || !isPassing(error.errorCode) || attempt === RETRIES_MAX)
         throw error;
-      await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      await sleep(clock, RETRY_MS);
     }
   }
 }

@@ -4,6 +4,7 @@ import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
 import type { HeartbeatAnswer } from "../controller/controller.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
@@ -103,13 +104,14 @@ export class ClusterMember {
   #isBeating = false;
   /** Something has changed since the heartbeat that is on its way. */
   #hasNews = false;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
   /** When the controller last answered a heartbeat; before that, when the first was sent. */
   #heardMs: MonotonicMs | null = null;
   readonly #served = Promise.withResolvers<void>();
   readonly #left = Promise.withResolvers<void>();
 
   constructor(options: MemberOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     this.#peers = new Peers(options.connect, new LostLeaders(options.clock));
   }
@@ -179,7 +181,7 @@ export class ClusterMember {
 
   #reportImpairments(node: ServedNode, directory: Joining["directory"]): void {
     this.#impairedReplicas = () => (directory.impairment === Impairment.NONE ? [] : impairedReplicas(node));
-    if (this.#isStopped) return;
+    if (this.#lifetime.isStopped) return;
     let known: Impairment = Impairment.NONE;
     this.#cancelChecks = this.#options.clock.every(IMPAIRMENT_CHECK_MS, () => {
       if (directory.impairment > known) void this.#beat();
@@ -203,19 +205,18 @@ export class ClusterMember {
 
   /** Says nothing more: the end, however it came. */
   stop(): void {
-    this.#isStopped = true;
-    this.#cancelBeat();
+    this.#lifetime.stop();
     this.#cancelChecks();
   }
 
   async #register(registration: BrokerRegistration): Promise<number> {
-    const { clock, controller } = this.#options;
+    const { controller } = this.#options;
     for (;;) {
       try {
         return await controller.registerBroker(registration);
       } catch (error) {
-        if (!isPassing(error)) throw error;
-        await new Promise<void>((resolve) => clock.after(REGISTER_AGAIN_MS, resolve));
+        if (!isPassing(error) || this.#lifetime.isStopped) throw error;
+        await this.#lifetime.sleep(REGISTER_AGAIN_MS);
       }
     }
   }
@@ -244,7 +245,7 @@ export class ClusterMember {
 
   async #beat(): Promise<void> {
     this.#hasNews = this.#isBeating;
-    if (this.#isBeating || this.#isStopped) return;
+    if (this.#isBeating || this.#lifetime.isStopped) return;
     this.#isBeating = true;
     this.#cancelBeat();
     const { clock, controller, nodeId, settings } = this.#options;
@@ -287,7 +288,7 @@ export class ClusterMember {
       this.#isBeating = false;
       // Counted from the send, so that a heartbeat that timed out is repeated at once.
       const waitMs = this.#hasNews ? 0 : Math.max(0, sentMs + settings.heartbeatMs - clock.monotonicMs());
-      if (!this.#isStopped) this.#cancelBeat = clock.after(waitMs, () => void this.#beat());
+      this.#cancelBeat = this.#lifetime.after(waitMs, () => void this.#beat());
     }
   }
 }

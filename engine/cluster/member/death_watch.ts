@@ -1,3 +1,4 @@
+import { sleep, within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
@@ -90,7 +91,7 @@ export class DeathWatch {
     const { clock } = this.#options;
     const sinceMs = clock.monotonicMs();
     for (let probes = 0, refusals = 0; refusals < REFUSALS; probes++) {
-      if (probes > 0) await new Promise<void>((resolve) => clock.after(PAUSE_MS, resolve));
+      if (probes > 0) await sleep(clock, PAUSE_MS);
       const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
       if (answers.every((answer) => answer === "refused")) refusals++;
       else if (probes > 0 || clock.monotonicMs() - sinceMs >= ANSWER_MS_MAX) return false;
@@ -123,10 +124,6 @@ export class DeathWatch {
       },
       (error: unknown) => (isRefused(error) ? "refused" as const : "unknown" as const),
     );
-    const late = Promise.withResolvers<"unknown">();
-    const cancel = clock.after(ANSWER_MS_MAX, () => late.resolve("unknown"));
-    const first = await Promise.race([answer, late.promise]);
-    cancel();
-    return first;
+    return within(clock, ANSWER_MS_MAX, answer, () => "unknown" as const);
   }
 }

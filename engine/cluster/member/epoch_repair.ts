@@ -1,5 +1,6 @@
 import type { IsrProposal } from "../controller/alter_partition.ts";
-import type { Cancel, Clock } from "../../io/clock.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { epochLags } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -29,29 +30,26 @@ const RETRY_MS = 30_000;
  */
 export class EpochRepair {
   readonly #options: EpochRepairOptions;
-  readonly #timers = new Set<Cancel>();
   #isRepairing = false;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: EpochRepairOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
   }
 
   /** The controller has refused these with INVALID_UPDATE_VERSION. */
   suspect(proposals: readonly IsrProposal[], waitMs = SUSPECT_MS): void {
-    if (proposals.length === 0 || this.#isStopped) return;
-    const cancel = this.#options.clock.after(waitMs, () => {
-      this.#timers.delete(cancel);
+    if (proposals.length === 0) return;
+    this.#lifetime.after(waitMs, () => {
       const stuck = proposals.filter((proposal) => this.#isStuck(proposal));
       if (this.#isRepairing) this.suspect(stuck);
       else if (stuck.length > 0) void this.#repair(stuck);
     });
-    this.#timers.add(cancel);
   }
 
   stop(): void {
-    this.#isStopped = true;
-    for (const cancel of this.#timers) cancel();
+    this.#lifetime.stop();
   }
 
   #isStuck({ partitionEpoch, partitionIndex, topicId }: IsrProposal): boolean {
@@ -65,7 +63,7 @@ export class EpochRepair {
     this.#isRepairing = true;
     try {
       const lags = epochLags(own, await rebuild(own.position.offset));
-      if (lags.length === 0 || this.#isStopped) return;
+      if (lags.length === 0 || this.#lifetime.isStopped) return;
       source.raiseEpochs(lags);
       logger.warn("raised partition epochs to match the controller's", { partitions: lags.length });
     } catch (error) {

@@ -1,5 +1,6 @@
 import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -31,9 +32,10 @@ export class SameCluster {
   readonly #options: SameClusterOptions;
   readonly #failure = Promise.withResolvers<never>();
   #strangers = 0;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: SameClusterOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     this.failed.catch(() => {}); // whether or not somebody waits
   }
@@ -47,12 +49,12 @@ export class SameCluster {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
   }
 
   async #ask(address: HostAndPort): Promise<void> {
-    const { clock, clusterId, connect } = this.#options;
-    while (!this.#isStopped) {
+    const { clusterId, connect } = this.#options;
+    while (!this.#lifetime.isStopped) {
       try {
         const client = await connect(address);
         const answer = await client.call(
@@ -66,7 +68,7 @@ export class SameCluster {
         return;
       } catch (error) {
         if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
-        await new Promise<void>((resolve) => clock.after(TRY_AGAIN_MS, resolve));
+        await this.#lifetime.sleep(TRY_AGAIN_MS);
       }
     }
   }

@@ -56,7 +56,6 @@ export function changesMetadata(lower: number, higher: number): boolean {
 }
 
 const VERSION_3_4_IV0 = 8;
-const VERSION_3_6_IV1 = 13;
 const VERSION_3_7_IV0 = 15;
 const VERSION_3_7_IV2 = 17;
 const VERSION_4_0_IV1 = 23;
@@ -77,11 +76,6 @@ export function brokerRegistrationChangeVersion(metadataVersion: number): number
 export function partitionVersion(metadataVersion: number): number {
   if (metadataVersion >= VERSION_4_0_IV1) return 2;
   return metadataVersion >= VERSION_3_7_IV2 ? 1 : 0;
-}
-
-/** KIP-868: BeginTransaction, EndTransaction, AbortTransaction. */
-export function allowsTransactions(metadataVersion: number): boolean {
-  return metadataVersion >= VERSION_3_6_IV1;
 }
 
 /** KIP-919: RegisterControllerRecord. */

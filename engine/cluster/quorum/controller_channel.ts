@@ -1,5 +1,7 @@
 import type { Call, Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -50,9 +52,10 @@ export class ControllerChannel {
   readonly #options: ChannelOptions;
   #line: Line | null = null;
   #lastVersions: ReadonlyMap<number, VersionRange> | null = null;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: ChannelOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     // One that is frozen or cut off closes nothing.
     options.leader.onConfirmed((address) => {
@@ -82,7 +85,7 @@ export class ControllerChannel {
       this.#dropSilent(sentOn);
     });
     const ask = async (): Promise<ValueOfFields<S>> => {
-      while (!isLate && !this.#isStopped) {
+      while (!isLate && !this.#lifetime.isStopped) {
         try {
           const client = await this.#client();
           if (isLate) break;
@@ -96,9 +99,9 @@ export class ControllerChannel {
           last = error.message;
         }
         sentOn = null;
-        await new Promise<void>((resolve) => clock.after(ASK_AGAIN_MS, resolve));
+        await this.#lifetime.sleep(ASK_AGAIN_MS);
       }
-      if (this.#isStopped) last = "this broker is stopping";
+      if (this.#lifetime.isStopped) last = "this broker is stopping";
       return late.promise;
     };
     try {
@@ -109,7 +112,7 @@ export class ControllerChannel {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     this.#hangUp();
   }
 
@@ -143,7 +146,7 @@ export class ControllerChannel {
     const open = this.#line?.connected;
     if (triesLastLeader && leader.address === null && open?.isLost === false) return open;
     const address = await leader.found();
-    if (this.#isStopped) throw new ConnectionLost("this broker is stopping");
+    if (this.#lifetime.isStopped) throw new ConnectionLost("this broker is stopping");
     const known = this.#line;
     if (known !== null && isSame(known.address, address)) {
       const client = await known.client.catch(ignore);
@@ -164,5 +167,3 @@ function isSame(one: ServerAddress, other: ServerAddress): boolean {
 function codeOf(answer: object): unknown {
   return "errorCode" in answer ? answer.errorCode : ErrorCode.NONE;
 }
-
-function ignore(): void {}

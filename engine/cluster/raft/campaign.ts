@@ -1,3 +1,4 @@
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
@@ -35,9 +36,10 @@ const PRE_VOTE_SINCE = 2;
  */
 export class Campaign {
   readonly #options: CampaignOptions;
-  #isOver = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: CampaignOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
   }
 
@@ -46,20 +48,20 @@ export class Campaign {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#lifetime.stop();
   }
 
   async #ask(voter: ReplicaKey): Promise<void> {
-    const { clock, isPreVote, retryMs, take } = this.#options;
-    while (!this.#isOver) {
+    const { isPreVote, retryMs, take } = this.#options;
+    while (!this.#lifetime.isStopped) {
       try {
         const isGranted = await this.#votes(voter);
-        if (this.#isOver) return;
+        if (this.#lifetime.isStopped) return;
         if (isGranted !== null) return take({ kind: "vote", from: voter.id, isGranted, isPreVote });
       } catch (error) {
         if (!isOfPeer(error)) throw error;
       }
-      await new Promise<void>((resolve) => clock.after(retryMs, resolve));
+      await this.#lifetime.sleep(retryMs);
     }
   }
 
@@ -67,7 +69,7 @@ export class Campaign {
   async #votes(voter: ReplicaKey): Promise<boolean | null> {
     const { clusterId, endOffset, epoch, guard, isPreVote, lastEpoch, peers, self, take } = this.#options;
     const client = await peers.connected(voter.id, "elections");
-    if (this.#isOver) return null;
+    if (this.#lifetime.isStopped) return null;
     if (isPreVote && client.versionOf(voteRequest) < PRE_VOTE_SINCE) return true;
     const partition = {
       partitionIndex: 0,

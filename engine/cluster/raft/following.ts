@@ -1,3 +1,4 @@
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { EpochEnd } from "../../storage/log/epoch_history.ts";
@@ -84,32 +85,32 @@ export class Following {
   #seenBytes = 0;
   /** The connection on which the leader has accepted this replica's history. */
   #verified: Client | null = null;
-  #isOver = false;
+  readonly #lifetime: Lifetime;
   #hasWarned = false;
   /** Resolves when the epoch and the whole log are durable. Null: they are. */
   #storing: Promise<void> | null = null;
 
   constructor(options: FollowingOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     if (this.#mayVote) this.#store(options.epochStored);
     this.#cancelProgress = options.clock.every(PROGRESS_MS, () => this.#reportProgress());
   }
 
   async run(): Promise<void> {
-    const { clock, failed, interrupted, retryMs } = this.#options;
+    const { failed, interrupted, retryMs } = this.#options;
     let refusals = 0;
-    while (!this.#isOver) {
+    while (!this.#lifetime.isStopped) {
       try {
         await this.#fetch();
         refusals = 0;
       } catch (error) {
-        if (this.#isOver) return;
+        if (this.#lifetime.isStopped) return;
         if (!isOfPeer(error) && !(error instanceof RaftBatchError)) return failed(error as Error);
         refusals = isRefused(error) ? refusals + 1 : 0;
         interrupted(error, refusals === REFUSALS_MIN);
         if (error instanceof RaftBatchError) this.#warn(error);
-        if (this.#isOver) return;
-        await new Promise<void>((resolve) => clock.after(retryMs, resolve));
+        await this.#lifetime.sleep(retryMs);
       }
     }
   }
@@ -123,16 +124,16 @@ export class Following {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#lifetime.stop();
     this.#cancelProgress();
   }
 
   async #fetch(): Promise<void> {
     const { clusterId, epoch, fetchBytesMax, guard, heard, leaderId, log, peers, self } = this.#options;
     await this.#storedOrStalled();
-    if (this.#isOver) return;
+    if (this.#lifetime.isStopped) return;
     const client = await this.#connected();
-    if (this.#isOver) return;
+    if (this.#lifetime.isStopped) return;
     const response = await fetchLog(client, {
       clusterId,
       replica: this.#storing === null ? self : NO_REPLICA, // F1
@@ -145,18 +146,18 @@ export class Following {
       history: client === this.#verified ? null : guard.encoded(), // F3
     });
     this.#seenBytes = client.receivedBytes;
-    if (this.#isOver) return; // F2
+    if (this.#lifetime.isStopped) return; // F2
     guard.responded(client, response.errorCode);
     peers.learn(response.nodeEndpoints);
     const [partition, errorCode] = [partitionOf(response), errorOf(response)];
     if (partition !== undefined) heard(partition.currentLeader.leaderEpoch, partition.currentLeader.leaderId);
-    if (this.#isOver) return;
+    if (this.#lifetime.isStopped) return;
     if (partition === undefined || errorCode !== ErrorCode.NONE) {
       throw new KafkaError(errorCode, `node ${leaderId} answers ${errorName(errorCode)}`);
     }
     this.#options.served();
     if (log.history.standing === "new") await this.#setStanding("copying"); // F4
-    if (this.#isOver) return;
+    if (this.#lifetime.isStopped) return;
     const [snapshotId, theirs] = [partition.snapshotId as SnapshotId, decodeHistory(response.history)];
     if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, theirs);
     if (theirs !== null && partition.divergingEpoch.endOffset < 0) log.history.complete(theirs);
@@ -209,7 +210,7 @@ export class Following {
     if (!this.#mayVote) return;
     const { history } = this.#options.log;
     await this.#storing;
-    if (this.#isOver) return;
+    if (this.#lifetime.isStopped) return;
     history.setStanding(standing);
     await history.settled();
   }
@@ -255,9 +256,9 @@ export class Following {
       leaderEpoch: () => this.#options.epoch,
       snapshotId,
       bytesMax: this.#options.snapshotBytesMax,
-      progressed: () => this.#isOver || served(),
+      progressed: () => this.#lifetime.isStopped || served(),
     });
-    if (!this.#isOver) await exclusively(() => log.beginWith(snapshotId, bytes, theirs));
+    if (!this.#lifetime.isStopped) await exclusively(() => log.beginWith(snapshotId, bytes, theirs));
   }
 }
 

@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ControlRecord } from "./raft_batch.ts";
 import { encodeControlBatch, leaderChange, stampRaftBatch } from "./raft_batch.ts";
@@ -12,7 +13,6 @@ import { placeOfFollower } from "./log_agreement.ts";
 import type { FollowerPlace } from "./log_agreement.ts";
 import type { ReplicaKey } from "./election.ts";
 import type { RaftLog } from "./raft_log.ts";
-import { News } from "./news.ts";
 import { ReplicaProgress } from "./replica_progress.ts";
 import { isVoter, voterControls } from "./voter_set.ts";
 import type { VoterSet } from "./voter_set.ts";
@@ -87,7 +87,6 @@ export class Leading {
   readonly progress: ReplicaProgress;
   readonly #options: LeadingOptions;
   readonly #leader: Leader;
-  readonly #news: News;
   readonly #epochStart: Offset;
   readonly #cancelAnnouncing: Cancel;
   #highWatermark: Offset = NO_OFFSET;
@@ -95,12 +94,12 @@ export class Leading {
   #hasBegun = false;
   /** Of the voters that were written last. */
   #votersOffset: Offset = NO_OFFSET;
-  #isOver = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: LeadingOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     const { clock, epoch, log, self, silenceMs, voters } = options;
     this.#options = options;
-    this.#news = new News(clock);
     this.#epochStart = log.endOffset;
     const keysOf = ({ voters: all }: VoterSet) => all.map(({ key }) => key);
     this.progress = new ReplicaProgress(clock, self, () => keysOf(voters()), this.#epochStart);
@@ -126,14 +125,14 @@ export class Leading {
     this.#heard(fetch);
     const knownWatermark = Math.min(fetch.highWatermark, this.#highWatermark);
     for (;;) {
-      if (this.#isOver) return null;
+      if (this.#lifetime.isStopped) return null;
       const place = this.#placeOf(fetch);
       const isThere = place.kind === "same" && fetch.endOffset < log.endOffset;
       const records = isThere ? log.read(fetch.endOffset, fetch.maxBytes) : NO_RECORDS;
       const leftMs = untilMs - clock.monotonicMs();
       const hasNews = place.kind !== "same" || records.length > 0 || this.#highWatermark > knownWatermark;
       if (hasNews || leftMs <= 0) return { place, records, highWatermark: this.#highWatermark };
-      await this.#news.wait(leftMs);
+      await this.#lifetime.sleep(leftMs);
     }
   }
 
@@ -152,17 +151,16 @@ export class Leading {
   async changeVoters(next: VoterSet): Promise<void> {
     assert(this.mayChangeVoters, "two voter changes overlap", this.#votersOffset, this.#highWatermark);
     const offset = this.#votersOffset = this.#writeControls(voterControls(next));
-    while (this.#highWatermark <= offset && !this.#isOver) await this.#news.wait(CHANGE_LOOK_MS);
+    while (this.#highWatermark <= offset && !this.#lifetime.isStopped) await this.#lifetime.sleep(CHANGE_LOOK_MS);
     if (this.#highWatermark > offset) return;
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another node leads the quorum now");
   }
 
   /** E3 */
   end(): void {
-    this.#isOver = true;
+    this.#lifetime.stop();
     this.#cancelAnnouncing();
     this.#leader.end();
-    this.#news.tell();
   }
 
   #placeOf({ endOffset, lastEpoch }: FollowerFetch): FollowerPlace {
@@ -193,7 +191,7 @@ export class Leading {
 
   #write(batch: Uint8Array): Offset {
     const { clock, epoch, log } = this.#options;
-    assert(!this.#isOver, "a deposed leader appends", epoch);
+    assert(!this.#lifetime.isStopped, "a deposed leader appends", epoch);
     log.append(stampRaftBatch(batch, log.endOffset, epoch));
     if (!this.#isFlushDue) clock.atEndOfTick(() => this.#flush());
     this.#isFlushDue = true;
@@ -205,9 +203,9 @@ export class Leading {
     this.#isFlushDue = false;
     const { log } = this.#options;
     const flushed = log.flush();
-    this.#news.tell();
+    this.#lifetime.wake();
     flushed.then(() => {
-      if (this.#isOver) return;
+      if (this.#lifetime.isStopped) return;
       this.progress.stored(log.syncedOffset);
       this.#advance();
     }, () => {}); // the log has told of its fault
@@ -227,7 +225,7 @@ export class Leading {
       this.#leader.begin();
     }
     this.#leader.committed();
-    if (isMore) this.#news.tell();
+    if (isMore) this.#lifetime.wake();
     const { excluded, self, voters } = this.#options;
     if (isMore && this.mayChangeVoters && !isVoter(voters(), self)) excluded();
   }

@@ -3,6 +3,7 @@ import { isSameData } from "../../core/base/same_data.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Client } from "../client/client.ts";
+import { within } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
 import { latestVoterIds, spansOf } from "./history.ts";
@@ -291,7 +292,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (this.#election.role === "leader" && this.#state === "running") {
       this.#take({ kind: "resign" });
       await this.#begun;
-      await Promise.race([this.#goodbye, this.#pause(GOODBYE_MS_MAX)]);
+      await within(this.#options.clock, GOODBYE_MS_MAX, this.#goodbye);
     }
     this.#stop();
     await this.#logWork;
@@ -633,9 +634,5 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#options.logger.error("this node has left the quorum", { reason: error.message });
     this.#stop();
     this.#failure.reject(error);
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.after(ms, resolve));
   }
 }

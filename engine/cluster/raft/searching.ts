@@ -1,4 +1,5 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Client } from "../client/client.ts";
 import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "./fetch_log.ts";
@@ -32,9 +33,10 @@ const RECONNECT_MS = 200;
 export class Searching {
   readonly #options: SearchingOptions;
   readonly #clients = new Set<Client>();
-  #isOver = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: SearchingOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
   }
 
@@ -44,29 +46,29 @@ export class Searching {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#lifetime.stop();
     for (const client of this.#clients) client.close();
   }
 
   async #keepConnecting(server: ServerAddress): Promise<void> {
     const { asked, peers } = this.#options;
-    while (!this.#isOver) {
+    while (!this.#lifetime.isStopped) {
       try {
         await this.#keepAsking(server, await peers.dial(server));
       } catch (error) {
         if (!isOfPeer(error)) throw error;
-        if (!this.#isOver) asked(server, error);
+        if (!this.#lifetime.isStopped) asked(server, error);
       }
-      await this.#pause(RECONNECT_MS);
+      await this.#lifetime.sleep(RECONNECT_MS);
     }
   }
 
   async #keepAsking(server: ServerAddress, client: Client): Promise<void> {
     this.#clients.add(client);
     try {
-      while (!this.#isOver) {
+      while (!this.#lifetime.isStopped) {
         await this.#ask(server, client);
-        await this.#pause(Math.max(RETRY_MS_MIN, this.#options.retryMs));
+        await this.#lifetime.sleep(Math.max(RETRY_MS_MIN, this.#options.retryMs));
       }
     } finally {
       this.#clients.delete(client);
@@ -85,7 +87,7 @@ export class Searching {
       maxBytes: 1,
       history: guard.encoded(),
     });
-    if (this.#isOver) return;
+    if (this.#lifetime.isStopped) return;
     guard.responded(server, response.errorCode);
     guard.compare(decodeHistory(response.history));
     peers.learn(response.nodeEndpoints);
@@ -93,9 +95,5 @@ export class Searching {
     if (leader !== undefined) heard(leader.leaderEpoch, leader.leaderId);
     const isDeposed = errorOf(response) === ErrorCode.NONE && leader!.leaderEpoch < epoch();
     asked(server, isDeposed ? ErrorCode.FENCED_LEADER_EPOCH : errorOf(response));
-  }
-
-  async #pause(ms: number): Promise<void> {
-    if (!this.#isOver) await new Promise<void>((resolve) => this.#options.clock.after(ms, resolve));
   }
 }

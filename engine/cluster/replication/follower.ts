@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { EpochHistory } from "../../storage/log/epoch_history.ts";
@@ -245,5 +246,3 @@ export class Follower implements FollowedPartition {
     }
   }
 }
-
-function ignore(): void {}

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
@@ -43,9 +44,10 @@ export class IsrKeeper {
   readonly #due = new Set<Partition>();
   readonly #cancelLooks: Cancel;
   #isAsking = false;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: IsrKeeperOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     this.#cancelLooks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
   }
@@ -62,7 +64,7 @@ export class IsrKeeper {
   /** One of its replicas may have caught up, or fallen behind. */
   look(partition: Partition): void {
     this.#due.add(partition);
-    if (this.#isAsking || this.#isStopped) return;
+    if (this.#isAsking || this.#lifetime.isStopped) return;
     this.#isAsking = true;
     void this.#ask();
   }
@@ -76,13 +78,13 @@ export class IsrKeeper {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     this.#cancelLooks();
   }
 
   async #ask(): Promise<void> {
     await Promise.resolve(); // for the other partitions of the same fetch
-    while (this.#due.size > 0 && !this.#isStopped) {
+    while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const asked: Asked[] = [];
       for (const partition of this.#due) {
         const proposal = proposalOf(partition);
@@ -99,8 +101,8 @@ export class IsrKeeper {
    * in the set must count.
    */
   async #alter(all: readonly Asked[]): Promise<void> {
-    const { clock, logger } = this.#options;
-    for (let asked = all; asked.length > 0 && !this.#isStopped; asked = asked.filter(isWanted)) {
+    const { logger } = this.#options;
+    for (let asked = all; asked.length > 0 && !this.#lifetime.isStopped; asked = asked.filter(isWanted)) {
       try {
         const answers = await this.#options.alter(asked.map(({ proposal }) => proposal));
         asked.forEach(({ partition, proposal }, index) => this.#take(partition, proposal, answers[index]!));
@@ -109,7 +111,7 @@ export class IsrKeeper {
         if (!(error instanceof KafkaError)) throw error;
         const fields = { reason: error.message, partitions: asked.length };
         logger.warn("the ISR change did not reach the controller", fields);
-        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+        await this.#lifetime.sleep(RETRY_MS);
       }
     }
   }

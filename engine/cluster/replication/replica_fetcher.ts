@@ -2,7 +2,9 @@ import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import type { Cancel, Clock } from "../../io/clock.ts";
+import { nextBackoffMs, within } from "../../io/async/wait.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
@@ -114,12 +116,13 @@ export class ReplicaFetcher {
   #sweepAtMs = -Infinity;
   #client: Client | null = null;
   #wake: (() => void) | null = null;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
   #isRunning = false;
   /** How long the leader was left alone last; 0: it answers. */
   #backoffMs = 0;
 
   constructor(options: FetcherOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
   }
 
@@ -156,7 +159,7 @@ export class ReplicaFetcher {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     this.#options.lostLeaders.remove(this.#options.leaderId);
     this.#followed.clear();
     this.#byKey.clear();
@@ -167,13 +170,13 @@ export class ReplicaFetcher {
 
   #goOn(): void {
     this.#wake?.();
-    if (this.#isRunning || this.#isStopped) return;
+    if (this.#isRunning || this.#lifetime.isStopped) return;
     this.#isRunning = true;
     void this.#run();
   }
 
   async #run(): Promise<void> {
-    while (!this.#isStopped && this.#followed.size > 0) {
+    while (!this.#lifetime.isStopped && this.#followed.size > 0) {
       const dueMs = this.#updateSession();
       if (this.#session.isEmpty) {
         await this.#pause(dueMs);
@@ -232,21 +235,13 @@ export class ReplicaFetcher {
 
   /** Until then, or until something has changed. */
   #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      let cancel: Cancel = () => {};
-      const goOn = () => {
-        cancel();
-        this.#wake = null;
-        resolve();
-      };
-      this.#wake = goOn;
-      if (ms !== Infinity) cancel = this.#options.clock.after(ms, goOn);
-    });
+    this.#wake = () => this.#lifetime.wake();
+    return this.#lifetime.sleep(ms);
   }
 
   #lost(error: Error): void {
     const { leaderId, logger, lostLeaders } = this.#options;
-    if (this.#backoffMs === 0 && !this.#isStopped) {
+    if (this.#backoffMs === 0 && !this.#lifetime.isStopped) {
       if (error instanceof ConnectionLost) lostLeaders.add(leaderId);
       logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
     }
@@ -259,7 +254,7 @@ export class ReplicaFetcher {
   async #connect(): Promise<void> {
     this.#session.reset();
     const client = await this.#options.connect();
-    if (this.#isStopped) return client.close();
+    if (this.#lifetime.isStopped) return client.close();
     this.#client = client;
     this.#options.lostLeaders.remove(this.#options.leaderId);
   }
@@ -309,7 +304,7 @@ export class ReplicaFetcher {
       }
     }
     if (records !== null) giveBackOnceWritten(client, records, takers);
-    if (syncs.length > 0) await this.#atMost(Promise.all(syncs), SYNC_WAIT_MS_MAX);
+    if (syncs.length > 0) await within(this.#options.clock, SYNC_WAIT_MS_MAX, Promise.all(syncs));
   }
 
   /** A leader fills its response in the order of a full request, so the others come first next time. */
@@ -487,7 +482,7 @@ export class ReplicaFetcher {
     const { index: partition, topic } = followed.partition;
     const { leaderId, logger } = this.#options;
     const fields = { topic, partition, leaderId, reason: error.message };
-    if (!this.#isStopped) logger.warn("a partition could not be replicated", fields);
+    if (!this.#lifetime.isStopped) logger.warn("a partition could not be replicated", fields);
     followed.backoffMs = this.#options.settings.backoffMs; // this does not pass in a moment
     this.#postpone(followed);
   }
@@ -509,17 +504,7 @@ export class ReplicaFetcher {
   }
 
   #longer(backoffMs: number): number {
-    return Math.max(1, Math.min(this.#options.settings.backoffMs, Math.max(BACKOFF_MS_FIRST, 2 * backoffMs)));
-  }
-
-  #atMost(work: Promise<unknown>, ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#options.clock.after(ms, resolve);
-      void work.then(() => {
-        cancel();
-        resolve();
-      });
-    });
+    return Math.max(1, nextBackoffMs(backoffMs, BACKOFF_MS_FIRST, this.#options.settings.backoffMs));
   }
 }
 

@@ -1,5 +1,6 @@
 import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
 import type { Client } from "../client/client.ts";
+import { sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { CopyRate } from "../metadata/configs/copy_rate.ts";
@@ -68,7 +69,7 @@ export class Replication {
     this.#unfollow(partition);
     this.#isrs.forget(partition);
     const { clock, cutter, settings: { backoffMs } } = this.#options;
-    const after = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
+    const after = (ms: number) => sleep(clock, ms);
     const pause = () => after(backoffMs);
     const rate = this.#rate;
     const nowMs = (): number => clock.monotonicMs();

@@ -1,5 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { LOST_DIRECTORY } from "../controller/directories.ts";
+import { within } from "../../io/async/wait.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
@@ -44,9 +46,10 @@ export class DirectoryAssignments {
   readonly #due = new Map<string, Due>();
   /** Null: nothing is being told. */
   #telling: Promise<void> | null = null;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: DirectoryAssignmentsOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
   }
 
@@ -64,14 +67,11 @@ export class DirectoryAssignments {
   /** Resolves when the controller has taken what is due, or after `msMax`. */
   async told(msMax: number): Promise<void> {
     if (this.#telling === null) return;
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#options.clock.after(msMax, late.resolve);
-    await Promise.race([this.#telling, late.promise]);
-    cancel();
+    await within(this.#options.clock, msMax, this.#telling);
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
   }
 
   #look(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
@@ -97,8 +97,8 @@ export class DirectoryAssignments {
   }
 
   async #tellAll(): Promise<void> {
-    const { assign, clock } = this.#options;
-    while (this.#due.size > 0 && !this.#isStopped) {
+    const { assign } = this.#options;
+    while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const { directoryId } = this.#due.values().next().value!;
       const told = [...this.#due].filter(([, due]) => due.directoryId === directoryId)
         .slice(0, REPLICAS_A_REQUEST_MAX);
@@ -107,7 +107,7 @@ export class DirectoryAssignments {
         for (const [key, due] of told) if (this.#due.get(key) === due) this.#due.delete(key);
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;
-        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+        await this.#lifetime.sleep(RETRY_MS);
       }
     }
   }

@@ -1,3 +1,4 @@
+import { ignore } from "../../io/async/wait.ts";
 import type { Call, Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -72,5 +73,3 @@ export class Peers {
     return this.#clientOf(brokerId, lane);
   }
 }
-
-function ignore(): void {}

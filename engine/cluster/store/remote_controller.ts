@@ -4,6 +4,7 @@ import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
 import type { HeartbeatAnswer } from "../controller/controller.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
+import { within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { FeatureRange, MetadataImage } from "../metadata/image.ts";
@@ -315,11 +316,7 @@ export class RemoteController {
   /** Resolves when the metadata that is here is as wanted, or after a while. */
   async #soon(isWanted: (image: MetadataImage) => boolean): Promise<void> {
     const { clock, until } = this.#options;
-    const here = until(isWanted);
-    const late = Promise.withResolvers<void>();
-    const cancel = clock.after(FOLLOW_MS_MAX, late.resolve);
-    await Promise.race([here, late.promise]);
-    cancel();
+    await within(clock, FOLLOW_MS_MAX, until(isWanted));
   }
 
   /** Resolves to the answer's header and body. */

@@ -1,4 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
+import { sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../../storage/log/log.ts";
@@ -165,7 +166,7 @@ export class ServedTopics {
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
         logger.warn("new partitions wait until the deleted ones are removed", { reason: error.message });
-        await new Promise<void>((resolve) => clock.after(FORGET_AGAIN_MS, resolve));
+        await sleep(clock, FORGET_AGAIN_MS);
       }
       for (const id of this.#heldBack) {
         const topic = this.#image.topicById(id);

@@ -1,5 +1,6 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { within } from "../../io/async/wait.ts";
 import { sha256 } from "../../io/crypto/sha256.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
@@ -95,12 +96,8 @@ export class CacheFolder {
 
   /** Never rejects: the next start removes what is left. */
   async remove(): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#context.clock.after(REMOVAL_MS_MAX, late.resolve);
     this.#made = null;
-    await Promise.race([this.disk.removeLater(this.path).catch(onlyKafkaErrors), late.promise]).finally(
-      cancel,
-    );
+    await within(this.#context.clock, REMOVAL_MS_MAX, this.disk.removeLater(this.path).catch(onlyKafkaErrors));
   }
 
   async #make(): Promise<void> {

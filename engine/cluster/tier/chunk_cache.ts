@@ -2,7 +2,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
-import { Places } from "../../io/async/semaphore.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
 import { CacheFolder, LOOK_MS } from "./cache_folder.ts";
 import { CachedChunk } from "./cached_chunk.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";
@@ -47,7 +47,7 @@ export class ChunkCache {
   /** Both have the least recently used first. */
   readonly #unfinished = new Map<DiskFile, Entry>();
   readonly #finished = new Map<DiskFile, Entry>();
-  readonly #queue = new Places(1);
+  readonly #queue = new Semaphore(1);
   #folder: CacheFolder;
   #waitingCount = 0;
   #grantedAtMs = -Infinity;
@@ -123,7 +123,7 @@ export class ChunkCache {
     const { clock } = this.#context;
     const askedAtMs = clock.monotonicMs();
     this.#waitingCount++;
-    await this.#queue.take();
+    await this.#queue.acquire();
     try {
       for (;;) {
         const waitedMs = clock.monotonicMs() - Math.max(askedAtMs, this.#grantedAtMs);
@@ -136,7 +136,7 @@ export class ChunkCache {
       this.#grantedAtMs = clock.monotonicMs();
     } finally {
       this.#waitingCount--;
-      this.#queue.leave();
+      this.#queue.release();
     }
   }
 

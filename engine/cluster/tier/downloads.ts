@@ -1,5 +1,5 @@
 import type { ByteRange } from "../../io/object_store.ts";
-import { Places } from "../../io/async/semaphore.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
 import { ChunkCache, LEFT_MS } from "./chunk_cache.ts";
 import { framesFor, parseFrameTable } from "./compressed_layout.ts";
@@ -44,9 +44,9 @@ export class Downloads {
   /** By what failed, until it succeeds or the owner has told of it for long enough. */
   readonly failures = new Map<string, ReadFailure>();
   readonly #context: TierContext;
-  readonly #chunkPlaces: Places;
+  readonly #chunkPermits: Semaphore;
   /** For what needs no disk, and so must not wait behind chunks. */
-  #smallPlaces: Places | null = null;
+  #smallPermits: Semaphore | null = null;
   /** The least recently used first. */
   readonly #outlines = new Map<string, SegmentOutline>();
   readonly #running = new Map<string, Promise<void>>();
@@ -55,10 +55,10 @@ export class Downloads {
   /** When each partition was last read, the oldest first. */
   readonly #readers = new Map<string, number>();
 
-  constructor(context: TierContext, places: Places) {
+  constructor(context: TierContext, permits: Semaphore) {
     this.#context = context;
     this.cache = new ChunkCache(context);
-    this.#chunkPlaces = places;
+    this.#chunkPermits = permits;
   }
 
   /** Throws NotYet. */
@@ -144,8 +144,8 @@ export class Downloads {
   async get(key: string, range?: ByteRange): Promise<Uint8Array> {
     if (range?.length === 0) return new Uint8Array(0);
     const { counts, transfers } = this.#context;
-    const places = (this.#smallPlaces ??= new Places(this.#context.number("remote.log.reader.threads")));
-    const bytes = await this.#inTurn(places, range?.length ?? 0, () => transfers.get(key, range));
+    const permits = (this.#smallPermits ??= new Semaphore(this.#context.number("remote.log.reader.threads")));
+    const bytes = await this.#inTurn(permits, range?.length ?? 0, () => transfers.get(key, range));
     counts.downloadedBytes += bytes.length;
     return bytes;
   }
@@ -212,7 +212,7 @@ export class Downloads {
     const frames = outline.frames === null ? undefined : framesFor(outline.frames, place);
     return this.cache.fill(keys, place.length, async (path, disk) => {
       const order = { key: outline.keys.log, place, frames, epochs: outline.segment.epochs, path };
-      const index = await this.#inTurn(this.#chunkPlaces, place.length, () =>
+      const index = await this.#inTurn(this.#chunkPermits, place.length, () =>
         transfers.getChunk(order, { disk }),
       );
       counts.downloadedBytes += index.downloadedBytes;
@@ -221,8 +221,8 @@ export class Downloads {
   }
 
   /** Keeps to the limits on concurrent downloads and on their rate. */
-  #inTurn<Result>(places: Places, bytes: number, download: () => Promise<Result>): Promise<Result> {
-    return places.run(async () => {
+  #inTurn<Result>(permits: Semaphore, bytes: number, download: () => Promise<Result>): Promise<Result> {
+    return permits.run(async () => {
       await this.#context.pace("download", bytes);
       return download();
     });

@@ -1,3 +1,4 @@
+import { nextBackoffMs } from "../../io/async/wait.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
 
@@ -59,7 +60,7 @@ export class Job {
     const most = context.number("remote.log.manager.task.retry.backoff.max.ms");
     const failure = (this.#failure ??= { reason, backoffMs: 0, isLasting: false, sinceMs: nowMs });
     failure.reason = reason;
-    failure.backoffMs = Math.min(most, backoffMsMax, Math.max(least, 2 * failure.backoffMs));
+    failure.backoffMs = nextBackoffMs(failure.backoffMs, least, Math.min(most, backoffMsMax));
     this.#dueAtMs = nowMs + failure.backoffMs;
     if (failure.isLasting || nowMs - failure.sinceMs < FAILING_MS) return;
     failure.isLasting = true;

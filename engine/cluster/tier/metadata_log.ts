@@ -5,6 +5,7 @@ import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
+import { within } from "../../io/async/wait.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { TopicImage } from "../metadata/image.ts";
 import { fileSource } from "./file_source.ts";
@@ -63,11 +64,9 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
       // Not as a client, whom a nearly full disk refuses: copying is what frees it.
       const appended = partition.append([batch], "coordinator");
       if (!appended.ok) throw new KafkaError(appended.errorCode, appended.message);
-      const late = Promise.withResolvers<never>();
-      const cancel = clock.after(COMMIT_MS_MAX, () =>
-        late.reject(failure(index, ErrorCode.REQUEST_TIMED_OUT)),
-      );
-      await Promise.race([partition.committed(appended), late.promise]).finally(cancel);
+      await within(clock, COMMIT_MS_MAX, partition.committed(appended), () => {
+        throw failure(index, ErrorCode.REQUEST_TIMED_OUT);
+      });
     },
   };
 }

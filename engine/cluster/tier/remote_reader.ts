@@ -1,6 +1,7 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { within } from "../../io/async/wait.ts";
 import { planRead } from "../../storage/log/read_planner.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import { findTimestamp } from "../../storage/log/timestamp_lookup.ts";
@@ -196,14 +197,10 @@ export class RemoteReader implements RemotePart {
 
   async recordByTime(timestamp: TimestampMs | "largest", upTo: Offset): Promise<TimestampHit | null> {
     const { clock } = this.#context;
-    const late = Promise.withResolvers<never>();
-    const cancel = clock.after(this.#context.number("remote.list.offsets.request.timeout.ms"), () =>
-      late.reject(
-        new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "remote storage is too slow for a lookup by time"),
-      ),
-    );
     const search = timestamp === "largest" ? this.#largest(upTo) : this.#search(timestamp, upTo);
-    return Promise.race([search, late.promise]).finally(cancel);
+    return within(clock, this.#context.number("remote.list.offsets.request.timeout.ms"), search, () => {
+      throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "remote storage is too slow for a lookup by time");
+    });
   }
 
   async #largest(upTo: Offset): Promise<TimestampHit | null> {

@@ -11,7 +11,7 @@ import type { ObjectStore } from "../../io/object_store.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { RemotePart } from "../../storage/partition/remote_part.ts";
-import { Places } from "../../io/async/semaphore.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog.ts";
@@ -76,8 +76,8 @@ export class Tier {
   readonly #downloads: Downloads;
   readonly #ownership: Ownership;
   readonly #deleted: DeletedTopics;
-  readonly #copiers: Places;
-  readonly #cleaners: Places;
+  readonly #copiers: Semaphore;
+  readonly #cleaners: Semaphore;
   readonly #jobs: Readonly<Record<"own" | "probe" | "sweep" | "takeOver", Job>>;
   readonly #replicaJobs = new WeakMap<Partition, ReplicaJobs>();
   readonly #owners = new Map<Uuid, TopicOwner>();
@@ -89,7 +89,7 @@ export class Tier {
   constructor(parts: TierParts) {
     const { config, host, logger, objects } = parts;
     const settings = config.remote!;
-    const places = (name: TieringConfigName): Places => new Places(Number(config.effectiveText(name)));
+    const permits = (name: TieringConfigName): Semaphore => new Semaphore(Number(config.effectiveText(name)));
     const { clock, random } = host.environment;
     const setup = storeSetup(settings.address);
     const direct = new DirectTransfers(objects ?? openObjects(setup, clock, random), clock);
@@ -97,9 +97,9 @@ export class Tier {
     const transfers = objects ? direct : new TransferThread({ setup, logger, fallback: direct });
     const context = (this.#context = new TierContext(host, settings, transfers, logger));
     const catalog = (this.#catalog = new Catalog(context));
-    this.#downloads = new Downloads(context, places("remote.log.reader.threads"));
-    this.#copiers = places("remote.log.manager.copier.thread.pool.size");
-    this.#cleaners = places("remote.log.manager.copier.thread.pool.size");
+    this.#downloads = new Downloads(context, permits("remote.log.reader.threads"));
+    this.#copiers = permits("remote.log.manager.copier.thread.pool.size");
+    this.#cleaners = permits("remote.log.manager.copier.thread.pool.size");
     this.#ownership = new Ownership(context, catalog, (isStrict) => this.#findLacking(isStrict));
     this.#deleted = new DeletedTopics(context, catalog, this.#ownership);
     this.emptyLeaders = new EmptyLeaders({ ...parts, context, catalog, downloads: this.#downloads });

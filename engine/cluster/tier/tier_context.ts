@@ -6,6 +6,7 @@ import type { TieringConfigName } from "../../core/config/tiering_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
@@ -64,13 +65,12 @@ export class TierContext {
   readonly notes: StoreNotes;
   readonly logger: Logger;
   readonly counts: TierCounts = { copiedBytes: 0, downloadedBytes: 0, copyErrors: 0, readErrors: 0 };
-  readonly #sleepers = new Set<() => void>();
-  readonly #tasks = new Set<Promise<unknown>>();
   readonly #dueAtMs = { upload: -Infinity, download: -Infinity };
   readonly #startedAtMs: number;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(host: TierHost, settings: RemoteSettings, transfers: Transfers, logger: Logger) {
+    this.#lifetime = new Lifetime(host.environment.clock);
     this.host = host;
     this.settings = settings;
     this.transfers = transfers;
@@ -84,7 +84,7 @@ export class TierContext {
   }
 
   get isStopped(): boolean {
-    return this.#isStopped;
+    return this.#lifetime.isStopped;
   }
 
   number(name: TieringConfigName): number {
@@ -107,18 +107,12 @@ export class TierContext {
   }
 
   requireRunning(): void {
-    if (this.#isStopped) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker is stopping");
+    if (this.#lifetime.isStopped) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker is stopping");
   }
 
   /** Rejects with KafkaError at a stop. */
   async sleep(ms: number): Promise<void> {
-    this.requireRunning();
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.clock.after(ms, resolve);
-    this.#sleepers.add(resolve);
-    await promise;
-    this.#sleepers.delete(resolve);
-    cancel();
+    await this.#lifetime.sleep(ms);
     this.requireRunning();
   }
 
@@ -139,16 +133,14 @@ export class TierContext {
 
   /** `stop` waits for it. A KafkaError is for whoever awaits the task; any other ends the process. */
   track<Result>(task: Promise<Result>): Promise<Result> {
-    const ended = task.catch(onlyKafkaErrors).finally(() => this.#tasks.delete(ended));
-    this.#tasks.add(ended);
+    this.#lifetime.track(task.catch(onlyKafkaErrors));
     return task;
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     void this.track(this.transfers.close());
-    for (const wake of this.#sleepers) wake();
-    while (this.#tasks.size > 0) await Promise.all(this.#tasks);
+    await this.#lifetime.idle();
   }
 }
 

@@ -1,3 +1,4 @@
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import { endOfTick } from "../../io/async/turn.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
@@ -5,11 +6,12 @@ import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 /** Decides how long the syncs of a test's brokers take. */
 export class SlowSyncs {
   readonly #clock: Clock;
-  readonly #waiting = new Set<() => void>();
+  readonly #delays: Lifetime;
   #delayMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#delays = new Lifetime(clock);
   }
 
   get isSlow(): boolean {
@@ -18,20 +20,12 @@ export class SlowSyncs {
 
   delayBy(ms: number): void {
     this.#delayMs = ms;
-    if (ms === 0) for (const end of this.#waiting) end();
+    if (ms === 0) this.#delays.wake();
   }
 
   /** The metadata stays fast: a test has to make topics and move leaders meanwhile. */
   sync(path: string): Promise<void> {
     if (this.#delayMs === 0 || path.includes(`/${METADATA_LOG_DIRECTORY}/`)) return endOfTick(this.#clock);
-    return new Promise((resolve) => {
-      const end = () => {
-        cancel();
-        this.#waiting.delete(end);
-        resolve();
-      };
-      const cancel = this.#clock.after(this.#delayMs, end);
-      this.#waiting.add(end);
-    });
+    return this.#delays.sleep(this.#delayMs);
   }
 }

@@ -1,9 +1,12 @@
-import type { Clock } from "../clock.ts";
+import type { Cancel, Clock } from "../clock.ts";
+import { ignore } from "./wait.ts";
 
-/** Waits that end early when something has changed, and at once after the stop. */
-export class Sleeper {
+/** Owns the timers, sleeps and background tasks of one component, so that a single `stop` ends them all. */
+export class Lifetime {
   readonly #clock: Clock;
-  readonly #sleeping = new Set<() => void>();
+  readonly #timers = new Set<Cancel>();
+  readonly #sleepers = new Set<() => void>();
+  readonly #tasks = new Set<Promise<unknown>>();
   #isStopped = false;
 
   constructor(clock: Clock) {
@@ -14,26 +17,52 @@ export class Sleeper {
     return this.#isStopped;
   }
 
-  /** `ms` may be Infinity. */
+  /** Like `Clock.after`, but `action` never runs after the stop. */
+  after(ms: number, action: () => void): Cancel {
+    if (this.#isStopped || ms === Infinity) return ignore;
+    const cancel = this.#clock.after(ms, () => {
+      this.#timers.delete(cancel);
+      action();
+    });
+    this.#timers.add(cancel);
+    return () => {
+      if (this.#timers.delete(cancel)) cancel();
+    };
+  }
+
+  /** Ends early on `wake`, and immediately after the stop, so a loop around it must check `isStopped`. */
   sleep(ms: number): Promise<void> {
     if (this.#isStopped) return Promise.resolve();
     return new Promise((resolve) => {
       const wake = (): void => {
-        cancel?.();
-        this.#sleeping.delete(wake);
+        cancel();
+        this.#sleepers.delete(wake);
         resolve();
       };
-      const cancel = ms === Infinity ? null : this.#clock.after(ms, wake);
-      this.#sleeping.add(wake);
+      const cancel = this.after(ms, wake);
+      this.#sleepers.add(wake);
     });
   }
 
   wake(): void {
-    for (const wake of [...this.#sleeping]) wake();
+    for (const wake of this.#sleepers) wake();
+  }
+
+  /** The task must handle its expected errors: a rejection is a bug, and stays unhandled. */
+  track(task: Promise<unknown>): void {
+    const tracked = task.finally(() => this.#tasks.delete(tracked));
+    this.#tasks.add(tracked);
   }
 
   stop(): void {
     this.#isStopped = true;
     this.wake();
+    for (const cancel of this.#timers) cancel();
+    this.#timers.clear();
+  }
+
+  /** Resolves when all tracked tasks have ended, including those that start in the meantime. */
+  async idle(): Promise<void> {
+    while (this.#tasks.size > 0) await Promise.all(this.#tasks);
   }
 }

@@ -1,9 +1,5 @@
-/**
- * Places: how much may be under way at one time. Who finds none waits its turn; nobody is refused.
- *
- * Owner: whoever bounds the work. Each `take` that has resolved is followed by one `leave`.
- */
-export class Places {
+/** Limits concurrency. Waiters are served in order, and each `acquire` needs one `release`. */
+export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 
@@ -11,7 +7,7 @@ export class Places {
     this.#free = count;
   }
 
-  take(): Promise<void> {
+  acquire(): Promise<void> {
     if (this.#free > 0) {
       this.#free--;
       return Promise.resolve();
@@ -19,17 +15,17 @@ export class Places {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Holds a place while `work` runs. */
+  /** Holds a permit while `work` runs. */
   async run<Result>(work: () => Promise<Result>): Promise<Result> {
-    await this.take();
+    await this.acquire();
     try {
       return await work();
     } finally {
-      this.leave();
+      this.release();
     }
   }
 
-  leave(): void {
+  release(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#free++;
     else next();

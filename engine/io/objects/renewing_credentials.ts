@@ -1,3 +1,4 @@
+import { ignore } from "../async/wait.ts";
 import type { Credentials } from "../../core/config/remote_settings.ts";
 import type { Clock } from "../clock.ts";
 import type { CredentialSource } from "./credential_sources.ts";
@@ -65,5 +66,3 @@ export class RenewingCredentials {
     }
   }
 }
-
-function ignore(): void {}

@@ -1,3 +1,4 @@
+import { ignore } from "../async/wait.ts";
 import type { Bucket } from "../../core/config/remote_settings.ts";
 import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
@@ -173,5 +174,3 @@ function isVerified({ headers, md5 }: Sent): boolean {
 function unlessMissing(error: unknown): undefined {
   if (!(error instanceof ObjectStoreError && error.isMissing)) throw error;
 }
-
-function ignore(): void {}

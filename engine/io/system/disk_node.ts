@@ -1,3 +1,4 @@
+import { ignore } from "../async/wait.ts";
 import * as fs from "node:fs";
 import { release as kernelRelease } from "node:os";
 import { dirname, join } from "node:path";
@@ -465,8 +466,6 @@ export class NodeDisk implements Disk {
 
 const READING = fs.constants.O_RDONLY;
 const REPLACING = fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_TRUNC;
-
-function ignore(): void {}
 
 /** What Kafka calls the file that becomes a checkpoint. */
 export const TEMPORARY_SUFFIX = ".tmp";

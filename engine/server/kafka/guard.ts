@@ -1,4 +1,5 @@
 import { readInt16 } from "../../core/base/int64.ts";
+import { sleep } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Socket } from "../../io/net.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -145,7 +146,7 @@ export class Guard implements Dispatcher, Login {
     this.#mechanism = mechanism;
     this.#exchange = mechanism.begin();
     this.#state = version === 0 ? "bareTokens" : "tokens";
-    if (this.#hasLoggedIn && this.#socket.identity != null) await this.#pause(LOGIN_AGAIN_PAUSE_MS);
+    if (this.#hasLoggedIn && this.#socket.identity != null) await sleep(this.services.clock, LOGIN_AGAIN_PAUSE_MS);
     return { errorCode: ErrorCode.NONE, mechanisms: [...mechanisms.keys()] };
   }
 
@@ -244,14 +245,8 @@ export class Guard implements Dispatcher, Login {
 
   /** Who guesses passwords waits; then the answer is the last one. */
   async #failLate(): Promise<void> {
-    await this.#pause(this.#gate.sasl!.failureDelayMs);
+    await sleep(this.services.clock, this.#gate.sasl!.failureDelayMs);
     this.#connection!.end();
-  }
-
-  #pause(ms: number): Promise<void> {
-    const over = Promise.withResolvers<void>();
-    this.services.clock.after(ms, over.resolve);
-    return over.promise;
   }
 
   #refuse(reason: string): null {

@@ -1,3 +1,4 @@
+import { within } from "../../io/async/wait.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Store } from "../../cluster/store/store.ts";
@@ -45,10 +46,8 @@ export class PartitionEnds {
   }
 
   async ask(): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#store.clock.after(ANSWER_MS_MAX, late.resolve);
     const asked = Array.from(this.#wantedByLeader, ([leader, topics]) => this.#askLeader(leader, topics));
-    await Promise.race([Promise.all(asked), late.promise]).finally(cancel);
+    await within(this.#store.clock, ANSWER_MS_MAX, Promise.all(asked));
   }
 
   /** Undefined: no replica here is in sync. */

@@ -1,4 +1,5 @@
 import { DiskFault } from "../../core/model/errors.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
@@ -33,9 +34,10 @@ export class DeletedFolders {
   readonly #renamed = new Map<string, Log | null>();
   /** With their topics. */
   readonly #renaming = new Map<Promise<void>, string>();
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: DeletedFoldersOptions) {
+    this.#lifetime = new Lifetime(options.environment.clock);
     this.#options = options;
   }
 
@@ -84,9 +86,8 @@ export class DeletedFolders {
   add(path: string, log: Log | null): void {
     log?.movedTo(path);
     this.#renamed.set(path, log);
-    this.#options.environment.clock.after(log?.config.fileDeleteDelayMs ?? this.#options.delayMs, () => {
-      if (!this.#isStopped) void this.remove(path);
-    });
+    const delayMs = log?.config.fileDeleteDelayMs ?? this.#options.delayMs;
+    this.#lifetime.after(delayMs, () => void this.remove(path));
   }
 
   async remove(path: string): Promise<void> {
@@ -103,7 +104,7 @@ export class DeletedFolders {
 
   /** No delay ends from here on. */
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
   }
 
   async removeAll(): Promise<void> {

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -918,8 +919,6 @@ function markForRecovery(entry: PartitionEntry): void {
   entry.needsRecovery = true;
   entry.isStranger = true;
 }
-
-function ignore(): void {}
 
 function gone(topic: string, partition: number): KafkaError {
   return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${topic}-${partition} is gone`);

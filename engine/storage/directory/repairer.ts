@@ -1,4 +1,5 @@
 import { isSameData } from "../../core/base/same_data.ts";
+import { nextBackoffMs } from "../../io/async/wait.ts";
 import type { Logger } from "../../io/logger.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { CleaningAborted, CleaningBudget, CleaningPace } from "../cleaner/clean_pace.ts";
@@ -15,7 +16,7 @@ import { repairRange } from "../scrub/repair.ts";
 import type { LogPlace } from "../segment/scrub_note.ts";
 import { isCurrent } from "../scrub/scrub_targets.ts";
 import type { ScrubEntry } from "../scrub/scrub_targets.ts";
-import { Sleeper } from "../../io/async/lifetime.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 
 export interface RepairerOptions {
   readonly environment: LogEnvironment;
@@ -47,13 +48,13 @@ const RETRY_MS_MAX = 60_000;
  */
 export class Repairer {
   readonly #options: RepairerOptions;
-  readonly #sleeper: Sleeper;
+  readonly #lifetime: Lifetime;
   readonly #suspects: LogPlace[] = [];
   #repairs = 0;
 
   constructor(options: RepairerOptions) {
     this.#options = options;
-    this.#sleeper = new Sleeper(options.environment.clock);
+    this.#lifetime = new Lifetime(options.environment.clock);
   }
 
   /** Ranges that were repaired since the start. */
@@ -64,12 +65,12 @@ export class Repairer {
   /** Resolves after `stop`. */
   async run(): Promise<void> {
     const { findings, rescan } = this.#options;
-    while (!this.#sleeper.isStopped) {
-      await this.#sleeper.sleep(findings.all.length + this.#suspects.length > 0 ? CHECK_MS : Infinity);
+    while (!this.#lifetime.isStopped) {
+      await this.#lifetime.sleep(findings.all.length + this.#suspects.length > 0 ? CHECK_MS : Infinity);
       const suspect = this.#suspects.shift();
       if (suspect !== undefined) await rescan(suspect);
       for (const finding of findings.all) {
-        if (!this.#sleeper.isStopped && findings.all.includes(finding)) await this.#attend(finding);
+        if (!this.#lifetime.isStopped && findings.all.includes(finding)) await this.#attend(finding);
       }
     }
   }
@@ -81,11 +82,11 @@ export class Repairer {
   }
 
   wake(): void {
-    this.#sleeper.wake();
+    this.#lifetime.wake();
   }
 
   stop(): void {
-    this.#sleeper.stop();
+    this.#lifetime.stop();
   }
 
   async #attend(finding: Finding): Promise<void> {
@@ -96,17 +97,17 @@ export class Repairer {
     if (isThere && (entry.log?.isOpen === false || entry.needsRecovery)) return;
     if (!isThere || !isCurrent(finding.target)) {
       await rescan(placeOf(finding));
-      if (this.#sleeper.isStopped) return;
+      if (this.#lifetime.isStopped) return;
       findings.forget(finding);
       return changed();
     }
     if (log === null || clock.monotonicMs() < finding.retryAtMs) return;
     finding.obstacle = null;
     for (const range of findings.liveRanges(finding)) {
-      if (this.#sleeper.isStopped || !isCurrent(finding.target)) return;
+      if (this.#lifetime.isStopped || !isCurrent(finding.target)) return;
       await this.#repair(finding, log, range);
     }
-    finding.retryDelayMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_FIRST, 2 * finding.retryDelayMs));
+    finding.retryDelayMs = nextBackoffMs(finding.retryDelayMs, RETRY_MS_FIRST, RETRY_MS_MAX);
     finding.retryAtMs = clock.monotonicMs() + finding.retryDelayMs;
   }
 

@@ -23,7 +23,7 @@ import { isCurrent, segmentSizes, targetAt } from "../scrub/scrub_targets.ts";
 import type { ScrubEntry, ScrubTarget } from "../scrub/scrub_targets.ts";
 import { SegmentReader } from "../scrub/segment_reader.ts";
 import { scanSegment } from "../scrub/segment_scan.ts";
-import { Sleeper } from "../../io/async/lifetime.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 
 export interface ScrubberOptions {
   readonly dir: string;
@@ -65,7 +65,7 @@ class ScanEnded extends Error {}
 export class Scrubber {
   readonly #options: ScrubberOptions;
   readonly #findings: Findings;
-  readonly #sleeper: Sleeper;
+  readonly #lifetime: Lifetime;
   readonly #slices: SlicedWork;
   #settings: ScrubSettings;
   #repairer: Repairer | null = null;
@@ -80,7 +80,7 @@ export class Scrubber {
     const { checkpoints, environment: { clock }, logger } = options;
     this.#options = options;
     this.#settings = settings;
-    this.#sleeper = new Sleeper(clock);
+    this.#lifetime = new Lifetime(clock);
     this.#slices = new SlicedWork(clock);
     this.#findings = new Findings(logger, ({ log, partition, topic }) =>
       log?.logStartOffset ?? checkpoints.of(topic, partition).logStartOffset);
@@ -108,7 +108,7 @@ export class Scrubber {
     const { bytesPerSecondMax, intervalMs } = this.#settings;
     this.#settings = settings;
     if (settings.intervalMs !== intervalMs || settings.bytesPerSecondMax !== bytesPerSecondMax) {
-      this.#sleeper.wake();
+      this.#lifetime.wake();
     }
   }
 
@@ -146,7 +146,7 @@ export class Scrubber {
 
   /** Before the cleaner's stop, which aborts a repair. */
   async stop(): Promise<void> {
-    this.#sleeper.stop();
+    this.#lifetime.stop();
     this.#slices.stop();
     this.#repairer?.stop();
     await this.#running;
@@ -159,12 +159,12 @@ export class Scrubber {
     let restMsMax = START_DELAY_MS_MAX;
     this.#guarded(() => (this.#note = readScrubNote(disk, dir)));
     for (const place of this.#note.damaged) await this.#rescan(place);
-    if (!this.#sleeper.isStopped) this.#note = { ...this.#note, damaged: [] };
-    while (!this.#sleeper.isStopped) {
+    if (!this.#lifetime.isStopped) this.#note = { ...this.#note, damaged: [] };
+    while (!this.#lifetime.isStopped) {
       const restMs = Math.max(BETWEEN_PASSES_MS_MIN, Math.min(restMsMax, this.#settings.intervalMs));
       const waitMs = Math.max(this.#dueInMs(), restedFromMs + restMs - clock.monotonicMs());
       if (waitMs > 0) {
-        await this.#sleeper.sleep(Math.ceil(waitMs));
+        await this.#lifetime.sleep(Math.ceil(waitMs));
         continue;
       }
       await this.#pass();
@@ -185,7 +185,7 @@ export class Scrubber {
   get #isPaused(): boolean {
     // The files of a failed disk may end in a torn write, and nothing can be repaired there.
     const hasFailed = this.#options.environment.disk.fault !== null;
-    return this.#sleeper.isStopped || this.#settings.intervalMs < 0 || hasFailed;
+    return this.#lifetime.isStopped || this.#settings.intervalMs < 0 || hasFailed;
   }
 
   /** 0 ends a scan. */
@@ -230,7 +230,7 @@ export class Scrubber {
   async #rescan({ offset, partition, topic }: LogPlace): Promise<void> {
     const entry = this.#options.find(topic, partition);
     const rate = (): number => repairRate(this.#settings);
-    for (let log: Log | null | undefined; entry !== null && entry.log !== log && !this.#sleeper.isStopped;) {
+    for (let log: Log | null | undefined; entry !== null && entry.log !== log && !this.#lifetime.isStopped;) {
       ({ log } = entry);
       await this.#scrubSegment(entry, offset, rate);
     }
@@ -246,7 +246,7 @@ export class Scrubber {
       await this.#scan(target, rate);
     } catch (error) {
       if (!(error instanceof ScanEnded || error instanceof DiskFault)) throw error;
-      if (this.#sleeper.isStopped || rate() === 0 || entry.log !== target.log) return offset;
+      if (this.#lifetime.isStopped || rate() === 0 || entry.log !== target.log) return offset;
       // A segment that is gone needs no second try: compaction verifies what it copies.
       await target.log?.retention;
       if (this.#isCurrent(target)) this.#report(error);
@@ -266,10 +266,10 @@ export class Scrubber {
     let paidAtMs = clock.monotonicMs();
     const pay = async (): Promise<void> => {
       const passedMs = clock.monotonicMs() - paidAtMs;
-      if (rate() > 0) await this.#sleeper.sleep(Math.max(0, owedBytes * 1000 / rate() - passedMs));
+      if (rate() > 0) await this.#lifetime.sleep(Math.max(0, owedBytes * 1000 / rate() - passedMs));
       paidAtMs = clock.monotonicMs();
       owedBytes = 0;
-      if (this.#sleeper.isStopped || rate() === 0 || !this.#isCurrent(target)) throw new ScanEnded();
+      if (this.#lifetime.isStopped || rate() === 0 || !this.#isCurrent(target)) throw new ScanEnded();
     };
     const reader = new SegmentReader(disk, target);
     try {

@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
@@ -391,6 +392,3 @@ function withoutFailed(jobs: WaitingJob[]): WaitingJob[] {
     return failure === null;
   });
 }
-
-/** A disk that failed says so to all who append; any other fault is met again by who needs the file. */
-function ignore(): void {}

@@ -18,7 +18,7 @@ import type { Scans } from "../../io/scans.ts";
 import { refuseByHeader, refuseClientHeader } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { totalBytes } from "../segment/pieces.ts";
-import { Places } from "../../io/async/semaphore.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
 import { blameEveryRecord, isOfManyRecords } from "./record_blame.ts";
 import { inspectNow, inspectRecords, packedRecords, refuseDamage } from "./record_inspection.ts";
 import type { Inspection } from "./record_inspection.ts";
@@ -26,10 +26,10 @@ import type { LogEnvironment } from "../segment/log_environment.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 
 /** Of the whole process: so many batches at a time have in memory what they unpack to, or a piece of it. */
-const UNPACKING = new Places(4);
+const UNPACKING = new Semaphore(4);
 /** Only one of them may take more than this share of the limit for one batch. */
 const SMALL_SHARE = 1 / 8;
-const UNPACKING_LARGE = new Places(1);
+const UNPACKING_LARGE = new Semaphore(1);
 
 /**
  * Up to here, and to here unpacked, a batch is judged at about the price of handing it over, and before

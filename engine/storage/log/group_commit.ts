@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { synced } from "../segment/syncer.ts";
@@ -39,8 +40,6 @@ export class WriteGroup {
     }
   }
 }
-
-function ignore(): void {}
 
 export interface GroupCommitOptions {
   readonly syncer: Syncer;

@@ -18,6 +18,7 @@ import {
   stampBatch,
 } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { ScannedBatch, Soon } from "../../io/disk.ts";
 import { andThen, attempt, inOrder, runNow, waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
@@ -1047,6 +1048,3 @@ const CLOSED = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was clo
 function refusedByDisk(fault: DiskFault): AppendRefusal {
   return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
 }
-
-/** A failed flush has latched the disk: everybody who appends hears of it. */
-function ignore(): void {}

@@ -1,6 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { DiskFile, Soon } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
@@ -551,6 +552,3 @@ async function removeFiles(segment: SealedSegment, snapshot: DiskFile | null): P
 
 /** Segments whose files are renamed before others have a turn: four files each. */
 const RENAMES_AT_ONCE = 32;
-
-/** Whoever asked for the swap hears of it, and whoever appends of a disk that has latched. */
-function ignore(): void {}

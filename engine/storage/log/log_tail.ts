@@ -1,5 +1,6 @@
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { Steps } from "../../io/file_steps.ts";
@@ -458,6 +459,3 @@ export class LogTail implements StagedTail {
     });
   }
 }
-
-/** A failed flush has latched the disk: everybody who appends hears of it. */
-function ignore(): void {}

@@ -18,7 +18,7 @@ import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { RecordHeads } from "./record_heads.ts";
-import { Places } from "../../io/async/semaphore.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
 
 /** A record found by its time. */
 export interface TimestampHit {
@@ -33,7 +33,7 @@ const UNPACKED_BYTES_MAX = 2 * 1024 * 1024;
 /** A wrapper of format 0 or 1 can only be read whole. */
 const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
 /** Lookups of the whole process that decompress at the same time. */
-const LOOKUPS = new Places(4);
+const LOOKUPS = new Semaphore(4);
 
 export interface TimestampQuery {
   /** The segments of this moment, by offset: asked for again after every wait. */

@@ -1,3 +1,4 @@
+import { ignore } from "../../io/async/wait.ts";
 import { SETTLED } from "../log/append_result.ts";
 import type { Appended } from "../log/append_result.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -61,5 +62,3 @@ export class CommitWaiters {
     for (const group of lost) group.reject(error);
   }
 }
-
-function ignore(): void {}

@@ -1,5 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { assert } from "../../core/base/assert.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ScannedBatch } from "../../io/disk.ts";
 import { SETTLED } from "../log/append_result.ts";
@@ -607,5 +608,3 @@ export class Partition {
     };
   }
 }
-
-function ignore(): void {}

@@ -1,3 +1,4 @@
+import { ignore } from "../../io/async/wait.ts";
 import type { DiskFile } from "../../io/disk.ts";
 
 /** Around a header that is read in: others that the same walk passes lie within it, mostly. */
@@ -24,5 +25,3 @@ export class ColdRead extends Error {
     return this.#load().catch(ignore);
   }
 }
-
-function ignore(): void {}

@@ -1,4 +1,5 @@
 import { UsageError } from "../../core/model/errors.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ObjectStoreError, bytesSource } from "../../io/object_store.ts";
 import type { ObjectStore } from "../../io/object_store.ts";
@@ -146,5 +147,3 @@ export class BucketPlace implements BackupPlace {
     return this.#objects.put(this.#prefix + key, bytesSource(bytes));
   }
 }
-
-function ignore(): void {}

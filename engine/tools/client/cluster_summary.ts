@@ -1,3 +1,4 @@
+import { within } from "../../io/async/wait.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
@@ -21,13 +22,8 @@ export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
 
 /** The same, and whether the reason for a null is that this user may not ask. */
 export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
-  const clock = new SystemClock();
-  const late = Promise.withResolvers<null>();
-  const cancel = clock.after(QUORUM_MS_MAX, () => late.resolve(null));
   try {
-    const asked = describeQuorum(cluster);
-    asked.catch(() => {}); // also when it comes late
-    const quorum = await Promise.race([asked, late.promise]);
+    const quorum = await within(new SystemClock(), QUORUM_MS_MAX, describeQuorum(cluster), () => null);
     const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
     if (quorum === null || leader === undefined) return { quorum: null };
     const voters = quorum.voters.map((voter) => ({
@@ -41,8 +37,6 @@ export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "q
     const isDenied = error instanceof KafkaError &&
       error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
     return { quorum: null, isQuorumHidden: isDenied };
-  } finally {
-    cancel();
   }
 }
 

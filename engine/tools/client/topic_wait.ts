@@ -1,4 +1,5 @@
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
+import { nextBackoffMs, sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -39,7 +40,7 @@ async function topicInTime(
   { create, waitMs }: { readonly create: boolean; readonly waitMs: number },
 ): Promise<TopicPlace> {
   const deadline = clock.monotonicMs() + waitMs;
-  for (let delayMs = FIRST_DELAY_MS; ; delayMs = Math.min(2 * delayMs, DELAY_MS_MAX)) {
+  for (let delayMs = FIRST_DELAY_MS; ; delayMs = nextBackoffMs(delayMs, FIRST_DELAY_MS, DELAY_MS_MAX)) {
     const isLast = clock.monotonicMs() >= deadline;
     try {
       const topic = await cluster.topic(name, create);
@@ -47,6 +48,6 @@ async function topicInTime(
     } catch (error) {
       if (isLast || !(error instanceof KafkaError) || !COMING.has(error.errorCode)) throw error;
     }
-    await new Promise<void>((resolve) => void clock.after(delayMs, resolve));
+    await sleep(clock, delayMs);
   }
 }

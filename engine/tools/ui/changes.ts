@@ -11,6 +11,7 @@ import { deleteTopicsRequest, deleteTopicsResponse } from "../../core/wire/api/2
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../core/wire/api/42_delete_groups.ts";
 import type { Answer, Ask } from "./browser/api.ts";
 import { offsetsOf } from "./leaders.ts";
+import { sleep } from "../../io/async/wait.ts";
 import { scans } from "../../io/scans.ts";
 import { placesOf } from "./topics.ts";
 import { demand, may, topicFor } from "./visit.ts";
@@ -40,7 +41,7 @@ async function untilServed(visit: Visit, name: string): Promise<void> {
     const topic = image.topic(name);
     const ends = topic === undefined ? [null] : await offsetsOf({ ...visit, image }, placesOf(topic), LATEST);
     if (!ends.includes(null)) return;
-    await new Promise<void>((resolve) => visit.clock.after(LOOK_MS, resolve));
+    await sleep(visit.clock, LOOK_MS);
   }
 }
 

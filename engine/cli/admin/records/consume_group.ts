@@ -4,6 +4,7 @@ import { FetchLoop } from "../../../tools/client/fetch_loop.ts";
 import type { FetchedRecords, WaitForBroker } from "../../../tools/client/fetch_loop.ts";
 import { GroupMember } from "../../../tools/client/group_member.ts";
 import { EARLIEST, LATEST, listOffset } from "../../../tools/client/offsets.ts";
+import { within } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { SystemClock } from "../../../io/clock.ts";
 import { NativeCodecs } from "../../../io/codecs/compression.ts";
@@ -111,10 +112,7 @@ export class GroupReading {
       if (member.isReassigned) await member.adopt();
       if (member.partitions.length > 0) return true;
       if (waitedMs >= this.#options.idleMs) return false;
-      const idle = Promise.withResolvers<void>();
-      const cancel = this.#clock.after(waitMs, idle.resolve);
-      await Promise.race([member.reassigned(), idle.promise]);
-      cancel();
+      await within(this.#clock, waitMs, member.reassigned());
     }
     return false;
   }
@@ -185,9 +183,7 @@ async function* orPause<Item>(
   let next = source.next();
   try {
     for (;;) {
-      const pause = Promise.withResolvers<null>();
-      const cancel = clock.after(pauseMs, () => pause.resolve(null));
-      const result = await Promise.race([next, pause.promise]).finally(cancel);
+      const result = await within(clock, pauseMs, next, () => null);
       if (result?.done === true) return;
       yield result === null ? null : result.value;
       if (result !== null) next = source.next();

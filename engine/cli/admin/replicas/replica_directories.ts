@@ -1,6 +1,7 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { findErrorMessage } from "../../../cluster/client/error_message.ts";
+import { sleep } from "../../../io/async/wait.ts";
 import { SystemClock } from "../../../io/clock.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
@@ -93,7 +94,7 @@ export async function moveToDirectories(
       );
     }
     waiting = left;
-    await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+    await sleep(clock, RETRY_MS);
   }
 }
 

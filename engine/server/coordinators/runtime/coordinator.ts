@@ -1,3 +1,4 @@
+import { within } from "../../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
@@ -225,12 +226,7 @@ export class Coordinator<S extends StateMachine> {
 
   async #whenLoaded(slot: Slot<S>, index: number): Promise<Shard<S>> {
     const { clock } = this.#options;
-    let cancel: Cancel = () => {};
-    const deadline = new Promise<void>((resolve) => {
-      cancel = clock.after(LOAD_WAIT_MS_MAX, resolve);
-    });
-    await Promise.race([slot.settled, deadline]);
-    cancel();
+    await within(clock, LOAD_WAIT_MS_MAX, slot.settled);
     if (slot.shard.isLoaded) return slot.shard;
     if (this.#slots.get(index) === slot) {
       const text = `${this.topicName}-${index} is being loaded`;

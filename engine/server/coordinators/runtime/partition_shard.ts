@@ -1,4 +1,5 @@
 import { assert } from "../../../core/base/assert.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import { WHATEVER_IS_HELD } from "../../../storage/segment/verification.ts";
 import type { Codec } from "../../../core/model/compression.ts";
@@ -180,5 +181,3 @@ function failedWrite(cause: unknown): KafkaError {
   const reason = cause instanceof Error ? cause.message : String(cause);
   return new KafkaError(ErrorCode.NOT_COORDINATOR, `what was to be stored could not be: ${reason}`, cause);
 }
-
-function ignore(): void {}

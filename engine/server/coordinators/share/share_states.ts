@@ -1,3 +1,5 @@
+import { Lifetime } from "../../../io/async/lifetime.ts";
+import { nextBackoffMs } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
@@ -67,16 +69,17 @@ export class ShareStates implements Persister {
   readonly #store: Store;
   readonly #coordinator: ShareCoordinator;
   readonly #clock: Clock;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(store: Store, coordinator: ShareCoordinator, clock: Clock) {
+    this.#lifetime = new Lifetime(clock);
     this.#store = store;
     this.#coordinator = coordinator;
     this.#clock = clock;
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
   }
 
   ensureTopic(): Promise<void> {
@@ -156,11 +159,11 @@ export class ShareStates implements Persister {
     ask: (broker: number | null) => Promise<Answer | Refusal>,
   ): Promise<Answer | Refusal> {
     const endMs = this.#clock.monotonicMs() + (this.#store.peers === null ? 0 : PATIENCE_MS);
-    for (let pauseMs = PAUSE_MS_MIN;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let pauseMs = PAUSE_MS_MIN;; pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX)) {
       const answer = await ask(this.#elsewhere(key));
       const isPassing = isRefusal(answer) && PASSING.has(answer.errorCode);
-      if (!isPassing || this.#isStopped || this.#clock.monotonicMs() + pauseMs > endMs) return answer;
-      await new Promise<void>((resolve) => this.#clock.after(pauseMs, resolve));
+      if (!isPassing || this.#lifetime.isStopped || this.#clock.monotonicMs() + pauseMs > endMs) return answer;
+      await this.#lifetime.sleep(pauseMs);
     }
   }
 

@@ -1,3 +1,4 @@
+import { sleep } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { Turn } from "../../../io/async/turn.ts";
@@ -62,7 +63,7 @@ export async function writeMarkers(
       });
     }
     const pauseMs = Math.min(RETRY_MS_FIRST * 2 ** (attempt - 1), MARKER_RETRY_MS);
-    await new Promise<void>((resolve) => tools.clock.after(pauseMs, resolve));
+    await sleep(tools.clock, pauseMs);
   }
   return isWanted();
 }

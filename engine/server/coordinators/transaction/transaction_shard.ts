@@ -1,4 +1,5 @@
 import { assert } from "../../../core/base/assert.ts";
+import { ignore, sleep } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Shard } from "../runtime/shard.ts";
 import { recordRuns } from "../runtime/state_batch.ts";
@@ -171,7 +172,7 @@ export class TransactionShard implements StateMachine {
       await stored.catch((error: unknown) => {
         logger.warn(`the end of a transaction cannot be stored: ${String(error)}`, { transactionalId });
       });
-      await new Promise<void>((resolve) => clock.after(MARKER_RETRY_MS, resolve));
+      await sleep(clock, MARKER_RETRY_MS);
     }
   }
 
@@ -184,7 +185,7 @@ export class TransactionShard implements StateMachine {
         const isLate = error instanceof KafkaError && error.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE;
         if (!isLate) throw error;
       }
-      await new Promise<void>((resolve) => this.#tools.clock.after(MARKER_RETRY_MS, resolve));
+      await sleep(this.#tools.clock, MARKER_RETRY_MS);
     }
   }
 
@@ -199,5 +200,3 @@ export class TransactionShard implements StateMachine {
     }
   }
 }
-
-function ignore(): void {}

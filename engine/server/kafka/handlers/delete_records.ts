@@ -13,6 +13,7 @@ import { isCompacted } from "../../../core/config/log_config.ts";
 import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../../core/model/topic_name.ts";
+import { within } from "../../../io/async/wait.ts";
 import { whenDeleted } from "../../../storage/partition/deletion_wait.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
 import { findApi } from "../../../core/wire/apis.ts";
@@ -80,16 +81,13 @@ function onAllReplicas(
 
 async function persistenceFailure(call: Call, timeoutMs: number): Promise<ErrorCode | null> {
   const { clock, store } = call.services;
-  const late = Promise.withResolvers<ErrorCode>();
   const waitMs = Math.max(timeoutMs, FSYNC_WAIT_MS_MIN);
-  const cancel = clock.after(waitMs, () => late.resolve(ErrorCode.REQUEST_TIMED_OUT));
   try {
-    return await Promise.race([store.persistLogStarts().then(() => null), late.promise]);
+    const persisted = store.persistLogStarts().then(() => null);
+    return await within(clock, waitMs, persisted, () => ErrorCode.REQUEST_TIMED_OUT);
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
     return error.errorCode;
-  } finally {
-    cancel();
   }
 }
 

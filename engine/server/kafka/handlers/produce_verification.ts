@@ -1,3 +1,4 @@
+import { within } from "../../../io/async/wait.ts";
 import { ONGOING_ONLY, VerificationGuard } from "../../../storage/segment/verification.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import {
@@ -84,10 +85,8 @@ export function verifyTransaction(
   }
   if (asked.length === 0) return verdicts;
   const { clock } = call.services;
-  const late = Promise.withResolvers<Verdicts>();
-  const cancel = clock.after(Math.max(0, deadlineMs - clock.monotonicMs()), () => late.resolve(ALL_LATE));
   const answered = ask(call, request.transactionalId!, first, asked, verdicts); // E
-  return Promise.race([answered, late.promise]).finally(cancel);
+  return within(clock, Math.max(0, deadlineMs - clock.monotonicMs()), answered, () => ALL_LATE);
 }
 
 async function ask(

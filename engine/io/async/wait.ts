@@ -1,0 +1,29 @@
+import type { Clock } from "../clock.ts";
+
+/** Nothing interrupts this sleep, so a component that can be stopped uses `Lifetime.sleep` instead. */
+export function sleep(clock: Clock, ms: number): Promise<void> {
+  return new Promise((resolve) => clock.after(ms, resolve));
+}
+
+/**
+ * Settles like `work`, or after `ms` with what `onTimeout` returns or throws. A timeout does not cancel the
+ * work, whose late result or rejection is dropped.
+ */
+export function within<Result, Late = undefined>(
+  clock: Clock,
+  ms: number,
+  work: Promise<Result>,
+  onTimeout: () => Late = () => undefined as Late,
+): Promise<Result | Late> {
+  const deadline = Promise.withResolvers<void>();
+  const cancel = clock.after(ms, deadline.resolve);
+  return Promise.race([work, deadline.promise.then(onTimeout)]).finally(cancel);
+}
+
+/** Exponential backoff. `previousMs` is 0 after a success, and `maxMs` also caps the first delay. */
+export function nextBackoffMs(previousMs: number, firstMs: number, maxMs: number): number {
+  return Math.min(maxMs, Math.max(firstMs, 2 * previousMs));
+}
+
+/** Handles a rejection that is reported elsewhere. */
+export function ignore(): void {}
