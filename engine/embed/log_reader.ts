@@ -3,7 +3,7 @@ import type { Clock } from "../io/clock.ts";
 import { FILE_CLOSED } from "../io/disk.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { Turn, endOfTick } from "../io/async/turn.ts";
-import { COLD_LOOKS_MAX, ColdRead } from "../storage/segment/pending_read.ts";
+import { COLD_LOOKS_MAX } from "../storage/segment/pending_read.ts";
 import { AbortedProducers } from "../core/model/aborted_producers.ts";
 import { UNPACKED_BYTES_MAX, batchesIn } from "../core/model/batch_run.ts";
 import type { BatchSpan } from "../core/model/batch_run.ts";
@@ -213,24 +213,16 @@ export class LogReader {
     let looks = 0;
     const turn = new Turn(this.#parts.clock);
     while (!this.#isOver(request) && (end === null || next < end)) {
-      let plan: RecordsPlan;
-      try {
-        plan = source.planRead(next, maxBytes, isolation, true, looks === COLD_LOOKS_MAX);
-      } catch (error) {
-        if (!(error instanceof ColdRead)) throw error;
-        looks++;
-        await error.warm();
-        continue;
-      }
-      looks = 0;
+      const plan = source.planRead(next, maxBytes, isolation, true, looks === COLD_LOOKS_MAX);
+      looks = plan.pending?.source === "disk" ? looks + 1 : 0;
       if (plan.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && resetsToEarliest) {
         // Retention, or a deletion of records, overtook the reader.
         next = source.log.logStartOffset;
         continue;
       }
       if (plan.errorCode !== ErrorCode.NONE) throw refused(source, plan.errorCode, next);
-      if (plan.download !== undefined) {
-        await keepingAlive(plan.download);
+      if (plan.pending !== undefined) {
+        await keepingAlive(plan.pending.load());
         continue;
       }
       if (plan.byteCount === 0) {

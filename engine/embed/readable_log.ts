@@ -1,3 +1,4 @@
+import type { PendingRead } from "../storage/segment/pending_read.ts";
 import type { Cancel } from "../io/clock.ts";
 import type { FileRange } from "../storage/segment/read_plan.ts";
 import type { TimestampHit } from "../storage/log/timestamp_lookup.ts";
@@ -12,7 +13,7 @@ export interface RecordsPlan {
   readonly byteCount: number;
   readonly abortedTransactions: readonly AbortedProducer[] | null;
   /** See FetchPlan. */
-  readonly download?: Promise<void>;
+  readonly pending?: PendingRead;
 }
 
 /** What a reader needs of a partition, whether this process serves it or only looks at its files. */
@@ -23,7 +24,6 @@ export interface ReadableLog {
   readonly highWatermark: Offset;
   readonly lastStableOffset: Offset;
   readonly isGone: boolean;
-  /** May throw a ColdRead, unless it `mayWait`. */
   planRead(
     from: Offset,
     maxBytes: number,

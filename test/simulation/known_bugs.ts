@@ -78,8 +78,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "uncommitted-reads": {
     what: "the high watermark stands where the log ends as soon as a node leads",
     file: "engine/storage/partition/partition.ts",
-    right: "this.#leadership = new Leadership({",
-    wrong: "this.#commitTo(this.#log.stableOffset); this.#leadership = new Leadership({",
+    right: "const leadership = new Leadership({",
+    wrong: "this.#commitTo(this.#log.stableOffset); const leadership = new Leadership({",
   },
   "kip-279": {
     what: "a follower that lacks the epoch which the leader names cuts where that epoch ends there",

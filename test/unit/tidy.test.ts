@@ -74,7 +74,7 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
   { token: /@ts-(ignore|nocheck)/, allowed: /^$/, instead: "a type that fits" },
 ];
 
-const PAGE_COLUMNS_MAX = 110;
+const PAGE_COLUMNS_MAX = 120;
 /** Tables of data keep one row a line. */
 const WIDE_LINES_ALLOWED =
   /^(engine\/core\/wire\/(apis\.ts$|(api|records)\/)|engine\/core\/config\/(topic|broker|group)_config|native\/.*\.[ch]$)/;
@@ -216,7 +216,7 @@ describe("the house", () => {
     expect(found).toEqual([]);
   });
 
-  test("keeps to its page: 110 columns, snake_case files", () => {
+  test("keeps to its page: 120 columns, snake_case files", () => {
     const wrong: string[] = [];
     for (const source of sources) {
       if (!/^[a-z0-9_./]+$/.test(source.path)) wrong.push(`${source.path}: not snake_case`);

@@ -186,7 +186,7 @@ export class SnapshotKeeper {
       const { log } = this.#options;
       if (next.endOffset > log.stableOffset) return; // a broker sees records before it has written them
       log.deleteRecordsBefore(next.endOffset);
-      await log.enforceRetentionSoon(clock.wallMs(), log.stableOffset);
+      await log.retention.enforce(clock.wallMs(), log.stableOffset);
       await this.#disk.file(`${this.#dir}/${oldest.name}`).removeSoon();
       this.#snapshots = this.#snapshots.slice(1);
     }

@@ -1,5 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import { sleep } from "../../io/async/wait.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../../storage/log/log.ts";
@@ -70,7 +70,7 @@ export class ServedTopics {
   /** Of topics with configs of their own; the others share one. */
   readonly #logConfigs = new Map<Uuid, LogConfig>();
   #defaultLogConfig: LogConfig;
-  #isRetired = false;
+  readonly #lifetime: Lifetime;
   /** They are opened when nothing tells of an older topic of their name any more. */
   readonly #heldBack = new Set<Uuid>();
   /** Open when their topic became tiered. A log has one Partition, which serves again if tiering ends. */
@@ -79,6 +79,7 @@ export class ServedTopics {
   #isOpeningLater = false;
 
   constructor(options: ServedTopicsOptions) {
+    this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     this.#image = options.image;
     this.#config = withDynamicConfigs(options.config, options.image);
@@ -92,7 +93,7 @@ export class ServedTopics {
     this.partitions = new LazyPartitions({
       image: () => this.#image,
       isServed: (topic, index) =>
-        !this.#isRetired && !this.#isForgetting(topic.name) && this.#isHere(topic.partitions[index]!),
+        !this.#lifetime.isStopped && !this.#isForgetting(topic.name) && this.#isHere(topic.partitions[index]!),
       open: (topic, index) => this.#openPartition(topic, index),
       clock: options.clock,
       logger: options.logger,
@@ -157,22 +158,22 @@ export class ServedTopics {
   }
 
   async #finishForgetting(): Promise<void> {
-    const { clock, directory, logger } = this.#options;
+    const { directory, logger } = this.#options;
     if (this.#isFinishing) return;
     this.#isFinishing = true;
-    while (this.#heldBack.size > 0 && !this.#isRetired) {
+    while (this.#heldBack.size > 0 && !this.#lifetime.isStopped) {
       try {
         await directory.persistDeletions();
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
         logger.warn("new partitions wait until the deleted ones are removed", { reason: error.message });
-        await sleep(clock, FORGET_AGAIN_MS);
+        await this.#lifetime.sleep(FORGET_AGAIN_MS);
       }
       for (const id of this.#heldBack) {
         const topic = this.#image.topicById(id);
         if (topic !== undefined && directory.isForgetting(topic.name)) continue;
         this.#heldBack.delete(id);
-        if (topic !== undefined && !this.#isRetired) this.#openReplicasOf(topic);
+        if (topic !== undefined && !this.#lifetime.isStopped) this.#openReplicasOf(topic);
       }
     }
     this.#isFinishing = false;
@@ -196,9 +197,8 @@ export class ServedTopics {
   #openLater(): void {
     if (this.#isOpeningLater) return;
     this.#isOpeningLater = true;
-    this.#options.clock.after(OPEN_AGAIN_MS, () => {
+    this.#lifetime.after(OPEN_AGAIN_MS, () => {
       this.#isOpeningLater = false;
-      if (this.#isRetired) return;
       for (const topic of this.#image.topics()) this.#openReplicasOf(topic);
     });
   }
@@ -242,7 +242,7 @@ export class ServedTopics {
   follow(image: MetadataImage, delta: ImageDelta): void {
     this.#image = image;
     // A cluster goes on while this broker closes its logs: the next start finds out what became of them.
-    if (this.#isRetired && this.#roles !== null) return;
+    if (this.#lifetime.isStopped && this.#roles !== null) return;
     for (const topic of delta.deletedTopics.values()) this.#dropTopic(topic);
     // Configs go first: with a smaller ISR and the old min.insync.replicas, a leader would commit records
     // that the eligible leader replicas lack.
@@ -256,7 +256,7 @@ export class ServedTopics {
 
   /** The stop: readers are woken, and nobody appends any more. */
   retire(): void {
-    this.#isRetired = true;
+    this.#lifetime.stop();
     this.#roles?.stop();
     for (const partition of this.partitions.opened()) partition.retire();
   }
@@ -380,7 +380,7 @@ export class ServedTopics {
     if (tier?.emptyLeaders.holds(log) === true) return undefined;
     const partition = this.#suspended.get(log) ??
       new Partition(log, state.leaderEpoch, this.partitions.traffic.of(topic.id));
-    partition.remote = tier?.remotePartOf(partition) ?? null;
+    if (tier != null) partition.attachRemote(tier.remotePartOf(partition));
     this.#roles?.take(partition, state);
     return partition;
   }

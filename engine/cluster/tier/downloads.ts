@@ -1,3 +1,4 @@
+import { PendingRead } from "../../storage/segment/pending_read.ts";
 import type { ByteRange } from "../../io/object_store.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
@@ -10,17 +11,6 @@ import type { SegmentOutline } from "./segment_outline.ts";
 import type { ChunkPlace } from "./segment_slices.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
-
-/** Thrown by a lookup that cannot be answered from memory and the cache. */
-export class NotYet extends Error {
-  /** Rejects with KafkaError. */
-  readonly download: Promise<void>;
-
-  constructor(download: Promise<void>) {
-    super("a download is under way");
-    this.download = download;
-  }
-}
 
 export interface ReadFailure {
   readonly partition: PartitionId;
@@ -61,11 +51,11 @@ export class Downloads {
     this.#chunkPermits = permits;
   }
 
-  /** Throws NotYet. */
+  /** Throws PendingRead. */
   outline(partition: PartitionId, segment: RemoteSegment): SegmentOutline {
     const known = this.#outlines.get(segment.id);
     if (known === undefined) {
-      throw new NotYet(this.once(partition, segment.id, () => this.#loadOutline(partition, segment)));
+      throw PendingRead.onDownload(this.once(partition, segment.id, () => this.#loadOutline(partition, segment)));
     }
     this.#outlines.delete(segment.id);
     this.#outlines.set(segment.id, known);
@@ -83,16 +73,16 @@ export class Downloads {
     }
   }
 
-  /** The chunk with slice `at`. `isBrief`: the caller may need no other slice. Throws NotYet. */
+  /** The chunk with slice `at`. `isBrief`: the caller may need no other slice. Throws PendingRead. */
   chunk(partition: PartitionId, outline: SegmentOutline, at: number, isBrief = false): FoundChunk {
     const known = this.cachedChunk(outline, at);
     if (known !== null) return known;
     const arriving = this.#arriving.get(sliceKey(outline, at));
-    if (arriving !== undefined) throw new NotYet(arriving);
-    if (!this.cache.isOpen) throw new NotYet(this.once(partition, "cache", () => this.cache.open()));
+    if (arriving !== undefined) throw PendingRead.onDownload(arriving);
+    if (!this.cache.isOpen) throw PendingRead.onDownload(this.once(partition, "cache", () => this.cache.open()));
     const end = isBrief ? at + 1 : this.#endOfNewChunk(outline, at);
     const room = this.cache.reserve(outline.slices.place(at, end).length);
-    throw new NotYet(this.#begin(partition, outline, [at, end], room));
+    throw PendingRead.onDownload(this.#begin(partition, outline, [at, end], room));
   }
 
   cachedChunk(outline: SegmentOutline, at: number): FoundChunk | null {

@@ -14,19 +14,14 @@ export interface Uncopied {
 const RELATIVE_OFFSET_MAX = 0x7fff_ffff;
 
 /** The sealed segments that remote storage lacks, wholly or in part. */
-export function uncopiedOf({
-  copiedUpTo,
-  logStartOffset,
-  readableSegments,
-  sealedSegments,
-}: Log): Uncopied[] {
+export function uncopiedOf({ logStartOffset, readableSegments, sealedSegments, tiering }: Log): Uncopied[] {
   return sealedSegments
     .map((local, at) => ({
       local,
       baseOffset: local.baseOffset,
       nextOffset: readableSegments[at + 1]!.baseOffset,
     }))
-    .filter(({ nextOffset }) => nextOffset > Math.max(copiedUpTo, logStartOffset));
+    .filter(({ nextOffset }) => nextOffset > Math.max(tiering.copiedUpTo, logStartOffset));
 }
 
 /**

@@ -34,7 +34,7 @@ const READER_SURVEY_INTERVALS = 4;
  * RemoteHistory: what one replica knows about its remote part, from the catalog and from the store itself.
  *
  * Invariants:
- *  1  `log.copiedUpTo` counts only copies that this process has found in its cluster's store
+ *  1  `log.tiering.copiedUpTo` counts only copies that this process has found in its cluster's store
  *  2  the log start passes missing records only if a leader has recorded their deletion
  *
  * Owner: a TieredReplica. Errors: promises reject with KafkaError.
@@ -109,7 +109,7 @@ export class RemoteHistory {
 
   recallEpochs(list: SegmentList): void {
     if (!this.isTiered) return;
-    for (let earlier; (earlier = earlierEpochs(list, this.view)).length > 0;) this.log.extendEpochs(earlier);
+    for (let earlier; (earlier = earlierEpochs(list, this.view)).length > 0;) this.log.tiering.extendEpochs(earlier);
   }
 
   /** On the leader: completes the catalog from the store, and corrects a log start that is too low. */
@@ -160,14 +160,15 @@ export class RemoteHistory {
     this.#verdicts.set(segment, true);
   }
 
-  /** Raises `log.copiedUpTo` as far as the store really has the catalog's copies. */
+  /** Raises `log.tiering.copiedUpTo` as far as the store really has the catalog's copies. */
   async verifyCopies(list: SegmentList): Promise<void> {
     const [context, verdicts, { id, log }] = [this.#context, this.#verdicts, this];
     const isVerified = (segment: RemoteSegment): boolean => verdicts.get(segment) === true;
     // A follower asks again in its next pass; a leader copies the records anew.
     const lacking = new Set(this.survey?.absent);
     for (let from = log.localStartOffset; log === this.log && this.isTiered && this.#owner().isOwner;) {
-      from = log.copiedUpTo = list.copiedUpTo(from, this.view, isVerified);
+      from = list.copiedUpTo(from, this.view, isVerified);
+      log.tiering.confirmCopies(from);
       const next = list
         .wholeAt(from, this.view)
         .findLast((each) => !verdicts.has(each) && !lacking.has(each.id));
@@ -189,7 +190,7 @@ export class RemoteHistory {
     if (survey === null) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition has changed");
     const { later, replaced, unlisted } = survey;
     // Until the store has other records at their offsets, a recovery should still find the later ones.
-    const isOvertaken = later.some(({ baseOffset }) => baseOffset < log.copiedUpTo);
+    const isOvertaken = later.some(({ baseOffset }) => baseOffset < log.tiering.copiedUpTo);
     const dropped = [...replaced, ...(isOvertaken ? later : [])]
       .map(({ id }) => id)
       .filter((id) => unlisted.has(id));

@@ -12,13 +12,12 @@ import type {
   RemoteRead,
   TieredLeader,
 } from "../../storage/partition/remote_part.ts";
-import { ColdRead } from "../../storage/segment/pending_read.ts";
+import { PendingRead } from "../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "../../storage/segment/time_index.ts";
 import { collectAborted } from "../../storage/segment/txn_index.ts";
 import type { AbortedTransaction } from "../../storage/segment/txn_index.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
-import { NotYet } from "./downloads.ts";
 import type { Downloads, FoundChunk } from "./downloads.ts";
 import { findRemoteStart } from "./follower_start.ts";
 import type { AgreedSegment } from "./segment_list.ts";
@@ -36,14 +35,14 @@ const NO_POSITION = { offset: -1 as Offset, file: null, position: 0 };
  *
  *   offset -> segment of this lineage -> outline -> chunk in the cache -> file ranges
  *
- * Each step that is not at hand throws NotYet, and the read begins anew after the download.
+ * Each step that is not at hand throws PendingRead, and the read begins anew after the download.
  */
 export class RemoteReader implements RemotePart {
   readonly #context: TierContext;
   readonly #downloads: Downloads;
   readonly #replica: TieredReplica;
   /** A fetch of many partitions asks each again whenever one of them has records. */
-  #waiting: { readonly read: RemoteRead; readonly download: Promise<void> } | null = null;
+  #waiting: { readonly read: RemoteRead; readonly pending: PendingRead } | null = null;
 
   constructor(context: TierContext, downloads: Downloads, replica: TieredReplica) {
     this.#context = context;
@@ -51,37 +50,39 @@ export class RemoteReader implements RemotePart {
     this.#replica = replica;
   }
 
-  planRead(read: RemoteRead): RemotePlan | Promise<void> {
+  planRead(read: RemoteRead): RemotePlan | PendingRead {
     const waiting = this.#waiting;
     if (waiting?.read.from === read.from && waiting.read.isCommitted === read.isCommitted) {
-      return waiting.download;
+      return waiting.pending;
     }
     this.#downloads.noteReader(this.#replica.id);
     try {
       return this.#plan(read);
     } catch (error) {
-      if (error instanceof ColdRead) return error.warm();
-      if (error instanceof NotYet) return this.#waitFor(read, error.download);
+      if (error instanceof PendingRead) return this.#waitFor(read, error);
       if (error instanceof DiskFault && this.#downloads.cache.noteUnreadable(error.path)) {
-        return Promise.resolve();
+        return PendingRead.onDownload(Promise.resolve());
       }
       throw error;
     }
   }
 
-  #waitFor(read: RemoteRead, download: Promise<void>): Promise<void> {
+  #waitFor(read: RemoteRead, pending: PendingRead): PendingRead {
+    // A parked fetch loads nothing itself, so a cold chunk of the cache counts as a download.
+    if (pending.source === "disk") return PendingRead.onDownload(pending.load());
     const ended = (): void => {
-      if (this.#waiting?.download === download) this.#waiting = null;
+      if (this.#waiting?.pending === pending) this.#waiting = null;
     };
-    this.#waiting = { read, download };
-    void download.then(ended, ended);
-    return download;
+    this.#waiting = { read, pending };
+    void pending.load().then(ended, ended);
+    return pending;
   }
 
   async copiedUpTo(): Promise<Offset> {
     await this.#replica.refresh();
     // The log counts only the copies that this process has verified.
-    const { copiedUpTo, localStartOffset } = this.#replica.log;
+    const { localStartOffset, tiering } = this.#replica.log;
+    const { copiedUpTo } = tiering;
     return Math.max(copiedUpTo, localStartOffset) as Offset;
   }
 
@@ -131,7 +132,7 @@ export class RemoteReader implements RemotePart {
       if (offset < logStartOffset || offset >= localStartOffset || replica.find(offset) !== null) return;
       throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `no remote segment is known for offset ${offset}`);
     };
-    throw new NotYet(
+    throw PendingRead.onDownload(
       this.#downloads.once(replica.id, `${replica.id.topicId} ${replica.id.index} ${offset}`, look),
     );
   }
@@ -173,7 +174,7 @@ export class RemoteReader implements RemotePart {
         found = found.end < log.localStartOffset ? this.#replica.find(found.end) : null;
       }
     } catch (error) {
-      if (!(error instanceof NotYet)) throw error; // the next read goes on from here
+      if (!(error instanceof PendingRead)) throw error; // the next read goes on from here
     }
   }
 
@@ -278,8 +279,8 @@ async function whenThere<Result>(lookUp: () => Result): Promise<Result> {
     try {
       return lookUp();
     } catch (error) {
-      if (!(error instanceof NotYet)) throw error;
-      await error.download;
+      if (!(error instanceof PendingRead)) throw error;
+      await error.load();
     }
   }
 }

@@ -2,7 +2,6 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { TAKE_OVER } from "../../core/config/remote_settings.ts";
 import type { TieringConfigName } from "../../core/config/tiering_config.ts";
-import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -237,7 +236,7 @@ export class Tier {
     this.emptyLeaders.tick();
     for (const jobs of this.#replicas()) {
       const { clean, copy, replica, retain } = jobs;
-      if (!isOwner) replica.log.copiedUpTo = 0 as Offset;
+      if (!isOwner) replica.log.tiering.forgetCopies();
       if (replica.obstacle === null) jobs.caughtUpAtMs = nowMs;
       if (isOwner && (!this.#wasOwner || replica.hasSegmentToCopy)) copy.wake();
       retain.tick(intervalMs);

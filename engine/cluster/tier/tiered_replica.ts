@@ -171,7 +171,7 @@ export class TieredReplica {
     const { survey, view } = this.history;
     if (survey?.isOfOwner !== true || !this.#owner().isOwner) return { listed: [], unlisted: [] };
     const [gap] = gapsIn(survey.list.finished, view, survey.absent);
-    const copiedUpTo = gap?.from ?? (Math.max(this.log.copiedUpTo, view.logStartOffset) as Offset);
+    const copiedUpTo = gap?.from ?? (Math.max(this.log.tiering.copiedUpTo, view.logStartOffset) as Offset);
     const isStale = (segment: RemoteSegment): boolean => this.#catalog.isStale(segment);
     const leader = { ...view, ...this.#retention, leaderEpoch: survey.leaderEpoch, copiedUpTo, isStale };
     // What an interrupted upload or deletion has left says nothing about where its records end.
@@ -233,8 +233,8 @@ export class TieredReplica {
     const { clock, logger } = this.#context;
     for (let isMoreDue = true; isMoreDue && this.log.isOpen && !this.#context.isStopped;) {
       await this.#persistStart();
-      await this.log.deletionSync;
-      if (!this.#owner().isOwner) this.log.copiedUpTo = 0 as Offset;
+      await this.log.retention.deletionSync;
+      if (!this.#owner().isOwner) this.log.tiering.forgetCopies();
       isMoreDue = await enforceAndTell(this.log, logger, clock.wallMs(), this.partition.highWatermark, 1);
     }
   }
@@ -242,10 +242,11 @@ export class TieredReplica {
   /** Otherwise a restart would look for these records in the store. A full disk is freed all the same. */
   async #persistStart(): Promise<void> {
     const { log } = this;
-    const { logStartOffset, persistedStart, sealedSegments } = log;
+    const { logStartOffset, sealedSegments } = log;
+    const { persistedStart } = log.tiering;
     if (logStartOffset <= Math.max(persistedStart, sealedSegments[0]?.baseOffset ?? Infinity)) return;
     await this.#context.host.persistLogStarts().catch(onlyKafkaErrors);
-    log.persistedStart = logStartOffset;
+    log.tiering.confirmStart(logStartOffset);
   }
 
   /** remote.log.delete.on.disable */

@@ -94,7 +94,7 @@ async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise
   } catch (error) {
     requireLeading(); // else the path may have named another file
     if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE)
-      log.suspect(local.baseOffset);
+      log.damage.suspect(local.baseOffset);
     throw error;
   }
   return file;

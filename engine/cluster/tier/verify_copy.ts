@@ -11,7 +11,7 @@ import {
   nextOffsetOf,
 } from "../../core/model/record_batch.ts";
 import type { Log } from "../../storage/log/log.ts";
-import { ColdRead } from "../../storage/segment/pending_read.ts";
+import { PendingRead } from "../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { fileSource } from "./file_source.ts";
 import { keysOf } from "./object_layout.ts";
@@ -70,8 +70,8 @@ async function headerAt({ clock }: TierContext, log: Log, offset: Offset): Promi
       const header = await fileSource(range.file, 0, clock).read({ ...range, length: BATCH_HEADER_BYTES });
       return magicOf(header, 0) === MAGIC_V2 && baseOffsetOf(header, 0) <= offset ? header : null;
     } catch (error) {
-      if (!(error instanceof ColdRead)) throw error;
-      await error.warm();
+      if (!(error instanceof PendingRead)) throw error;
+      await error.load();
     }
   }
 }

@@ -19,7 +19,7 @@ import type { BatchFate, CleaningRules } from "./clean_rules.ts";
 import type { DirtyRange } from "./clean_selection.ts";
 import { CleanedTransactions } from "./clean_transactions.ts";
 import type { Log } from "../log/log.ts";
-import { COLD_LOOKS_MAX, ColdRead } from "../segment/pending_read.ts";
+import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { segmentSettings } from "../log/log_segments.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
@@ -132,7 +132,7 @@ class LogCleaning {
   }
 
   async run(): Promise<CleaningResult> {
-    await this.#task.log.resumeSwap();
+    await this.#task.log.compaction.resumeSwap();
     await this.#fillMap();
     const endOffset = (this.#map.latestOffset + 1) as Offset;
     assert(endOffset > this.#task.range.firstDirtyOffset, "a cleaning gets on", endOffset);
@@ -271,16 +271,16 @@ class LogCleaning {
     for (let looks = 0; ; looks++) {
       this.#guard([segment]);
       scanner.mayWait = looks >= COLD_LOOKS_MAX;
-      let cold: ColdRead;
+      let cold: PendingRead;
       try {
         return positionOf(segment, offset, scanner);
       } catch (error) {
-        if (!(error instanceof ColdRead)) throw error;
+        if (!(error instanceof PendingRead)) throw error;
         cold = error;
       } finally {
         scanner.mayWait = true;
       }
-      await pace.during(cold.warm());
+      await pace.during(cold.load());
     }
   }
 
@@ -320,7 +320,7 @@ class LogCleaning {
       if (!this.#hasSwapped) await pace.during(this.#task.beforeFirstSwap());
       this.#hasSwapped = true;
       this.#guard(group);
-      if (!await log.swapSegments(group, sealed, output.endOffset)) {
+      if (!await log.compaction.swap(group, sealed, output.endOffset)) {
         throw new CleaningAborted("the log changed during compaction");
       }
       pace.check();

@@ -26,7 +26,7 @@ const NEVER_MS = INT64_MAX;
 /**
  * When retention can first delete something of a log that nobody has opened, after a clean stop: its names
  * and sizes tell, and the last entry of a time index. So a start with a hundred thousand logs opens none.
- * At or before `nowMs`: open it now; then Log.enforceRetention decides, or the cleaner. Throws DiskFault.
+ * At or before `nowMs`: open it now; then Log.retention.enforce decides, or the cleaner. Throws DiskFault.
  */
 export function expiresAtMs(log: ClosedLog, nowMs: TimestampMs): number {
   const { config, logStartOffset } = log;

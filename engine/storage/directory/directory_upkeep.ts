@@ -152,7 +152,7 @@ export class DirectoryUpkeep {
     );
     this.#every(settings.producerExpirationIntervalMs, () =>
       this.#once("producer expiration", () =>
-        this.#work.run(this.#options.entries(), ({ log }) => log?.expireProducers(clock.wallMs()))),
+        this.#work.run(this.#options.entries(), ({ log }) => log?.producers.expire(clock.wallMs()))),
     );
     this.#timers.push(
       clock.after(settings.retentionFirstCheckMs, () => {
@@ -188,7 +188,7 @@ export class DirectoryUpkeep {
       const quiet: Log[] = [];
       await this.#forOpenLogs((log) => {
         if (log.isOnDisk && this.#saved.get(log) !== log.writtenOffset) return this.#saveIndexes(log);
-        if (!log.isTidy) quiet.push(log);
+        if (!log.upkeep.isTidy) quiet.push(log);
       });
       if (quiet.length > 0) await this.#tidy(quiet);
       await this.#forOpenLogs((log) => this.#noteRecoveryPoint(log));
@@ -253,7 +253,7 @@ export class DirectoryUpkeep {
   #saveIndexes(log: Log): Soon<void> {
     this.#saved.set(log, log.writtenOffset);
     // A short one is scanned as fast as it is taken up behind a snapshot.
-    if (log.activeBytes > SHORT_BYTES_MAX) return this.#guarded(log, "indexes", () => log.checkpoint());
+    if (log.activeBytes > SHORT_BYTES_MAX) return this.#guarded(log, "indexes", () => log.upkeep.checkpoint());
   }
 
   /** The oldest segment of each log, then what is left of those that have more to delete. */
@@ -275,7 +275,7 @@ export class DirectoryUpkeep {
   #deleteOldest(log: Log): Soon<boolean> {
     const { clock, disk } = this.#options.environment;
     if (!log.isOnDisk || disk.fault !== null) return false;
-    if (log.deletionSync !== null) return true;
+    if (log.retention.deletionSync !== null) return true;
     const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
     const enforce = () => enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1);
     return andThen(this.#guarded(log, "retention", enforce), (isMoreDue) => isMoreDue === true);
@@ -285,7 +285,7 @@ export class DirectoryUpkeep {
   async #deleteRest(log: Log): Promise<void> {
     try {
       while (!this.#isStopped && log.isOpen) {
-        await log.deletionSync;
+        await log.retention.deletionSync;
         if (this.#isStopped || !await this.#deleteOldest(log)) return;
       }
     } catch (error) {

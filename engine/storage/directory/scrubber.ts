@@ -139,7 +139,7 @@ export class Scrubber {
     const ranges = await damageInRecovery(disk, log, target, offset);
     const keptUpTo = Math.min(offset, committed);
     if (!ranges.some(({ from, to }) => from < keptUpTo && to > log.logStartOffset)) return false;
-    const isKnown = log.damage.some(({ file }) => file === target.file);
+    const isKnown = log.damage.known.some(({ file }) => file === target.file);
     if (!isKnown) this.#repairer?.suspect({ topic, partition, offset: target.baseOffset });
     return true;
   }
@@ -248,7 +248,7 @@ export class Scrubber {
       if (!(error instanceof ScanEnded || error instanceof DiskFault)) throw error;
       if (this.#lifetime.isStopped || rate() === 0 || entry.log !== target.log) return offset;
       // A segment that is gone needs no second try: compaction verifies what it copies.
-      await target.log?.retention;
+      await target.log?.retention.running;
       if (this.#isCurrent(target)) this.#report(error);
     }
     return target.isActive ? null : target.endOffset;

@@ -18,15 +18,15 @@ export async function tidyLogs(logs: readonly Log[], work: SlicedWork): Promise<
   for (let from = 0; from < logs.length; from += LOGS_AT_ONCE) {
     const tidied = new Map<Log, number>();
     await work.run(logs.slice(from, from + LOGS_AT_ONCE), (log) =>
-      whileOpen(log, andThen(log.tidyFiles(), (changes) => {
+      whileOpen(log, andThen(log.upkeep.tidyFiles(), (changes) => {
         if (changes !== null) tidied.set(log, changes);
       })));
     await flushAll(tidied.keys());
-    await work.run(tidied, ([log, changes]) => whileOpen(log, log.tidyProducers(changes)));
+    await work.run(tidied, ([log, changes]) => whileOpen(log, log.upkeep.tidyProducers(changes)));
     await flushAll(tidied.keys());
     // Stopped in between, some lack their second half.
     if (work.isStopped) return;
-    for (const [log, changes] of tidied) log.tidied(changes);
+    for (const [log, changes] of tidied) log.upkeep.tidied(changes);
   }
 }
 

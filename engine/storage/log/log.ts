@@ -5,7 +5,7 @@ import { durabilityOf } from "../../core/config/durability.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
-import { isCompacted, isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
+import { isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -20,7 +20,7 @@ import {
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { ScannedBatch, Soon } from "../../io/disk.ts";
-import { andThen, attempt, inOrder, runNow, waitFor } from "../../io/file_steps.ts";
+import { andThen, attempt, inOrder } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
@@ -33,13 +33,19 @@ import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts
 import type { EndTransactionMarker, TransactionEnd } from "../segment/control_record.ts";
 import { planCopy } from "./copy_plan.ts";
 import { EpochFile } from "./epoch_file.ts";
-import type { EpochEntry, EpochHistory } from "./epoch_history.ts";
+import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
 import { GroupCommit } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
 import { LogSegments, segmentSettings } from "./log_segments.ts";
 import type { SegmentView } from "./log_segments.ts";
+import { LogCompaction } from "./log_compaction.ts";
+import { LogDamage } from "./log_damage.ts";
+import { LogRetention } from "./log_retention.ts";
+import { LogTiering } from "./log_tiering.ts";
+import { LogUpkeep } from "./log_upkeep.ts";
+import type { LogParts } from "./log_parts.ts";
 import { LogTail } from "./log_tail.ts";
 import { PartitionFiles } from "./partition_files.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
@@ -49,13 +55,11 @@ import type {
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
 import { blameEveryRecord } from "./record_blame.ts";
-import { floorIndex, planRead } from "./read_planner.ts";
+import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
 import { RecoveryAids } from "./recovery_aids.ts";
 import { StepQueue, unattended } from "./step_queue.ts";
-import { intactSegments } from "./damage.ts";
-import type { SegmentDamage } from "./damage.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
@@ -123,13 +127,13 @@ export class Log {
   readonly dir: string;
   /** What opening found and did. */
   readonly recovery: RecoveryReport;
-  /** What the scrub has found, which sets it. No read returns these ranges. */
-  damage: readonly SegmentDamage[] = [];
-  /** Remote storage has all records from the local start up to here. Tiered storage sets it. */
-  copiedUpTo = 0 as Offset;
-  /** Set by tiered storage: a log start that the checkpoint has. A tiered log finds its start only there. */
-  persistedStart = 0 as Offset;
+  readonly retention: LogRetention;
+  readonly compaction: LogCompaction;
+  readonly damage: LogDamage;
+  readonly tiering: LogTiering;
+  readonly upkeep: LogUpkeep;
 
+  readonly #parts: LogParts;
   readonly #environment: LogEnvironment;
   #config: LogConfig;
   readonly #commit: GroupCommit;
@@ -143,15 +147,10 @@ export class Log {
   readonly #tail: LogTail;
   #logStartOffset: Offset;
   #state: "open" | "closing" | "closed" = "open";
-  /** Counts appends, rolls and whatever else leaves a stop something to write. */
-  #changes = 0;
-  /** As of this many changes the files are as a stop leaves them. */
-  #tidyChanges = 0;
   #hasListener = false;
   /** The last batch of the leader was refused for lack of disk space. */
   #hasRefusedCopy = false;
   readonly #isScannedWhole: boolean;
-  readonly #persistRecoveryPoint: LogOptions["persistRecoveryPoint"];
 
   private constructor(options: LogOptions, recovered: RecoveredLog) {
     const { config, dir, environment } = options;
@@ -162,7 +161,6 @@ export class Log {
     this.partition = options.partition;
     this.topicId = options.topicId;
     this.#isScannedWhole = options.isScannedWhole === true;
-    this.#persistRecoveryPoint = options.persistRecoveryPoint;
     this.recovery = recovered.report;
     this.#producers = recovered.producers;
     this.#epochs = recovered.epochs;
@@ -194,7 +192,22 @@ export class Log {
     });
     const parts = { commit: this.#commit, files: this.#files, epochFile: this.#epochFile };
     finishRecovery(recovered, options, parts);
-    if (recovered.scannedLogs.length > 0) this.#changes++;
+    this.#parts = {
+      log: this,
+      environment,
+      segments: this.#segments,
+      epochFile: this.#epochFile,
+      aids: this.#aids,
+      queue: this.#queue,
+      changes: recovered.scannedLogs.length > 0 ? 1 : 0,
+      rollAtEnd: () => this.#rollTo(this.logEndOffset),
+      moveStart: (offset) => this.#moveStart(offset),
+    };
+    this.tiering = new LogTiering(this.#parts);
+    this.retention = new LogRetention(this.#parts, this.tiering);
+    this.compaction = new LogCompaction(this.#parts, options.persistRecoveryPoint);
+    this.damage = new LogDamage(this.#parts);
+    this.upkeep = new LogUpkeep(this.#parts);
     this.#tail = new LogTail({
       environment,
       config,
@@ -313,7 +326,7 @@ export class Log {
     const { gate, stall } = this.#environment;
     if (stall.isStalled) return Impairment.DISK_STALLED;
     if (gate.reason !== null) return Impairment.DISK_FULL;
-    const isDamaged = this.damage.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
+    const isDamaged = this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
     return isDamaged ? Impairment.DAMAGED : Impairment.NONE;
   }
 
@@ -326,7 +339,7 @@ export class Log {
 
   configure(config: LogConfig): void {
     if (!config.remoteStorageEnable) {
-      this.copiedUpTo = 0 as Offset;
+      this.tiering.forgetCopies();
       this.#moveStart(this.localStartOffset);
     }
     this.#config = config;
@@ -597,7 +610,7 @@ export class Log {
   ): AppendResult {
     const producer = this.#environment.scan;
     const { maxTimestamp } = plan;
-    this.#changes++;
+    this.#parts.changes++;
     const lastOffset = (baseOffset + producer.lastOffsetDelta) as Offset;
     const batch = { records, batchBytes, baseOffset, maxTimestamp, producer, marker };
     const settled = this.#tail.append(batch);
@@ -637,7 +650,7 @@ export class Log {
    */
   async persistEmptyStart(): Promise<void> {
     if (this.#segments.newest !== null || this.logEndOffset === 0) return;
-    this.#changes++;
+    this.#parts.changes++;
     await andThen(this.#start(this.logEndOffset), () => this.#commit.flush());
   }
 
@@ -660,7 +673,7 @@ export class Log {
 
   #rollTo(baseOffset: Offset): Soon<void> {
     if (baseOffset === this.#segments.newest!.baseOffset) return this.#queue.drained();
-    this.#changes++;
+    this.#parts.changes++;
     const rolled = this.#planSegment(baseOffset, () => inOrder(
       this.#epochFile.storeIfLacking(),
       this.#segments.roll(this.#producers),
@@ -690,7 +703,7 @@ export class Log {
 
   /**
    * The bytes for a fetch at `from`: no batch that ends at or beyond `upTo`. Reads no more than batch
-   * headers near both ends. Throws DiskFault, KafkaError (damage), and ColdRead unless it `mayWait`.
+   * headers near both ends. Throws DiskFault, KafkaError (damage), and PendingRead unless it `mayWait`.
    */
   planRead(
     from: Offset,
@@ -702,7 +715,7 @@ export class Log {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
     if (from >= bound) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
-    const segments = this.damage.length === 0 ? this.#segments.all : this.#intactFrom(from);
+    const segments = this.damage.intactFrom(from);
     return planRead(segments, this.#environment.scanner, {
       from,
       upTo: bound,
@@ -717,20 +730,6 @@ export class Log {
   /** Of the producer snapshots, ascending. */
   get snapshotOffsets(): readonly Offset[] {
     return this.#segments.snapshotOffsets;
-  }
-
-  /** A reader has failed at `offset`: the scrub verifies that segment ahead of its turn. */
-  suspect(offset: Offset): void {
-    const { all } = this.#segments;
-    const segment = all[floorIndex(all, offset)];
-    if (segment === undefined) return;
-    this.#environment.suspects.add(segment.file, { topic: this.topic, partition: this.partition, offset });
-  }
-
-  /** In a cluster the error is one after which clients look for the new leader and try again. */
-  #intactFrom(from: Offset): readonly ReadableSegment[] {
-    const errorCode = this.#environment.hasPeers ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.CORRUPT_MESSAGE;
-    return intactSegments(this.#segments.all, this.damage, from, errorCode);
   }
 
   /** Aborted transactions that overlap [from, upTo). */
@@ -775,77 +774,6 @@ export class Log {
     return this.#logStartOffset;
   }
 
-  /**
-   * Deletes whole segments as retention.ms, retention.bytes and the log start say. Returns how many were due:
-   * more than `countMax` were not deleted. Waits for the disk, which must have no threads.
-   */
-  enforceRetention(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): number {
-    return runNow(this.#retention(nowMs, highWatermark, countMax));
-  }
-
-  /** The same without holding up the event loop. */
-  enforceRetentionSoon(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): Soon<number> {
-    if (this.#segments.retention !== null) return 0;
-    return this.#segments.retain(this.#retention(nowMs, highWatermark, countMax));
-  }
-
-  *#retention(nowMs: TimestampMs, highWatermark: Offset, countMax: number): Steps<number> {
-    const segments = this.#segments;
-    if (this.#state !== "open" || segments.active === null) return 0;
-    if (segments.isSwapping) {
-      segments.resumeSwap().catch(ignore);
-      return 0; // the next look comes soon enough
-    }
-    const { config } = this;
-    const expired = yield* segments.countExpired(() => {
-      const { logEndOffset, logStartOffset } = this;
-      return { config: withLocalRetention(this.#config), logEndOffset, logStartOffset, highWatermark, nowMs };
-    });
-    if (expired === 0 || !this.isOpen) return 0;
-    const due = isOffloaded(this.#config) ? yield* this.#countCopied(expired) : expired;
-    if (due === 0 || !this.isOpen || isOffloaded(config) !== isOffloaded(this.#config)) return 0;
-    const count = Math.min(due, countMax);
-    if (count === segments.all.length) yield* waitFor(this.#rollTo(this.logEndOffset));
-    if (count > segments.sealed.length) return 0;
-    this.#changes++;
-    const onDeleted = (): void => {
-      if (!isOffloaded(config) || !isOffloaded(this.#config)) this.#moveStart(segments.all[0]!.baseOffset);
-    };
-    yield* segments.deleteOldest(count, this.#config.fileDeleteDelayMs, onDeleted);
-    return due;
-  }
-
-  /** L7: how many of the expired segments may go. An expired active one is rolled, so that it gets copied. */
-  *#countCopied(expired: number): Steps<number> {
-    const { all, sealed } = this.#segments;
-    const isStartSafe = this.#logStartOffset <= Math.max(this.persistedStart, all[0]!.baseOffset);
-    const safeUpTo = isStartSafe ? Math.max(this.copiedUpTo, this.#logStartOffset) : this.persistedStart;
-    const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
-    const isAllCopied = sealed.slice(copied).every(({ readableBytes }) => readableBytes === 0);
-    if (expired === all.length && isAllCopied) yield* waitFor(this.#rollTo(this.logEndOffset));
-    return Math.min(expired, copied);
-  }
-
-  /** For a tiered log whose epoch file was lost: these were in force before all that it knows of. */
-  extendEpochs(earlier: readonly EpochEntry[]): void {
-    for (const { epoch, startOffset } of earlier.toReversed()) {
-      if (this.#epochs.entries.length === 0) this.#epochs.assign(epoch, startOffset);
-      else this.#epochs.reachBack(epoch, startOffset);
-    }
-    this.#epochs.truncateFromStart(this.#logStartOffset);
-    this.#epochFile.lags = true;
-  }
-
-  /** While it runs, a segment's files may have lost their names. */
-  get retention(): Promise<unknown> | null {
-    return this.#segments.retention;
-  }
-
-  /** See LogSegments: who deletes more waits for it first. */
-  get deletionSync(): Promise<void> | null {
-    return this.#segments.deletionSync;
-  }
-
   #moveStart(offset: Offset): void {
     if (offset <= this.#logStartOffset) return;
     this.#logStartOffset = offset;
@@ -868,95 +796,11 @@ export class Log {
     return this.#segments.active?.baseOffset ?? this.logEndOffset;
   }
 
-  /** Before a compaction: ends the last one, should a fault have kept it from that. Rejects with a fault. */
-  resumeSwap(): Promise<void> {
-    return this.#segments.resumeSwap();
-  }
-
-  /**
-   * Replaces neighbouring segments by the one that a compaction made of them (LogSegments.swap). False:
-   * they are not all there any more. Rejects with a DiskFault.
-   */
-  async swapSegments(
-    old: readonly SealedSegment[],
-    cleaned: SealedSegment,
-    contentEnd: Offset,
-  ): Promise<boolean> {
-    const isShared = this.#persistRecoveryPoint !== undefined;
-    if (isShared && !await this.#moveRecoveryPointTo(cleaned.nextOffset)) return false;
-    while (this.#segments.retention !== null) await this.#segments.retention;
-    if (this.#state !== "open") return false;
-    this.#changes++;
-    return this.#segments.swap(old, cleaned, contentEnd, this.#config.fileDeleteDelayMs);
-  }
-
-  /** A replica's recovery tells the gaps of compaction from lost writes by the recovery point. */
-  async #moveRecoveryPointTo(offset: Offset): Promise<boolean> {
-    if (this.isOpen && this.recoveryPoint < offset) {
-      await this.flush();
-      await this.#environment.syncer.retire();
-    }
-    if (!this.isOpen || this.recoveryPoint < offset) return false;
-    await this.#persistRecoveryPoint!(this.recoveryPoint);
-    return true;
-  }
-
-  /** Forgets producers that were idle for longer than producer.id.expiration.ms. Returns how many. */
-  expireProducers(nowMs: TimestampMs): number {
-    return this.#producers.expire(nowMs);
-  }
-
   // Durability and the end
 
   /** Everything appended so far is durable when this resolves. Rejects with a DiskFault. */
   flush(): Promise<void> {
     return andThen(this.written(), () => this.#commit.flush()) as Promise<void>;
-  }
-
-  /**
-   * Writes what exists in memory only, index entries and producers, so that a scan after an unclean stop
-   * starts here and not at the front of the active segment. Its syncs run aside: nobody waits for them.
-   * Fails with a DiskFault.
-   */
-  checkpoint(): Soon<void> {
-    if (this.#state !== "open") return;
-    this.writeStaged();
-    return this.#queue.run(this.#aids.checkpoint(this.#logStartOffset));
-  }
-
-  /** The files are as a clean stop leaves them: it has nothing to write. */
-  get isTidy(): boolean {
-    return this.#changes === this.#tidyChanges;
-  }
-
-  /**
-   * Makes them so while the log is open, for one that is quiet, in steps between which the caller flushes:
-   * see tidy_logs.ts. Returns the changes that `tidied` is to confirm, or null when this is not the time.
-   * Fails with a DiskFault.
-   */
-  tidyFiles(): Soon<number | null> {
-    const isTime = this.#state === "open" && this.isOnDisk && !this.isTidy && !this.#segments.isSwapping;
-    if (!isTime) return null;
-    this.writeStaged();
-    const changes = this.#changes;
-    const steps = inOrder(this.#epochFile.storeIfLagging(), this.#unlessChanged(changes, this.#aids.trim()));
-    return andThen(this.#queue.run(steps), () => changes);
-  }
-
-  /** The second step, once the first one is on the device; nothing when the log has changed since. */
-  tidyProducers(changes: number): Soon<void> {
-    if (this.#state !== "open") return;
-    const steps = this.#aids.keepProducers(this.#logStartOffset, false);
-    return this.#queue.run(this.#unlessChanged(changes, steps));
-  }
-
-  *#unlessChanged(changes: number, steps: Steps): Steps {
-    if (this.#changes === changes) yield* steps;
-  }
-
-  /** Both are on the device. */
-  tidied(changes: number): void {
-    this.#tidyChanges = changes;
   }
 
   /**
@@ -970,7 +814,7 @@ export class Log {
     try {
       await this.#quiet();
       await this.#queue.run(this.#epochFile.storeIfLagging());
-      const hasFiles = !this.isTidy && this.#segments.active !== null;
+      const hasFiles = !this.upkeep.isTidy && this.#segments.active !== null;
       if (hasFiles) {
         await this.#queue.run(this.#aids.trim());
         this.#segments.hurryDeletions();

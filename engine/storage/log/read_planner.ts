@@ -24,7 +24,7 @@ export interface ReadRequest {
   readonly minOneBatch: boolean;
   /** Usually `upTo` itself: the tail of the log is read more than the rest of it. */
   readonly known: KnownPosition;
-  /** False: a ColdRead is thrown where the disk would have to be waited for. */
+  /** False: a PendingRead is thrown where the disk would have to be waited for. */
   readonly mayWait?: boolean;
   /** Set: the same goes for files that are not open yet, which the threads of this disk open. */
   readonly opener?: Disk | undefined;
@@ -32,7 +32,7 @@ export interface ReadRequest {
 
 /**
  * Finds the bytes for a fetch. `segments` ascend by offset, the last may be growing. Reads batch headers
- * near both ends, nothing else. Throws DiskFault, KafkaError (damage), ColdRead.
+ * near both ends, nothing else. Throws DiskFault, KafkaError (damage), PendingRead.
  */
 export function planRead(
   segments: readonly ReadableSegment[],

@@ -4,16 +4,16 @@ import { andThen } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "./log.ts";
 
-/** Log.enforceRetentionSoon, with a line for whoever will ask where the records went. True: more is due. */
+/** Log.retention.enforce, with a line for whoever will ask where the records went. True: more is due. */
 export function enforceAndTell(
   log: Log,
   logger: Logger,
-  ...bounds: Parameters<Log["enforceRetentionSoon"]>
+  ...bounds: Parameters<Log["retention"]["enforce"]>
 ): Soon<boolean> {
   const { config, localStartOffset: startBefore, readableSegments } = log;
   const { retentionBytes, retentionMs } = withLocalRetention(config);
   const kind = isOffloaded(config) ? "local.retention" : "retention";
-  return andThen(log.enforceRetentionSoon(...bounds), (due) => {
+  return andThen(log.retention.enforce(...bounds), (due) => {
     const firstBase = log.readableSegments[0]?.baseOffset ?? 0;
     const deleted = readableSegments.filter(({ baseOffset }) => baseOffset < firstBase);
     if (deleted.length === 0) return false;

@@ -1,5 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { assert } from "../../core/base/assert.ts";
+import { PendingRead } from "../segment/pending_read.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ScannedBatch } from "../../io/disk.ts";
@@ -50,8 +51,8 @@ export interface FetchPlan {
   readonly logStartOffset: Offset;
   /** Null unless isolation is "committed". */
   readonly abortedTransactions: readonly AbortedProducer[] | null;
-  /** The records are on their way from remote storage. Waiters are woken when this is settled. */
-  readonly download?: Promise<void>;
+  /** The records are not here yet, so the plan is empty. */
+  readonly pending?: PendingRead;
 }
 
 export interface AbortedProducer {
@@ -71,6 +72,12 @@ export type TransactionEndListener = (
   committed: boolean,
 ) => void;
 
+type Role =
+  | { readonly kind: "alone" | "following" }
+  | { readonly kind: "leading"; readonly leadership: Leadership; readonly options: LeadingOptions };
+
+const ALONE: Role = { kind: "alone" };
+const FOLLOWING: Role = { kind: "following" };
 const NO_RANGES: readonly FileRange[] = [];
 
 /**
@@ -90,14 +97,10 @@ export class Partition {
   readonly topic: string;
   readonly topicId: Uuid;
   readonly index: number;
-  /** Set by the store of a node that has tiered storage. */
-  remote: RemotePart | null = null;
+  #remote: RemotePart | null = null;
   #log: Log;
   #leaderEpoch: LeaderEpoch;
-  /** Null: this replica is the only one, and everything takes the short way; or another one leads. */
-  #leadership: Leadership | null = null;
-  #leading: LeadingOptions | null = null;
-  #isFollowing = false;
+  #role: Role = ALONE;
   /** Of a partition with several replicas. */
   #sharedHighWatermark: Offset | null = null;
   readonly #commits = new CommitWaiters();
@@ -123,6 +126,15 @@ export class Partition {
   /** Another one after a cut. */
   get log(): Log {
     return this.#log;
+  }
+
+  /** Null unless the node has tiered storage. */
+  get remote(): RemotePart | null {
+    return this.#remote;
+  }
+
+  attachRemote(remote: RemotePart): void {
+    this.#remote = remote;
   }
 
   get leaderEpoch(): LeaderEpoch {
@@ -156,7 +168,7 @@ export class Partition {
 
   /** This node answers clients for it. */
   get isLed(): boolean {
-    return !this.#isFollowing && !this.isGone;
+    return !this.isFollowing && !this.isGone;
   }
 
   /**
@@ -166,8 +178,7 @@ export class Partition {
   becomeLeader(leaderEpoch: LeaderEpoch): void {
     assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
     this.#leaderEpoch = leaderEpoch;
-    this.#isFollowing = false;
-    this.#leadership = null;
+    this.#role = ALONE;
     // A closed log may be under truncation, so `replaceLog` commits what remains of it.
     if (this.#log.isOpen) this.#commitAlone();
     this.#wake();
@@ -184,15 +195,14 @@ export class Partition {
   /** Leads one replica of several, from a new epoch on or with another state of the same one. */
   lead(leaderEpoch: LeaderEpoch, options: LeadingOptions): void {
     assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
-    this.#leading = options;
-    if (leaderEpoch === this.#leaderEpoch && this.#leadership !== null) {
-      this.#leadership.follow(options, options.clock.monotonicMs());
+    if (leaderEpoch === this.#leaderEpoch && this.#role.kind === "leading") {
+      this.#role = { ...this.#role, options };
+      this.#role.leadership.follow(options, options.clock.monotonicMs());
       this.#advance();
       this.#wake();
       return;
     }
     this.#leaderEpoch = leaderEpoch;
-    this.#isFollowing = false;
     this.#begin(options, this.#share(options.highWatermark));
   }
 
@@ -200,7 +210,8 @@ export class Partition {
   #begin(options: LeadingOptions, highWatermark: Offset): void {
     const nowMs = options.clock.monotonicMs();
     const epochStart = this.#log.logEndOffset;
-    this.#leadership = new Leadership({ ...options, epochStart, highWatermark, nowMs });
+    const leadership = new Leadership({ ...options, epochStart, highWatermark, nowMs });
+    this.#role = { kind: "leading", leadership, options };
     this.#advance();
     this.#wake();
   }
@@ -208,23 +219,22 @@ export class Partition {
   /** Another replica leads: what is parked here is answered so. `highWatermark` as for `lead`. */
   follow(leaderEpoch: LeaderEpoch, highWatermark: Offset | null): void {
     assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
-    if (leaderEpoch === this.#leaderEpoch && this.#isFollowing) return;
+    if (leaderEpoch === this.#leaderEpoch && this.isFollowing) return;
     this.#leaderEpoch = leaderEpoch;
     this.#share(highWatermark);
-    this.#leadership = null;
-    this.#isFollowing = true;
+    this.#role = FOLLOWING;
     const reason = `${this.topic}-${this.index} has another leader`;
     this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
     this.#wake();
   }
 
   get isFollowing(): boolean {
-    return this.#isFollowing;
+    return this.#role === FOLLOWING;
   }
 
   /** What followers told, while this node leads one of several replicas. */
   get leadership(): Leadership | null {
-    return this.#leadership;
+    return this.#role.kind === "leading" ? this.#role.leadership : null;
   }
 
   /** What one replica alone had stored was committed; of several, only what was known to be. */
@@ -250,12 +260,13 @@ export class Partition {
 
   /** After anything that a follower, the log or the controller has moved. */
   #advance(): void {
-    if (this.#leadership?.advance(this.logEnds) === true) this.#commitTo(this.#leadership.highWatermark);
+    if (this.leadership?.advance(this.logEnds) === true) this.#commitTo(this.leadership.highWatermark);
   }
 
   get logEnds(): LogEnds {
     const { stableOffset: durable, writtenOffset: written } = this.#log;
-    return { nowMs: this.#leading!.clock.monotonicMs(), durable, written };
+    assert(this.#role.kind === "leading", "only a leader tracks followers");
+    return { nowMs: this.#role.options.clock.monotonicMs(), durable, written };
   }
 
   /** P2 */
@@ -270,45 +281,47 @@ export class Partition {
 
   /** A follower has read up to where it asks, unless its log parts from this one. */
   fetchedBy(follower: FollowerFetch): void {
-    if (this.#leadership?.hasFollower(follower.brokerId) !== true) return;
-    const isNews = this.#leadership.fetched(follower, this.logEnds);
+    if (this.#role.kind !== "leading") return;
+    const { leadership, options } = this.#role;
+    if (!leadership.hasFollower(follower.brokerId)) return;
+    const isNews = leadership.fetched(follower, this.logEnds);
     this.#advance();
     if (isNews) this.#wake();
-    if (this.#leadership.isr.includes(follower.brokerId)) return;
-    if (this.#leadership.isStuck(follower.brokerId)) this.#log.suspect(follower.offset);
-    this.#leading!.onOutsider(this);
+    if (leadership.isr.includes(follower.brokerId)) return;
+    if (leadership.isStuck(follower.brokerId)) this.#log.damage.suspect(follower.offset);
+    options.onOutsider(this);
   }
 
   /** Records below it are gone from every replica in service. */
   get lowWatermark(): Offset {
     const { logStartOffset } = this.log;
-    return this.#leadership?.lowWatermark(logStartOffset) ?? logStartOffset;
+    return this.leadership?.lowWatermark(logStartOffset) ?? logStartOffset;
   }
 
   /** Resolves when all in-sync replicas have what was appended: what acks=all and coordinators wait for. */
   committed(appended: Appended): Promise<void> {
-    if (this.#leadership === null) return appended.settled;
+    if (this.leadership === null) return appended.settled;
     if (appended.lastOffset < this.#sharedHighWatermark!) return SETTLED;
     return this.#commits.wait(appended, () => this.#log.logEndOffset);
   }
 
   /** Too few are in sync for an append that is to be committed: NOT_ENOUGH_REPLICAS. */
   get lacksReplicas(): boolean {
-    return this.#leadership?.hasEnoughInSync === false;
+    return this.leadership?.hasEnoughInSync === false;
   }
 
   // Following
 
   /** Appends one batch of the leader's, as it is. */
   replicate(records: readonly Uint8Array[]): AppendResult {
-    if (this.#isGone || !this.#isFollowing) return this.#refuseGone();
+    if (this.#isGone || !this.isFollowing) return this.#refuseGone();
     this.traffic.replicationBytesIn += totalBytes(records);
     return this.#log.appendAsFollower(records);
   }
 
   /** What the leader says is committed, and where its log begins. */
   followOffsets(highWatermark: Offset, logStartOffset: Offset): void {
-    if (!this.#isFollowing) return;
+    if (!this.isFollowing) return;
     this.#commitTo(Math.min(highWatermark, this.#log.stableOffset) as Offset);
     const start = Math.min(logStartOffset, this.#log.stableOffset) as Offset;
     if (start > this.#log.logStartOffset) this.#log.deleteRecordsBefore(start);
@@ -320,14 +333,14 @@ export class Partition {
     this.#log.producers.orphanGuards();
     this.#log = log;
     log.onStable(() => this.#logMoved());
-    if (!this.#isFollowing && this.#leadership === null) this.#commitAlone();
+    if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
     log.shareCommits();
     const { logEndOffset, logStartOffset } = log;
     const highWatermark = Math.min(this.#sharedHighWatermark, logEndOffset);
     this.#sharedHighWatermark = Math.max(highWatermark, logStartOffset) as Offset;
     log.commitTo(this.#sharedHighWatermark);
-    if (this.#leadership !== null) this.#begin(this.#leading!, this.#sharedHighWatermark);
+    if (this.#role.kind === "leading") this.#begin(this.#role.options, this.#sharedHighWatermark);
   }
 
   /** Synchronous: offsets are decided when it returns. See Log.appendAsLeader. */
@@ -337,7 +350,7 @@ export class Partition {
     guard: VerificationGuard | null = null,
     scanned?: ScannedBatch,
   ): AppendResult {
-    if (this.#isGone || this.#isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
+    if (this.#isGone || this.isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
     const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard, scanned);
     if (!result.ok || result.duplicate) return result;
     const { traffic } = this;
@@ -352,7 +365,7 @@ export class Partition {
    * on; TRANSACTION_COORDINATOR_FENCED: another coordinator has; NOT_ENOUGH_REPLICAS: it could not commit.
    */
   appendMarker(end: TransactionEnd): AppendResult {
-    if (this.#isGone || this.#isFollowing) return this.#refuseGone();
+    if (this.#isGone || this.isFollowing) return this.#refuseGone();
     if (this.lacksReplicas) {
       const message = "fewer replicas are in sync than min.insync.replicas";
       const { logStartOffset } = this.log;
@@ -446,8 +459,8 @@ export class Partition {
   }
 
   /**
-   * `maxBytes` 0 or more; with `minOneBatch` the first batch comes whole even when larger. Throws DiskFault,
-   * and ColdRead unless it `mayWait`.
+   * `maxBytes` 0 or more; with `minOneBatch` the first batch comes whole even when larger. Throws DiskFault.
+   * Unless it `mayWait` for the disk, a page cache miss makes the plan pending.
    */
   planRead(
     from: Offset,
@@ -491,24 +504,28 @@ export class Partition {
           : null,
       };
     } catch (error) {
+      if (error instanceof PendingRead) return { ...this.#emptyPlan(isolation === "committed"), pending: error };
       if (!(error instanceof KafkaError)) throw error;
       if (error.errorCode !== ErrorCode.CORRUPT_MESSAGE) return this.#refusedPlan(error.errorCode);
-      log.suspect(from);
+      log.damage.suspect(from);
       // Another replica will repair this one, and consumers retry after a storage error.
       const mayRetry = this.#sharedHighWatermark !== null && isolation !== "written";
       return this.#refusedPlan(mayRetry ? ErrorCode.KAFKA_STORAGE_ERROR : error.errorCode);
     }
   }
 
+  #emptyPlan(isCommitted: boolean): FetchPlan {
+    return { ...this.#refusedPlan(ErrorCode.NONE), abortedTransactions: isCommitted ? [] : null };
+  }
+
   #planRemote(read: RemoteRead): FetchPlan {
-    const abortedTransactions = read.isCommitted ? [] : null;
-    const nothing = { ...this.#refusedPlan(ErrorCode.NONE), abortedTransactions };
+    const nothing = this.#emptyPlan(read.isCommitted);
     if (read.from >= read.upTo || (read.maxBytes === 0 && !read.minOneBatch)) return nothing;
     const plan = this.remote!.planRead(read);
-    if (plan instanceof Promise) {
+    if (plan instanceof PendingRead) {
       const wake = (): void => this.#wake();
-      void plan.then(wake, wake);
-      return { ...nothing, download: plan };
+      void plan.load().then(wake, wake);
+      return { ...nothing, pending: plan };
     }
     const { aborted, byteCount, ranges } = plan;
     return { ...nothing, ranges, byteCount, abortedTransactions: read.isCommitted ? aborted : null };

@@ -1,3 +1,4 @@
+import type { PendingRead } from "../segment/pending_read.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
 import type { TimestampHit } from "../log/timestamp_lookup.ts";
@@ -6,8 +7,7 @@ import type { AbortedTransaction } from "../segment/txn_index.ts";
 
 /** The records of a partition below its local start. Promises reject with KafkaError. */
 export interface RemotePart {
-  /** Never waits. A promise: something has to be downloaded first, so ask again when it is settled. */
-  planRead(read: RemoteRead): RemotePlan | Promise<void>;
+  planRead(read: RemoteRead): RemotePlan | PendingRead;
   /** Searches the local records, too. */
   recordByTime(timestamp: TimestampMs | "largest", upTo: Offset): Promise<TimestampHit | null>;
   /** The offset behind the last copied record, as of now. */

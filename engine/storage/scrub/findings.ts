@@ -92,8 +92,9 @@ export class Findings {
 
   #publish(log: Log | null): void {
     if (log === null) return;
-    log.damage = this.#all.filter(({ target }) => target.log === log)
+    const damage = this.#all.filter(({ target }) => target.log === log)
       .map(({ ranges, target }) => ({ file: target.file!, ranges }));
+    log.damage.report(damage);
   }
 }
 

@@ -54,7 +54,7 @@ export async function recopySegment(task: RecopyTask): Promise<void> {
   const { file, isCompacted, log, pace } = task;
   if (log.readableSegments.at(-1)?.file === file) await log.roll();
   await pace.during(log.flush());
-  await pace.during(log.resumeSwap());
+  await pace.during(log.compaction.resumeSwap());
   const damaged = log.sealedSegments.find((segment) => segment.file === file);
   if (damaged === undefined) throw new CleaningAborted("the damaged segment is gone");
   if (!isCompacted) return replace(task, damaged, null);
@@ -100,7 +100,7 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
     sealed = await output.seal(old.nextOffset, old.file);
     for (const file of output.writtenFiles) await pace.during(file.sync());
     await pace.during(task.beforeSwap());
-    const isSwapped = await log.swapSegments([old], sealed, output.endOffset);
+    const isSwapped = await log.compaction.swap([old], sealed, output.endOffset);
     if (!isSwapped) throw new CleaningAborted("the log changed during its repair");
   } finally {
     if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();

@@ -6,7 +6,7 @@ import {
 } from "../../io/codecs/legacy_message.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { Bookmarks } from "./bookmarks.ts";
-import { ColdRead } from "./pending_read.ts";
+import { PendingRead } from "./pending_read.ts";
 import { HEADERS_READ_BYTES } from "./offset_index.ts";
 import type { LoadedBytes } from "./read_plan.ts";
 
@@ -34,7 +34,7 @@ export type ScanEnd = "end" | "damaged";
  * A message of format 0 or 1 is met as a batch of one record, as far as its head tells (describeLegacy).
  *
  * Owner: whoever made it; one walk at a time, all synchronous. Errors: damage ends the walk and is told
- * by `ended`; DiskFault from reading, ColdRead when it may not wait.
+ * by `ended`; DiskFault from reading, PendingRead when it may not wait.
  */
 export class HeaderScanner {
   /** What was read and, behind all that may be, the header that stands for an old message. */
@@ -52,7 +52,7 @@ export class HeaderScanner {
   #position = 0;
   #nextPosition = 0;
   ended: ScanEnd = "end";
-  /** False: a header that is not in the page cache is a ColdRead. */
+  /** False: a header that is not in the page cache is a PendingRead. */
   mayWait = true;
   #bookmarks: Bookmarks | null = null;
 
@@ -206,7 +206,7 @@ export class HeaderScanner {
     if (this.mayWait) return file.read(this.#chunk, 0, length, position);
     const count = file.readCached(this.#chunk, 0, length, position);
     // What comes short of a header goes on in a page that is missing, or the file ends here.
-    if (count < Math.min(length, batch.BATCH_HEADER_BYTES)) throw new ColdRead(file, position);
+    if (count < Math.min(length, batch.BATCH_HEADER_BYTES)) throw PendingRead.onPage(file, position);
     return count;
   }
 }

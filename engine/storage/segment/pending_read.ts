@@ -8,20 +8,30 @@ const COLD_READ_BYTES = 64 * 1024;
 export const COLD_LOOKS_MAX = 8;
 
 /**
- * Thrown instead of waiting for the disk: what was looked for is not in the page cache. Whoever asked not to
- * wait reads it in, off the loop, and asks again.
+ * A read cannot be planned yet: the reader waits for `load`, then plans again. Lookups throw it, and a
+ * Partition returns it in its plan.
  */
-export class ColdRead extends Error {
-  readonly #load: () => Promise<void>;
+export class PendingRead extends Error {
+  /** A disk read starts with `load`. A download is already running, and wakes the partition's waiters. */
+  readonly source: "disk" | "remote";
+  /** Only a download rejects, with KafkaError. The next plan runs into a disk's error again. */
+  readonly load: () => Promise<void>;
 
-  /** `load` is by default to read the bytes around `position`. */
-  constructor(file: DiskFile, position: number, load = () => file.warm(position, COLD_READ_BYTES)) {
-    super(`${file.path} is not in the page cache at byte ${position}`);
-    this.#load = load;
+  private constructor(source: "disk" | "remote", load: () => Promise<void>) {
+    super(`a read waits for ${source} storage`);
+    this.source = source;
+    this.load = load;
   }
 
-  /** Never rejects: what goes wrong is met again by the next look. */
-  warm(): Promise<void> {
-    return this.#load().catch(ignore);
+  static onDisk(load: () => Promise<void>): PendingRead {
+    return new PendingRead("disk", () => load().catch(ignore));
+  }
+
+  static onPage(file: DiskFile, position: number): PendingRead {
+    return PendingRead.onDisk(() => file.warm(position, COLD_READ_BYTES));
+  }
+
+  static onDownload(download: Promise<void>): PendingRead {
+    return new PendingRead("remote", () => download);
   }
 }

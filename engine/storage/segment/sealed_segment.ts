@@ -4,7 +4,7 @@ import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
-import { ColdRead } from "./pending_read.ts";
+import { PendingRead } from "./pending_read.ts";
 import { firstTimestampOf } from "./first_timestamp.ts";
 import type { IndexCache, SealedIndexFile } from "./index_cache.ts";
 import {
@@ -87,7 +87,7 @@ export class SealedSegment implements ReadableSegment {
 
   requireOpen(disk: Disk): void {
     if (this.#offsetIndexBytes !== null) return;
-    throw new ColdRead(this.files.offsetIndex, 0, async () => step.runSoon(this.open(disk)));
+    throw PendingRead.onDisk(async () => step.runSoon(this.open(disk)));
   }
 
   /** After this, lookups and the sizes of its indexes need no file opened. */

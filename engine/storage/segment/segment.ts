@@ -15,7 +15,7 @@ export interface ReadableSegment {
   /** Bytes of the log file that hold batches and are written. */
   readonly readableBytes: number;
   readonly file: DiskFile;
-  /** Throws ColdRead if a lookup would have to open its files first. */
+  /** Throws PendingRead if a lookup would have to open its files first. */
   requireOpen?(disk: Disk): void;
   /** Where a walk that looks for `offset` may start: a batch boundary at or before it. */
   positionBefore(offset: Offset): number;

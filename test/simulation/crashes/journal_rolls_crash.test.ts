@@ -55,12 +55,12 @@ function deleteHalf(log: Log, model: Model): void {
   const upTo = Math.floor(log.stableOffset / 2) as Offset;
   model.deleted[log.topic] = Math.max(upTo, model.deleted[log.topic] ?? 0);
   log.deleteRecordsBefore(upTo);
-  log.enforceRetention(NOW, log.stableOffset);
+  log.retention.enforce(NOW, log.stableOffset);
 }
 
 function expireAll(log: Log, model: Model): void {
   model.deleted[log.topic] = log.stableOffset;
-  log.enforceRetention((NOW + LATER_MS) as TimestampMs, log.stableOffset);
+  log.retention.enforce((NOW + LATER_MS) as TimestampMs, log.stableOffset);
 }
 
 function changeMode(log: Log, isCommit: boolean): void {

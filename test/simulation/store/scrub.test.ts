@@ -77,7 +77,7 @@ test("damage is reported in health, metrics and log, is not served, and is known
   const around = [[ErrorCode.NONE, 2], [ErrorCode.CORRUPT_MESSAGE, 0], [ErrorCode.NONE, BATCHES - 3]];
   expect(reads()).toEqual(around);
   scrubbed.restart();
-  scrubbed.until(() => scrubbed.partition.log.damage.length > 0, 1_000);
+  scrubbed.until(() => scrubbed.partition.log.damage.known.length > 0, 1_000);
   expect(reads()).toEqual(around);
 
   scrubbed.partition.deleteRecordsBefore(3 as Offset);
@@ -91,7 +91,7 @@ test("a log that nobody has opened is scrubbed as it is", () => {
   scrubbed.until(() => scrubbed.figures.completedMs > 0, 2 * MINUTE_MS);
   expect(scrubbed.figures.damage).toMatchObject([{ topic: "t", range: { from: 0, to: 1 } }]);
   expect([...scrubbed.node.store!.partitions.opened()]).toEqual([]);
-  scrubbed.until(() => scrubbed.partition.log.damage.length > 0, 1_000);
+  scrubbed.until(() => scrubbed.partition.log.damage.known.length > 0, 1_000);
 });
 
 test("the torn write of a disk that has failed is not reported as damage", () => {

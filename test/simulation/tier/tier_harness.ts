@@ -51,7 +51,7 @@ export class TierHarness extends ClusterHarness {
 
   /** Until these replicas keep no more than local retention asks for. */
   untilOffloaded(ids = [this.leader]): void {
-    this.until(() => ids.every((id) => this.logAt(id, "t").sizeBytes < 1500) && this.log.copiedUpTo >= this.log.activeBaseOffset);
+    this.until(() => ids.every((id) => this.logAt(id, "t").sizeBytes < 1500) && this.log.tiering.copiedUpTo >= this.log.activeBaseOffset);
   }
 
   transaction(id: string): TransactionSteps {

@@ -111,7 +111,7 @@ test.each([false, true])("a new replica starts from the store with epochs and pr
   transaction.write("t", "aborted");
   harness.write(60);
   transaction.end(false);
-  harness.until(() => harness.log.sizeBytes < 3500 && harness.log.copiedUpTo === harness.log.activeBaseOffset);
+  harness.until(() => harness.log.sizeBytes < 3500 && harness.log.tiering.copiedUpTo === harness.log.activeBaseOffset);
   const { activeBaseOffset, epochs, localStartOffset } = harness.log;
   const leader = harness.leader;
   harness.configure({ "local.retention.bytes": "-1" });
@@ -182,7 +182,7 @@ test("a new cluster recovers a topic from the store, and aborts the transaction 
   const { clock } = harness.node(1).store!;
   const [topic] = harness.world.wait(storedTopics(new StoreNotes(new DirectTransfers(harness.bucket.clientOf("tool", clock), clock), "")));
   harness.world.wait(harness.cluster.controller.change((context) => planCreateTopics(context, [recoveryRequest(topic!, 3)])));
-  harness.written.push(...lost.written.slice(0, lost.log.copiedUpTo - 1));
+  harness.written.push(...lost.written.slice(0, lost.log.tiering.copiedUpTo - 1));
   harness.write(1, "new");
   harness.untilIsr("t", [1, 2, 3]);
   harness.node(harness.leader).kill();

@@ -9,7 +9,7 @@ const offloaded = (configs = {}) => TieredNode.withTopic(configs).write(40).offl
 
 test.each(["t-0", "t-0 __remote_log"])("a node that has lost %s continues behind its remote segments", (lost) => {
   const node = offloaded();
-  const { copiedUpTo } = node.partition.log;
+  const { copiedUpTo } = node.partition.log.tiering;
   node.stop();
   for (const name of lost.split(" ")) node.removeFolders(name);
   node.start();
@@ -51,7 +51,7 @@ test("missing objects move no log start, and are served when they are back", () 
 
 test("a local segment whose copy has vanished is copied again", () => {
   const node = TieredNode.withTopic({ "local.retention.bytes": "-1" }).write(40);
-  node.until(() => node.partition.log.copiedUpTo === 36);
+  node.until(() => node.partition.log.tiering.copiedUpTo === 36);
   node.stop();
   for (const key of node.segmentKeys.slice(3, 6)) node.world.bucket.objects.delete(key);
   node.start();
@@ -192,7 +192,7 @@ test("after the original has taken the store back, a lost log continues its hist
     copy.write(10, "test").offload().stop();
   }
   original.start(TAKE_OVER);
-  const { copiedUpTo } = original.write(20).offload().partition.log;
+  const { copiedUpTo } = original.write(20).offload().partition.log.tiering;
   original.stop();
   original.removeFolders("t-0");
   original.start();

@@ -66,7 +66,7 @@ export class TieredNode extends SimulatedNode {
 
   offload(): this {
     const { log } = this.partition;
-    this.until(() => log.sizeBytes < 1500 && log.copiedUpTo === log.activeBaseOffset);
+    this.until(() => log.sizeBytes < 1500 && log.tiering.copiedUpTo === log.activeBaseOffset);
     return this;
   }
 

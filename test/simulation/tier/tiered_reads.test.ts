@@ -94,8 +94,8 @@ test("while the store is away producers go on, nothing local is deleted, and con
   harness.write(40);
   for (let round = 0; round < 30; round++) expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
   expect(harness.offsetAt(0).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
-  expect(harness.log.localStartOffset).toBeLessThanOrEqual(harness.log.copiedUpTo);
-  expect(harness.log.copiedUpTo).toBeLessThan(localStartOffset + 20);
+  expect(harness.log.localStartOffset).toBeLessThanOrEqual(harness.log.tiering.copiedUpTo);
+  expect(harness.log.tiering.copiedUpTo).toBeLessThan(localStartOffset + 20);
   const { lagBytes } = harness.node(1).store!.tier!.figures().topics.get("t")!;
   expect(lagBytes).toBeGreaterThan(3_000);
   expect(harness.problemsAt()).toMatchObject([

@@ -1,4 +1,4 @@
-import { sleep } from "../../../io/async/wait.ts";
+import { nextBackoffMs, sleep } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { Turn } from "../../../io/async/turn.ts";
@@ -49,7 +49,7 @@ export async function writeMarkers(
   isWanted: () => boolean,
 ): Promise<boolean> {
   let left = [...partitions];
-  for (let attempt = 1; left.length > 0; attempt++) {
+  for (let attempt = 1, pauseMs = 0; left.length > 0; attempt++) {
     if (!isWanted()) return false;
     const failures = await writeInSlices(tools, end, left, isWanted);
     if (failures === null) return false;
@@ -62,7 +62,7 @@ export async function writeMarkers(
         topic, partition: index, partitions: left.length, producerId: end.producerId, reason: first,
       });
     }
-    const pauseMs = Math.min(RETRY_MS_FIRST * 2 ** (attempt - 1), MARKER_RETRY_MS);
+    pauseMs = nextBackoffMs(pauseMs, RETRY_MS_FIRST, MARKER_RETRY_MS);
     await sleep(tools.clock, pauseMs);
   }
   return isWanted();

@@ -28,7 +28,7 @@
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { Cancel } from "../../../io/clock.ts";
-import { COLD_LOOKS_MAX, ColdRead } from "../../../storage/segment/pending_read.ts";
+import { COLD_LOOKS_MAX, type PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { TOPIC_NAME_LENGTH_MAX } from "../../../core/model/limits.ts";
@@ -128,7 +128,7 @@ class FetchCall implements Reply {
   #named: Iterator<FetchPartition> | null;
   #isHurried = false;
   /** Where the last look would have had to wait for the disk. */
-  #cold: ColdRead[] = [];
+  #cold: PendingRead[] = [];
   #looks = 0;
 
   constructor(call: Call, request: Request) {
@@ -248,7 +248,7 @@ class FetchCall implements Reply {
     this.#cold = [];
     this.#looks++;
     const warmNext = async () => {
-      for (const header of cold) await header.warm();
+      for (const header of cold) await header.load();
     };
     const lookAgain = this.#unlessAbandoned(() => this.#start());
     Promise.all(Array.from({ length: WARMED_AT_ONCE }, warmNext))
@@ -356,7 +356,8 @@ class FetchCall implements Reply {
     const plan = end === "same" && preferred === null && !this.#isHeldBack(partition)
       ? this.#read(partition, asked.fetchOffset as Offset, limit, isFirst)
       : this.#readNothing(partition);
-    if (plan.download !== undefined) this.#isDownloading = true;
+    if (plan.pending?.source === "disk") this.#cold.push(plan.pending);
+    else if (plan.pending !== undefined) this.#isDownloading = true;
     if (plan.errorCode !== ErrorCode.NONE) {
       const refused = failed(fetched, errorOf(plan, partition), partition);
       // Kafka's followers take the log start offset from this response.
@@ -394,16 +395,10 @@ class FetchCall implements Reply {
   }
 
   #read(partition: Partition, from: Offset, maxBytes: number, isFirst: boolean): FetchPlan {
-    try {
-      const mayWait = this.#looks === COLD_LOOKS_MAX;
-      return this.#isNearReader
-        ? partition.planReplicaRead(from, maxBytes, this.#isolation, isFirst, mayWait)
-        : partition.planRead(from, maxBytes, this.#isolation, isFirst, mayWait);
-    } catch (error) {
-      if (!(error instanceof ColdRead)) throw error;
-      this.#cold.push(error);
-      return this.#readNothing(partition);
-    }
+    const mayWait = this.#looks === COLD_LOOKS_MAX;
+    return this.#isNearReader
+      ? partition.planReplicaRead(from, maxBytes, this.#isolation, isFirst, mayWait)
+      : partition.planRead(from, maxBytes, this.#isolation, isFirst, mayWait);
   }
 
   #readNothing(partition: Partition): FetchPlan {

@@ -381,12 +381,12 @@ describe("life of a directory", () => {
     const log = opened.log("a");
     for (const value of ["one", "two", "three", "four"]) {
       await settledAppend(opened, "a", value);
-      log.checkpoint();
+      log.upkeep.checkpoint();
       await log.flush();
       if (value !== "four") log.roll();
     }
     log.deleteRecordsBefore(1 as Offset);
-    expect(log.enforceRetention(opened.clock.wallMs(), log.stableOffset)).toBe(1);
+    expect(log.retention.enforce(opened.clock.wallMs(), log.stableOffset)).toBe(1);
     expect(descriptors.count).toBeGreaterThan(0);
     opened.directory.deleteLog("a", 0);
     opened.clock.advance(60_000);
@@ -487,11 +487,11 @@ describe("beside the requests", () => {
       for (let step = 0; step < 10; step++) await microtasks();
     };
     await minute();
-    expect(log.isTidy).toBe(false);
+    expect(log.upkeep.isTidy).toBe(false);
     await minute();
-    expect(log.isTidy).toBe(true);
+    expect(log.upkeep.isTidy).toBe(true);
     await settledAppend(opened, "a", "two");
-    expect(log.isTidy).toBe(false);
+    expect(log.upkeep.isTidy).toBe(false);
     await minute();
     await minute();
     const files = disk.list(`${DATA}/a-0`);
@@ -534,7 +534,7 @@ describe("beside the requests", () => {
     disk.holdSyncs = true;
     if (how === "upkeep") opened.directory.start(source(config));
     opened.clock.advance(30_000);
-    if (how !== "upkeep") log.enforceRetention(opened.clock.wallMs(), log.stableOffset);
+    if (how !== "upkeep") log.retention.enforce(opened.clock.wallMs(), log.stableOffset);
     for (let round = 0; round < 3; round++) {
       await microtasks();
       const after = openDirectory({ disk: disk.crash({ name: ({ kind }) => kind !== "create" }) });

@@ -43,7 +43,7 @@ test.each([false, true])("every epoch is known after a crash at any step (only t
   for (let step = 0; step < 14; step++) {
     await appendNext(log);
     if (step === 5) await log.roll();
-    if (step === 9) await log.checkpoint();
+    if (step === 9) await log.upkeep.checkpoint();
     await log.flush();
     while (step === 9 && !disk.exists(`${LOG_DIR}/00000000000000000010.snapshot`)) await Bun.sleep(1);
     images.push({ disk: disk.kill(), recoveryPoint: log.recoveryPoint });

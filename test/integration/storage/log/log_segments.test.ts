@@ -166,7 +166,7 @@ describe("retention decides", () => {
 });
 
 describe("retention acts", () => {
-  const enforce = ({ log, clock }: OpenedLog) => log.enforceRetention(clock.wallMs(), log.stableOffset);
+  const enforce = ({ log, clock }: OpenedLog) => log.retention.enforce(clock.wallMs(), log.stableOffset);
 
   test("an active segment that has expired is rolled first, then all go", async () => {
     const opened = filled({ segmentBytes: 1000, retentionMs: 1000 }, [
@@ -213,7 +213,7 @@ describe("retention acts", () => {
     opened.clock.endTick();
     const snapshots = () => opened.disk.list(LOG_DIR).filter((name) => name.endsWith(".snapshot"));
     expect(snapshots()).toHaveLength(2);
-    opened.log.enforceRetention(NOW, 2 as Offset);
+    opened.log.retention.enforce(NOW, 2 as Offset);
     expect(bases(opened)).toEqual([2]);
     expect(snapshots()).toEqual(["00000000000000000002.snapshot"]);
     expect(opened.log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }] as never);
@@ -226,10 +226,10 @@ describe("retention acts", () => {
     await opened.log.flush();
     const epochsFile = () => new TextDecoder().decode(opened.disk.readAll(`${LOG_DIR}/leader-epoch-checkpoint`)!);
     const before = epochsFile();
-    expect(opened.log.enforceRetention(NOW, 3 as Offset, 1)).toBe(3);
+    expect(opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(3);
     expect(bases(opened)).toEqual([1, 2, 3]);
-    expect(opened.log.enforceRetention(NOW, 3 as Offset, 1)).toBe(2);
-    opened.log.checkpoint();
+    expect(opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(2);
+    opened.log.upkeep.checkpoint();
     expect(epochsFile()).toBe(before);
     const { log } = openLog({ disk: opened.disk.kill(), config: { ...os, segmentBytes: 1000 } });
     expect(log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }, { epoch: 3, startOffset: 3 }] as never);
@@ -246,7 +246,7 @@ describe("retention acts", () => {
       const start = disk.points;
       disk.plan = (each) => (each.index - start === point ? "cut" : "go");
       try {
-        again.log.enforceRetention(NOW, again.log.stableOffset);
+        again.log.retention.enforce(NOW, again.log.stableOffset);
       } catch {
         // The power is gone.
       }
@@ -265,7 +265,7 @@ describe("retention acts", () => {
     await log.flush();
     for (let look = 0; look < 2; look++) {
       clock.now = NOW + 1001 + look * 500;
-      expect(log.enforceRetention(clock.wallMs(), log.stableOffset)).toBe(1);
+      expect(log.retention.enforce(clock.wallMs(), log.stableOffset)).toBe(1);
       await microtasks();
     }
     const later = ({ path }: { path: string }) => path.includes("00000000000000000001");
@@ -291,7 +291,7 @@ describe("retention acts", () => {
       expect(log.logStartOffset).toBe(first as never);
       expect(readBatches(log)[0]!.baseOffset).toBe(first!);
       await fill(1);
-      log.enforceRetention(NOW, log.stableOffset, 1);
+      log.retention.enforce(NOW, log.stableOffset, 1);
       await log.flush();
       // Nothing tells this start which part of the log was durable: a gap would be its end.
       const again = openLog({ disk: disk.crash({}), config }).log;
@@ -324,7 +324,7 @@ describe("DeleteRecords", () => {
     expect(opened.log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }] as never);
     expect(opened.log.planRead(1 as Offset, 3 as Offset, 10, true)).toEqual({ outOfRange: true });
     expect(bases(opened)).toEqual([0, 1, 2]);
-    expect(opened.log.enforceRetention(NOW, 3 as Offset)).toBe(2);
+    expect(opened.log.retention.enforce(NOW, 3 as Offset)).toBe(2);
     expect(bases(opened)).toEqual([2]);
     await opened.log.close();
     const { log } = openLog({ disk: opened.disk.kill(), config: os, cleanStop: true, logStartOffset: 2 });

@@ -270,9 +270,9 @@ class World {
     const { clock, log } = this.#opened;
     const upkeep = [
       () => log.roll(),
-      () => log.checkpoint(),
+      () => log.upkeep.checkpoint(),
       () => log.flush(),
-      () => log.enforceRetentionSoon(clock.wallMs(), log.stableOffset, 2),
+      () => log.retention.enforce(clock.wallMs(), log.stableOffset, 2),
       () => log.deleteRecordsBefore(this.#chance.below(log.stableOffset + 1) as Offset),
       () => this.#tidy(),
     ];
@@ -302,8 +302,7 @@ class World {
   async retain(): Promise<void> {
     const { clock, log } = this.#opened;
     const countMax = 1 + this.#chance.below(3);
-    const enforce = this.#calls === null ? "enforceRetention" : "enforceRetentionSoon";
-    await this.#unlessFull(() => log[enforce](clock.wallMs(), log.stableOffset, countMax));
+    await this.#unlessFull(() => log.retention.enforce(clock.wallMs(), log.stableOffset, countMax));
     clock.advance(this.#chance.below(30));
     await this.#settle();
   }
@@ -315,7 +314,7 @@ class World {
   }
 
   async checkpoint(): Promise<void> {
-    await this.#unlessFull(() => this.#opened.log.checkpoint());
+    await this.#unlessFull(() => this.#opened.log.upkeep.checkpoint());
   }
 
   async tidy(): Promise<void> {
@@ -325,12 +324,12 @@ class World {
   /** The steps of tidy_logs.ts. */
   async #tidy(): Promise<void> {
     const { log } = this.#opened;
-    const changes = await log.tidyFiles();
+    const changes = await log.upkeep.tidyFiles();
     if (changes === null) return;
     await log.flush();
-    await log.tidyProducers(changes);
+    await log.upkeep.tidyProducers(changes);
     await log.flush();
-    log.tidied(changes);
+    log.upkeep.tidied(changes);
   }
 
   async stop(): Promise<void> {

@@ -91,9 +91,9 @@ class World {
     else if (choice < 86) await microtasks();
     else if (choice < 88) log.roll();
     else if (choice < 90) await log.flush();
-    else if (choice < 92) log.checkpoint();
+    else if (choice < 92) log.upkeep.checkpoint();
     else if (choice < 94) {
-      log.enforceRetention(clock.wallMs(), log.stableOffset);
+      log.retention.enforce(clock.wallMs(), log.stableOffset);
       clock.advance(this.below(1500));
     } else if (choice < 95) {
       log.deleteRecordsBefore(this.below(log.stableOffset + 1) as Offset);

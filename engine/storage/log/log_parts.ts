@@ -1,0 +1,36 @@
+import type { LogConfig } from "../../core/config/log_config.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import type { Soon } from "../../io/disk.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import type { EpochFile } from "./epoch_file.ts";
+import type { EpochHistory } from "./epoch_history.ts";
+import type { LogSegments } from "./log_segments.ts";
+import type { RecoveryAids } from "./recovery_aids.ts";
+import type { StepQueue } from "./step_queue.ts";
+
+/** The internals that a Log shares with its retention, compaction, damage, tiering and upkeep interfaces. */
+export interface LogParts {
+  readonly log: LogState;
+  readonly environment: LogEnvironment;
+  readonly segments: LogSegments;
+  readonly epochFile: EpochFile;
+  readonly aids: RecoveryAids;
+  readonly queue: StepQueue;
+  /** Counts appends, rolls and every other change that leaves a shutdown something to write. */
+  changes: number;
+  rollAtEnd(): Soon<void>;
+  moveStart(offset: Offset): void;
+}
+
+interface LogState {
+  readonly topic: string;
+  readonly partition: number;
+  readonly config: LogConfig;
+  readonly epochs: EpochHistory;
+  readonly isOpen: boolean;
+  readonly logStartOffset: Offset;
+  readonly logEndOffset: Offset;
+  readonly recoveryPoint: Offset;
+  writeStaged(): void;
+  flush(): Promise<void>;
+}

@@ -1,0 +1,72 @@
+import { isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { ignore } from "../../io/async/wait.ts";
+import type { Soon } from "../../io/disk.ts";
+import { type Steps, waitFor } from "../../io/file_steps.ts";
+import type { LogParts } from "./log_parts.ts";
+import type { LogTiering } from "./log_tiering.ts";
+
+/** Deletes whole segments according to retention.ms, retention.bytes and the log start offset. */
+export class LogRetention {
+  readonly #parts: LogParts;
+  readonly #tiering: LogTiering;
+
+  constructor(parts: LogParts, tiering: LogTiering) {
+    this.#parts = parts;
+    this.#tiering = tiering;
+  }
+
+  /** While retention runs, a segment's files may already have been renamed. */
+  get running(): Promise<unknown> | null {
+    return this.#parts.segments.retention;
+  }
+
+  /** A caller waits for the fsync of the last deletion before it deletes more. */
+  get deletionSync(): Promise<void> | null {
+    return this.#parts.segments.deletionSync;
+  }
+
+  /** Returns the number of segments that were due, of which it deletes at most `countMax`. */
+  enforce(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): Soon<number> {
+    if (this.running !== null) return 0;
+    return this.#parts.segments.retain(this.#deleteExpired(nowMs, highWatermark, countMax));
+  }
+
+  *#deleteExpired(nowMs: TimestampMs, highWatermark: Offset, countMax: number): Steps<number> {
+    const { log, segments } = this.#parts;
+    if (!log.isOpen || segments.active === null) return 0;
+    if (segments.isSwapping) {
+      segments.resumeSwap().catch(ignore);
+      return 0;
+    }
+    const wasOffloaded = isOffloaded(log.config);
+    const expired = yield* segments.countExpired(() => {
+      const { config, logEndOffset, logStartOffset } = log;
+      return { config: withLocalRetention(config), logEndOffset, logStartOffset, highWatermark, nowMs };
+    });
+    if (expired === 0 || !log.isOpen) return 0;
+    const due = isOffloaded(log.config) ? yield* this.#countCopied(expired) : expired;
+    if (due === 0 || !log.isOpen || wasOffloaded !== isOffloaded(log.config)) return 0;
+    const count = Math.min(due, countMax);
+    if (count === segments.all.length) yield* waitFor(this.#parts.rollAtEnd());
+    if (count > segments.sealed.length) return 0;
+    this.#parts.changes++;
+    yield* segments.deleteOldest(count, log.config.fileDeleteDelayMs, () => {
+      if (!wasOffloaded || !isOffloaded(log.config)) this.#parts.moveStart(segments.all[0]!.baseOffset);
+    });
+    return due;
+  }
+
+  /** Only copied segments may be deleted (L7 of Log). An expired active one is rolled so that it is copied. */
+  *#countCopied(expired: number): Steps<number> {
+    const { all, sealed } = this.#parts.segments;
+    const { logStartOffset } = this.#parts.log;
+    const { copiedUpTo, persistedStart } = this.#tiering;
+    const isStartSafe = logStartOffset <= Math.max(persistedStart, all[0]!.baseOffset);
+    const safeUpTo = isStartSafe ? Math.max(copiedUpTo, logStartOffset) : persistedStart;
+    const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
+    const isAllCopied = sealed.slice(copied).every(({ readableBytes }) => readableBytes === 0);
+    if (expired === all.length && isAllCopied) yield* waitFor(this.#parts.rollAtEnd());
+    return Math.min(expired, copied);
+  }
+}

@@ -1,0 +1,52 @@
+import type { Soon } from "../../io/disk.ts";
+import { type Steps, andThen, inOrder } from "../../io/file_steps.ts";
+import type { LogParts } from "./log_parts.ts";
+
+/** Writes an open log's indexes and producer state, to shorten recovery and shutdown. Fails with DiskFault. */
+export class LogUpkeep {
+  readonly #parts: LogParts;
+  #tidyChanges = 0;
+
+  constructor(parts: LogParts) {
+    this.#parts = parts;
+  }
+
+  /** Lets recovery start here instead of at the front of the active segment. It does not wait for fsync. */
+  checkpoint(): Soon<void> {
+    const { aids, log, queue } = this.#parts;
+    if (!log.isOpen) return;
+    log.writeStaged();
+    return queue.run(aids.checkpoint(log.logStartOffset));
+  }
+
+  /** The files are as a clean shutdown leaves them. */
+  get isTidy(): boolean {
+    return this.#parts.changes === this.#tidyChanges;
+  }
+
+  /** The first step of tidy_logs.ts. Returns the change count for the other two, or null to skip this log. */
+  tidyFiles(): Soon<number | null> {
+    const { aids, epochFile, log, queue, segments } = this.#parts;
+    if (!log.isOpen || segments.active === null || this.isTidy || segments.isSwapping) return null;
+    log.writeStaged();
+    const { changes } = this.#parts;
+    const steps = inOrder(epochFile.storeIfLagging(), this.#unlessChanged(changes, aids.trim()));
+    return andThen(queue.run(steps), () => changes);
+  }
+
+  /** The caller has flushed the first step. */
+  tidyProducers(changes: number): Soon<void> {
+    const { aids, log, queue } = this.#parts;
+    if (!log.isOpen) return;
+    return queue.run(this.#unlessChanged(changes, aids.keepProducers(log.logStartOffset, false)));
+  }
+
+  /** The caller has flushed both steps. */
+  tidied(changes: number): void {
+    this.#tidyChanges = changes;
+  }
+
+  *#unlessChanged(changes: number, steps: Steps): Steps {
+    if (this.#parts.changes === changes) yield* steps;
+  }
+}
