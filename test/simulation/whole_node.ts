@@ -5,6 +5,8 @@ import { formatDirectory } from "../../engine/cluster/metadata/log/format.ts";
 import type { ControlRecord } from "../../engine/cluster/raft/raft_batch.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
+import { WatchedClock } from "./watched_clock.ts";
+import { endOfTick } from "../../engine/io/async/turn.ts";
 import type { NodeRole } from "../../engine/io/platform.ts";
 import type { ControllerNode } from "../../engine/node/controller_node.ts";
 import { startNode } from "../../engine/node/start_node.ts";
@@ -47,6 +49,8 @@ export class WholeNode extends Machine {
   config: BrokerConfig | null = null;
   /** While a controller runs here. */
   controller: ControllerNode | null = null;
+  /** The one-shot timers that its last clean stop left. */
+  timersAfterStop: string[] | null = null;
   readonly #options: WholeNodeOptions;
   /** While it is in service: what SIGTERM does. */
   #signal: (() => void) | null = null;
@@ -135,7 +139,8 @@ export class WholeNode extends Machine {
     const { disk, secondDisk } = this;
     const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);
     const objects = this.bucket.clientOf(this.name, parts.clock);
-    const node = await startNode({ ...parts, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects }, {
+    const clock = new WatchedClock(parts.clock);
+    const node = await startNode({ ...parts, clock, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects }, {
       config: this.config ?? this.#options.config,
       dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
       logger: parts.logger,
@@ -162,5 +167,10 @@ export class WholeNode extends Machine {
     } finally {
       await node.stop(HAND_OVER_MS_MAX);
     }
+    await endOfTick(parts.clock);
+    if (!isAlive()) return;
+    this.timersAfterStop = clock.pending("after");
+    const periodic = clock.pending("every");
+    if (periodic.length > 0) throw new Error(`periodic timers outlive the stop: ${periodic.join("\n")}`);
   }
 }

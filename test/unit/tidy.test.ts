@@ -63,6 +63,8 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
   { token: /\bperformance\.now\(/, allowed: /^engine\/(io|cli)\//, instead: "Clock.monotonicMs()" },
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
   { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|tools\/ui\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
+  { token: /new Promise.*\.after\(.*, resolve\)/, allowed: /^engine\/io\/async\//, instead: "Lifetime.sleep, or sleep of io/async" },
+  { token: /\bfunction ignore\(/, allowed: /^engine\/io\/async\//, instead: "ignore of io/async" },
   { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
   { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|cli\/package)|native\/bun)\//, instead: "engine/io/runtime, or native/builtins.ts" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },

@@ -94,8 +94,11 @@ describe("a stop", () => {
 
   test("is one stop however often it is asked for", async () => {
     const running = await start();
-    await Promise.all([running.broker.stop(), running.broker.stop()]);
-    await running.broker.stop();
+    const stopping = running.broker.stop();
+    expect(running.broker.stop()).toBe(stopping);
+    await stopping;
+    expect(running.broker.stop()).toBe(stopping);
+    await expect(running.connect()).rejects.toBeInstanceOf(ConnectionLost);
   });
 
   test("leaves a directory that starts again with everything", async () => {
