@@ -15,7 +15,7 @@ import { systemReason } from "./system_reason.ts";
 
 export interface ClientFile {
   readonly security: ClientSecurity;
-  /** Those of the command line, else those of the file. */
+  /** The bootstrap servers from the command line, or else from the file. */
   readonly servers: string | undefined;
 }
 
@@ -37,7 +37,7 @@ export function readClientFile(
   }
 }
 
-/** Without byte-order marks, also where files were joined, and with librdkafka's literal values escaped. */
+/** Strips byte-order marks, including those inside concatenated files, and escapes librdkafka's literal values. */
 function inJavaSyntax(bytes: Buffer): Buffer {
   const text = bytes.toString("latin1")
     .replace(/^\u00ef\u00bb\u00bf/gm, "")
@@ -76,7 +76,7 @@ function readPem(name: string, path: string): string {
   return text;
 }
 
-/** Only those under the hash of their subject, which are the ones that OpenSSL trusts. */
+/** Lists only the files named by subject hash, because OpenSSL trusts no others. */
 function filesIn(dir: string): string[] {
   const names = readdirSync(dir).filter((name) => /^[\da-f]{8}\.\d+$/.test(name));
   if (names.length === 0) throw new Error("name a file, or run `openssl rehash` on this directory");

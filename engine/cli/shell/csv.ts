@@ -2,13 +2,13 @@
 import { printable } from "../../core/base/printable.ts";
 
 export interface CsvRow {
-  /** Without their quotes. */
+  /** The cell values, unquoted. */
   readonly cells: readonly string[];
   /** Where the next row starts. */
   readonly end: number;
 }
 
-/** Spreadsheets write semicolons where a comma is part of numbers. */
+/** Spreadsheets write semicolons in locales with a decimal comma. */
 export const SEPARATORS = [",", ";", "\t"] as const;
 
 /** A quoted cell may span lines. Null: a quote is not closed, or text follows it. */
@@ -33,8 +33,8 @@ export function csvLine(cells: readonly string[]): string {
 }
 
 /**
- * Text that a spreadsheet would compute or a terminal obey gets backslash escapes and a leading apostrophe.
- * So does text that is empty or starts with an apostrophe, so that every text has a cell of its own.
+ * Escapes text that a spreadsheet would evaluate or a terminal would interpret, using backslashes and a leading
+ * apostrophe. Text that is empty or starts with an apostrophe is escaped too, so that the encoding is reversible.
  */
 export function guarded(text: string): string {
   const isPlain = !/^(?:$|['\t]|\s*[=+@-])/.test(text) && printable(text) === text;
@@ -43,7 +43,7 @@ export function guarded(text: string): string {
 
 const ESCAPED: Readonly<Record<string, string>> = { "n": "\n", "r": "\r", "\\": "\\" };
 
-/** The text of which `guarded` makes this cell; null if it makes it of none. */
+/** The inverse of `guarded`. Returns null for a cell that `guarded` cannot produce. */
 export function unguarded(cell: string): string | null {
   const text = !cell.startsWith("'") ? cell : cell.slice(1).replace(
     /\\([nr\\]|u[\da-f]{4})/g,

@@ -1,20 +1,20 @@
 import { UsageError } from "../../core/model/errors.ts";
 import { readTextFile } from "./text_file.ts";
 
-/** A file in the JSON of Kafka's tools: `{"version": 1, LIST: [...]}`. What is wrong is a UsageError. */
+/** A JSON file in the format of Kafka's tools: `{"version": 1, LIST: [...]}`. Invalid content throws UsageError. */
 export class JsonFile {
   readonly #flag: string;
   readonly #path: string;
   readonly #jsonIn: (text: string) => string;
 
-  /** `jsonIn` finds the JSON in a file that holds more; it throws an Error where there is none. */
+  /** `jsonIn` extracts the JSON from any surrounding text, and throws if there is none. */
   constructor(flag: string, path: string, jsonIn: (text: string) => string = (text) => text) {
     this.#jsonIn = jsonIn;
     this.#flag = flag;
     this.#path = path;
   }
 
-  /** The items of the list with this name. `example` shows how the file is written. */
+  /** Returns the items of the named list. Error messages show `example` as the expected format. */
   items(list: string, example: string): readonly Readonly<Record<string, unknown>>[] {
     let value: unknown;
     try {
@@ -38,7 +38,7 @@ export function isWhole(value: unknown): value is number {
   return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 }
 
-/** What stands there a second time. */
+/** Returns the items that duplicate an earlier one. */
 export function repeated<Item>(items: readonly Item[]): Item[] {
   const seen = new Set<Item>();
   return items.filter((item) => seen.size === seen.add(item).size);

@@ -6,7 +6,7 @@ import {
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 9092;
 
-/** The address that the command line names, wins over the listeners of the file: `overrides` gets them. */
+/** Adds the command line's address to `overrides`, so that it replaces the file's listeners. */
 export function applyListenerFlags(
   flags: { readonly host: string | undefined; readonly port: number | undefined },
   properties: Map<string, string>,
@@ -29,10 +29,7 @@ export function applyListenerFlags(
   logger.warn(text, { listener, leftOut });
 }
 
-/**
- * The file's addresses belong to the file's listeners: clients would be sent to whoever serves there. Those
- * of `listeners`, which were given by name, stay.
- */
+/** Drops advertised addresses whose names are not in `listeners`: they could direct clients to another server. */
 function leaveOutAdvertised(properties: Map<string, string>, listeners: string, logger: Logger): void {
   const { kept, leftOut } = partAdvertised(properties.get("advertised.listeners") ?? "", listeners);
   if (kept === "") properties.delete("advertised.listeners");

@@ -3,14 +3,13 @@ import { normalize, resolve } from "node:path";
 import { UsageError } from "../../core/model/errors.ts";
 
 const URL_START = /^[A-Za-z][A-Za-z\d+.-]*:\/\//;
-/** As scp and rsync write it. */
+/** Matches the remote path syntax of scp and rsync. */
 const REMOTE_START = /^[\w.-]+@[\w.-]+:|^[A-Za-z][\w.-]+:\//;
 const SHELL_SYNTAX = /^~[\w-]*(?=\/|$)|\$\{[A-Za-z_]\w*\}|(?<=^|\/)\$[A-Za-z_]\w*/;
 
 /**
- * Throws UsageError for a path that was most likely not meant as that of a local file. One that exists is
- * used with a warning, but never a URL: a backup there would be taken for a copy on another machine.
- * `label` stands before the path in messages.
+ * Throws UsageError for a path that is probably not meant to be local. An existing path only causes a warning, unless
+ * it is a URL: a backup there would be mistaken for a remote copy. `label` precedes the path in messages.
  */
 export function checkLocalPath(label: string, path: string, warn: (text: string) => void): void {
   const isUrl = URL_START.test(path);

@@ -4,10 +4,7 @@ import { parsePropertiesFile } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
 import { systemReason } from "./system_reason.ts";
 
-/**
- * The properties file that a flag names, or with null an argument. Throws UsageError, also when there is no
- * property in it.
- */
+/** `flag` is null for a positional argument. Throws UsageError if the file is unreadable, invalid or empty. */
 export function readPropertiesFile(
   flag: string | null,
   path: string,

@@ -16,9 +16,8 @@ export function isScram(mechanism: string): boolean {
 }
 
 /**
- * What `password=SECRET,iterations=8192` makes of a user's credential. `format` has `name=NAME` in it, too.
- * `saltedpassword` with `salt`, both in base64, may stand for the password. `flag` is named where something
- * is wrong, never the text.
+ * Builds a credential from `password=SECRET,iterations=8192`; the `format` command also passes `name=NAME`. Base64
+ * `saltedpassword` and `salt` may replace the password. Errors name `flag` but never quote the text.
  */
 export function scramCredential(
   flag: string,

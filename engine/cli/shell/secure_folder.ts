@@ -1,12 +1,12 @@
 import { existsSync, lstatSync } from "node:fs";
 import { join } from "node:path";
 
-/** Where `millrace secure` puts its files unless it is told another place. */
+/** The default output directory of `millrace secure`. */
 export const SECURE_FOLDER = "secure";
 
 /**
- * The settings that `millrace secure` has made below the working directory, which need no flag. A folder
- * that this user may not look into counts as having them: a broker must not start open for that reason.
+ * Finds the settings that `millrace secure` generated under the working directory; they apply without a flag. An
+ * unreadable directory is assumed to contain them, so that a permission error cannot start an unsecured broker.
  */
 export function securedSettings(side: "server" | "client"): string | undefined {
   const path = join(SECURE_FOLDER, `${side}.properties`);

@@ -1,4 +1,4 @@
-/** From the properties that a command was given to a broker's configuration. */
+/** Builds a broker configuration from the properties passed to a command. */
 import { existsSync } from "node:fs";
 import { didYouMean } from "../../core/base/spelling.ts";
 import { resolveProperties } from "../../io/system/resolved_properties.ts";
@@ -23,14 +23,14 @@ export function parseServerProperties(properties: Texts): ParsedBrokerConfig {
   return parseBrokerConfig(resolveProperties(properties));
 }
 
-/** Log fields for a property that nobody knows. What looks like no name may be a line of a secret. */
+/** Returns log fields for an unknown property. An implausible name is redacted, as it may be a line of a secret. */
 export function unknownProperty(name: string): { readonly hint: string; readonly name: string } {
   const hint = didYouMean(name, knownBrokerConfigs().keys());
   const isName = hint !== "" || /^\W+$|^[a-z]+$|^[\w-]+(\.[\w-]+)+$|^[A-Z]+(_[A-Z]+)+$/.test(name);
   return { hint, name: isName ? name : "(not shown: it may be part of a secret)" };
 }
 
-/** What a shell would have taken off, and a properties file keeps. */
+/** Syntax that a shell strips but a properties file treats as part of the value. */
 const KEPT_SYNTAX: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/\s#/, "a comment needs a line of its own"],
   [/^["']|["']$/, "quotes are part of the name: leave them out"],

@@ -4,8 +4,8 @@ import { textEncodingOf } from "../../core/model/text_encoding.ts";
 import { systemReason } from "./system_reason.ts";
 
 /**
- * The text of the file that a flag names, however an editor or a spreadsheet saved it: UTF-8 or UTF-16, with
- * or without a byte-order mark. Throws UsageError, which names the line that is in no such encoding.
+ * Reads a UTF-8 or UTF-16 file, with or without a byte-order mark. Throws UsageError, which for invalid UTF-8 names the
+ * first bad line.
  */
 export function readTextFile(flag: string, path: string): string {
   let bytes: Uint8Array;

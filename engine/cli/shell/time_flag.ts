@@ -1,4 +1,4 @@
-/** The values of flags that take a time: read, refused with advice, or read with a warning. */
+/** Parses time flags. Invalid values are rejected with a hint, and ambiguous ones cause a warning. */
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { listOffset } from "../../tools/client/offsets.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -7,7 +7,7 @@ import { zoneAdvice, zoneText } from "../../core/model/time_zone_text.ts";
 import type { Terminal } from "./command.ts";
 
 export interface TypedTime {
-  /** How messages name it: "--time 1700000000". */
+  /** The flag as shown in messages, such as "--time 1700000000". */
   readonly label: string;
   readonly text: string;
   readonly ms: number;
@@ -18,7 +18,7 @@ export interface TopicPartitions {
   readonly partitions: readonly number[];
 }
 
-/** For the notes of a command's help. */
+/** Shared by the help texts of commands that take a time. */
 export const TIME_HELP = `\
 TIME is a date and time such as 2026-03-01T17:05:09.120 (UTC unless a zone such as +02:00 follows), or a time
 as printed by \`date\` or the web UI. A number is Unix time in milliseconds, or in seconds if it has ten
@@ -68,7 +68,7 @@ export function millisecondsOf(time: TypedTime, terminal: Terminal): number {
   return Number(text);
 }
 
-/** Says how the time was read wherever something else may have been meant. */
+/** Returns the timestamp, and reports how it was interpreted if the input is ambiguous. */
 export function timestampOf(time: TypedTime, terminal: Terminal): number {
   const doubt = doubtOf(time.text.trim(), time.ms);
   if (doubt !== null) terminal.error(`millrace: ${time.label} is read as ${doubt}\n`);
@@ -84,7 +84,7 @@ function doubtOf(text: string, ms: number): string | null {
   if (date !== text && readDateTime(date) !== null) {
     return `milliseconds, ${isoText(ms)}: for a date, write ${date}`;
   }
-  // The form with a T is Kafka's, where no zone means UTC too. The others are mostly read off a local clock.
+  // Kafka's format, with a T, also defaults to UTC. Times in other formats usually come from a local clock.
   if (readDateTime(text)?.hasZone !== false || /\dT\d/.test(text)) return null;
   const localMinutes = -new Date(ms).getTimezoneOffset();
   if (localMinutes === 0) return null;

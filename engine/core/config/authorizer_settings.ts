@@ -2,13 +2,13 @@ import type { BrokerConfig } from "./broker_config.ts";
 import { superUsersOf } from "./broker_config_authorizer.ts";
 
 export interface AuthorizerSettings {
-  /** Who may do everything, as `Type:name`. */
+  /** Principals that bypass ACLs, as `Type:name`. */
   readonly superUsers: ReadonlySet<string>;
-  /** What no ACL is about is open to everybody. */
+  /** Whether everyone may access a resource that has no ACL. */
   readonly isAllowedWithoutAcl: boolean;
 }
 
-/** Null: there is no authorizer, and everybody may do everything. */
+/** Returns null if no authorizer is configured, in which case every request is allowed. */
 export function authorizerSettings(config: BrokerConfig): AuthorizerSettings | null {
   const isSet = [config.text("authorizer.class.name"), config.text("authorizer")].some(
     (name) => name !== "",

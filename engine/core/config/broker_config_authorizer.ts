@@ -1,7 +1,7 @@
 import { define } from "./broker_config_definition.ts";
 import type { ValueCheck } from "./config_definition.ts";
 
-/** Kafka's name of the authorizer that is built in here, and a short one. */
+/** Kafka's class name for the built-in authorizer, and a short alias. */
 const STANDARD = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const SHORT = "acl";
 
@@ -10,7 +10,7 @@ const isKnown: ValueCheck = (value) =>
     ? null
     : `there is one authorizer, which decides by ACLs: set ${SHORT} or ${STANDARD}`;
 
-/** `User:a;User:CN=b,O=c`. */
+/** Parses a list such as `User:a;User:CN=b,O=c`. */
 export function superUsersOf(text: string): ReadonlySet<string> {
   return new Set(
     text
@@ -26,10 +26,9 @@ const arePrincipals: ValueCheck = (value) => {
   return `${bad} is no principal: write Type:name, such as User:alice, and ";" between several`;
 };
 
-/** Kafka's authorizer reads its own settings: a broker's description has them only when they are set. */
+/** In Kafka these settings belong to the authorizer, so DescribeConfigs returns them only when they are set. */
 const OF_AUTHORIZER = { internal: true } as const;
 
-/** Who may do what. */
 export const AUTHORIZER_CONFIGS = [
   define(
     "allow.everyone.if.no.acl.found",

@@ -6,14 +6,14 @@ import type { ListenerSettings } from "./listener.ts";
 import type { LogConfig } from "./log_config.ts";
 import { isMember, memberProblems } from "./member_config.ts";
 
-/** What the judge asks of a configuration: the values in force. */
+/** The effective config values that validation reads. */
 export interface JudgedConfig {
   readonly nodeId: number;
   readonly dataDirectory: string | null;
   readonly dataDirectories: readonly string[];
   readonly isMetadataApart: boolean;
   readonly listeners: ListenerSettings;
-  /** The names of all values that somebody set. */
+  /** The names of all explicitly set configs. */
   readonly setNames: ReadonlySet<string>;
   number(name: NumberConfigName): number;
   text(name: TextConfigName): string | null;
@@ -22,24 +22,21 @@ export interface JudgedConfig {
   logConfig(topicConfigs: ReadonlyMap<string, string>): LogConfig;
 }
 
-/** Values of a configuration that are fine one by one and do not go together, or let nobody in. */
+/** Config values that are valid individually but conflict, or that lock out all clients. */
 export interface Contradiction {
   readonly names: readonly string[];
   /** One line that says what to set. */
   readonly text: string;
-  /**
-   * False: the broker works with it, although Apache Kafka would not start. A file may say so, and the start
-   * tells it; while running nobody gets there.
-   */
+  /** If false, Kafka would not start but this broker can: it warns at startup and rejects only a dynamic change. */
   readonly isHarmful: boolean;
 }
 
 /**
- * All that is wrong with a broker's configuration as a whole. The start asks this, and every change while
- * running, about what would be in force then. Single values are judged by `parseConfigValue`.
+ * Validates the effective configuration as a whole, at startup and before every dynamic change. `parseConfigValue`
+ * validates individual values.
  */
 export function contradictionsOf(config: JudgedConfig): Contradiction[] {
-  // The defaults go together, and a start with ordinary properties need not read all of them.
+  // The defaults are consistent, so a typical startup can skip parsing the group configs.
   const isAboutGroups = [...config.setNames].some((name) => name.startsWith("group."));
   return [
     ...directoryOf(config),
@@ -51,7 +48,7 @@ export function contradictionsOf(config: JudgedConfig): Contradiction[] {
   ];
 }
 
-/** The first thing wrong `after` a change that was not wrong `before`, or null. */
+/** Returns the first conflict that a change introduces, or null. */
 export function newContradiction(
   before: readonly Contradiction[],
   after: readonly Contradiction[],
@@ -76,7 +73,7 @@ function* directoryOf(config: JudgedConfig): Iterable<Contradiction> {
   }
 }
 
-/** What a single node cannot be, and what a broker of a cluster needs. */
+/** Validates the node ID and the quorum settings, for a single node or a cluster member. */
 function* nodeOf(config: JudgedConfig): Iterable<Contradiction> {
   const [nodeId, brokerId] = [config.effectiveText("node.id"), config.effectiveText("broker.id")];
   if (brokerId !== null && config.nodeId !== Number(brokerId)) {
@@ -127,13 +124,13 @@ function* cleanerOf(config: JudgedConfig): Iterable<Contradiction> {
   yield harmful(names, `${names[0]}=${bytes}: must be more than ${least} for each of ${threads} threads`);
 }
 
-/** Also as a setting of one listener. */
+/** Also matches the per-listener forms. */
 const NEVER_ZERO = /^(listener\.name\.[^.]+\.)?(max\.connections|max\.connection\.creation\.rate)$/;
 
-/** Brackets around IPv6 may be there or not. */
+/** Brackets around an IPv6 address are optional. */
 const ADDRESS_AND_COUNT = /^\s*(?:\[([\w%.:]+)\]|([\w%.:-]+))\s*:\s*(\d{1,10})\s*$/;
 
-/** Who lets nobody in cannot take it back: that needs a connection, too. */
+/** Rejects limits that block all connections, because reverting them would require a connection. */
 function* connectionsOf(config: JudgedConfig): Iterable<Contradiction> {
   for (const name of config.setNames) {
     if (!NEVER_ZERO.test(name) || Number(config.effectiveText(name)) >= 1) continue;
@@ -167,7 +164,7 @@ function* addressesOf(config: JudgedConfig): Iterable<Contradiction> {
   yield harmful(names, `${overrides}: ${text}`);
 }
 
-/** Times with which members are removed although they do all that they are told, or can never join. */
+/** Rejects timeouts that would evict members that heartbeat on time, or prevent any member from joining. */
 function* groupTimesOf(config: JudgedConfig): Iterable<Contradiction> {
   for (const kind of GROUP_KINDS) {
     const names = [`group.${kind}.heartbeat.interval.ms`, `group.${kind}.session.timeout.ms`] as const;
@@ -184,7 +181,7 @@ function* groupTimesOf(config: JudgedConfig): Iterable<Contradiction> {
   }
 }
 
-/** The bounds of what groups may set hold for the broker's own values, too. */
+/** The bounds on per-group configs also apply to the broker's defaults. */
 function* groupBoundsOf(config: JudgedConfig): Iterable<Contradiction> {
   for (const { brokerDefault: name, maximum, minimum } of GROUP_CONFIGS.values()) {
     if (name === null) continue;

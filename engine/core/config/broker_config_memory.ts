@@ -2,7 +2,7 @@ import { define } from "./broker_config_definition.ts";
 
 const MIB = 1024 * 1024;
 const BUDGET_BYTES_MIN = 16 * MIB;
-/** More memory serves a node better as page cache. */
+/** Memory beyond this is more useful as page cache. */
 const DEFAULT_BUDGET_BYTES_MAX = 1024 * MIB;
 
 export const MEMORY_CONFIGS = [
@@ -35,10 +35,10 @@ export interface MemoryConfig {
 export interface MemoryBudget {
   readonly totalBytes: number;
   readonly requestBytes: number;
-  /** Records that the journal has, and their segments do not have yet. */
+  /** Memory for records that are in the journal but not yet in their segments. */
   readonly tailBytes: number;
   readonly responseBytes: number;
-  /** The most that is decompressed in one piece. Its share is twice this, for the copy that is made of it. */
+  /** The limit on a single decompression. Twice this amount is budgeted, because the output is copied. */
   readonly unpackedBytes: number;
   /** The cleaner's offset maps. */
   readonly dedupeBytes: number;

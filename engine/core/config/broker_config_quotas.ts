@@ -3,7 +3,7 @@ import { atLeast } from "./config_definition.ts";
 
 const WINDOW = "The length of one such sample, in seconds.";
 
-/** How quotas are measured. What they are is stored with the metadata. */
+/** The sampling windows of quotas. The quota values are stored in the cluster metadata. */
 export const QUOTA_CONFIGS = [
   define("controller.quota.window.num", "int", "11", "Samples kept to measure changes of topics and partitions.", { check: atLeast(1) }),
   define("controller.quota.window.size.seconds", "int", "1", WINDOW, { check: atLeast(1) }),

@@ -3,9 +3,9 @@ import type { BrokerConfigDefinition } from "./broker_config_definition.ts";
 import { atLeast, oneOf } from "./config_definition.ts";
 
 /**
- * Broker configs of encryption and logins: `listener_security.ts` reads them for listeners that are not
- * PLAINTEXT, and `cluster/client/peer_security.ts` for the way to other nodes. Each may be set for one listener alone, as listener.name.NAME.CONFIG, and those of logins for one
- * mechanism of it, as listener.name.NAME.MECHANISM.CONFIG.
+ * TLS and authentication configs. `listener_security.ts` reads them for secured listeners, and
+ * `cluster/client/peer_security.ts` for connections to other nodes. Each can be set per listener, as
+ * listener.name.NAME.CONFIG, and SASL configs also per mechanism, as listener.name.NAME.MECHANISM.CONFIG.
  */
 const definitions = (): readonly BrokerConfigDefinition[] => [
   define("connection.failed.authentication.delay.ms", "int", "100", "How long a connection stays open after its authentication failed.", { check: atLeast(0) }),
@@ -55,7 +55,7 @@ export function securityConfigs(): readonly BrokerConfigDefinition[] {
   return (made ??= definitions());
 }
 
-/** Also of one listener. */
+/** Also matches the per-listener forms. */
 export function isSecurityConfig(name: string): boolean {
   names ??= new Set(securityConfigs().map((definition) => definition.name));
   return names.has(listenerSettingOf(name) ?? name);
@@ -64,7 +64,7 @@ export function isSecurityConfig(name: string): boolean {
 const LISTENER_SETTING =
   /^listener\.name\.[^.]+\.(?:(?:gssapi|oauthbearer|plain|scram-sha-256|scram-sha-512)\.)?(.+)$/;
 
-/** The config that a setting of one listener is about, or null: listener.name.x.ssl.key is about ssl.key. */
+/** Strips the listener and mechanism prefix: listener.name.x.ssl.key gives ssl.key. Returns null without a prefix. */
 export function listenerSettingOf(name: string): string | null {
   return LISTENER_SETTING.exec(name)?.[1] ?? null;
 }

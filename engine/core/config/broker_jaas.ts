@@ -21,7 +21,7 @@ const LOGIN_MODULES: ReadonlyMap<string, string> = new Map([
   ["oauthbearer", "OAuthBearerLoginModule"],
 ]);
 
-/** The logins that the node accepts, and those it makes to controllers. */
+/** Lists the mechanisms that the node accepts, and those it uses to authenticate to controllers. */
 export function saslLogins(properties: ReadonlyMap<string, string>): SaslLogin[] {
   const list = (name: string): string[] => [...listOf(properties.get(name)?.toLowerCase())];
   const controllers = list("controller.listener.names");
@@ -44,7 +44,7 @@ export function jaasConfigFor({ listener, mechanism }: SaslLogin, file: JaasFile
   const section = file.get(`${listener}.${BROKER_SECTION}`) ?? file.get(BROKER_SECTION) ?? [];
   const entries = section.filter(({ module }) => module.split(".").at(-1) === LOGIN_MODULES.get(mechanism));
   if (entries.length === 0) return null;
-  // As in Kafka, the first module that has an option decides.
+  // As in Kafka, the first module that sets an option takes precedence.
   const options = new Map(entries.toReversed().flatMap((entry) => [...entry.options]));
   return formatJaas({ module: entries[0]!.module, options });
 }

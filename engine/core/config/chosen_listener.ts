@@ -5,10 +5,9 @@ type Texts = ReadonlyMap<string, string>;
 const THIS_MACHINE: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::1"]);
 
 /**
- * The one listener of a broker that was given an address beside its properties. It has the name of the
- * listener that it stands for, so that what the properties say of that name holds on: the first that is
- * advertised or listed, is no controller's, and is served in the clear, if there is one. But a plaintext
- * listener never moves to where others can reach it while a secured one is there to be taken.
+ * Builds the single listener of a broker whose address is overridden. It reuses a configured name, so that per-listener
+ * settings still apply: preferably the first advertised or listed plaintext, non-controller listener. If a secured
+ * listener exists, it is used rather than exposing the plaintext one on a new non-loopback address.
  */
 export function chosenListener(properties: Texts, host: string, port: number): string {
   const named = ["advertised.listeners", "listeners"].flatMap((name) => entriesOf(properties.get(name)));
@@ -27,7 +26,7 @@ export function chosenListener(properties: Texts, host: string, port: number): s
   return `${name ?? "PLAINTEXT"}://${formatHostAndPort(host, port)}`;
 }
 
-/** The secured listeners of the properties that are not opened beside `chosen`. */
+/** Returns the configured secured listeners that are dropped in favor of `chosen`. */
 export function securedListenersLeftOut(properties: Texts, chosen: string): string[] {
   const map = properties.get("listener.security.protocol.map") ?? "";
   const kept = [parseListener(chosen)?.name, ...entriesOf(properties.get("controller.listener.names"))];
@@ -35,7 +34,7 @@ export function securedListenersLeftOut(properties: Texts, chosen: string): stri
     .filter((name) => !kept.includes(name) && (protocolOf(name, map) ?? "PLAINTEXT") !== "PLAINTEXT");
 }
 
-/** Parts `advertised.listeners` into what belongs to `listeners` and what to listeners that are gone. */
+/** Splits `advertised.listeners` into the entries that match `listeners` and those whose listener was dropped. */
 export function partAdvertised(advertised: string, listeners: string): { kept: string; leftOut: string } {
   const names = new Set(entriesOf(listeners).map((text) => parseListener(text)?.name));
   const entries = entriesOf(advertised).map((text) => ({ text, name: parseListener(text)?.name }));

@@ -1,10 +1,10 @@
-/** Kafka's `config.providers`: where values that a properties file only refers to are looked up. */
+/** Implements Kafka's `config.providers`, which resolve placeholders in a properties file. */
 import { UsageError } from "../model/errors.ts";
 import { translateJavaRegex } from "./java_regex.ts";
 
 export interface Provider {
   readonly kind: "file" | "directory" | "environment";
-  /** Null: any. */
+  /** Null allows any path. */
   readonly allowedPaths: readonly string[] | null;
   readonly allowedVariables: RegExp;
 }
@@ -19,7 +19,7 @@ const KINDS: ReadonlyMap<string, Provider["kind"]> = new Map([
 /** `${provider:key}` or `${provider:path:key}`. */
 const PLACEHOLDER = /\$\{([^}:]{1,255}):(?:([^}:]{0,4096}):)?([^}]{0,4096})\}/g;
 
-/** By name. Throws UsageError. */
+/** Returns the configured providers by name. Throws UsageError. */
 export function readProviders(properties: ReadonlyMap<string, string>): Map<string, Provider> {
   return new Map(listOf(properties.get("config.providers")).map((name) => {
     const prefix = `config.providers.${name}.`;

@@ -1,4 +1,4 @@
-/** Security settings that are valid one by one and do not do what they seem to. */
+/** Detects security settings that are valid but do not have their apparent effect. */
 import { didYouMean } from "../base/spelling.ts";
 import { isSecurityConfig, listenerSettingOf } from "./broker_config_security.ts";
 import { findServedConfig, knownBrokerConfigs } from "./broker_config_table.ts";
@@ -14,13 +14,13 @@ export interface SecurityConfig {
 }
 
 const LISTENER_PREFIX = /^listener\.name\.([^.]+)\./;
-/** Settings of Java's own that would restrict who gets in. */
+/** Java-specific settings that could restrict access in Kafka. */
 const JAVA_ONLY = /^(security\.providers|ssl\.trustmanager\.algorithm|sasl\.login\.class)$/;
-/** Settings that somebody makes only in order to be protected. */
+/** Settings that show that the operator intends to secure a listener. */
 const PROTECTING =
   /^(ssl\.(keystore\.(location|key)|client\.auth)|sasl\.(enabled\.mechanisms|jaas\.config))$/;
 
-/** One line for each finding among the `names` that were set. None holds a value that may be secret. */
+/** Yields one warning per finding among the configured `names`. Warnings never contain secret values. */
 export function* ineffectiveSecurity(config: SecurityConfig, names: readonly string[]): Generator<string> {
   const { security } = config.listeners;
   for (const name of names) {
@@ -51,7 +51,7 @@ export function* ineffectiveSecurity(config: SecurityConfig, names: readonly str
   }
 }
 
-/** "; did you mean ...?" for a setting of one listener that nobody knows, or nothing. */
+/** Returns "; did you mean ...?" for an unknown per-listener setting, or an empty string. */
 export function listenerSettingHint(name: string): string {
   const setting = listenerSettingOf(name);
   if (setting === null || knownBrokerConfigs().has(setting)) return "";
@@ -81,7 +81,7 @@ function listenerSettingReason(config: SecurityConfig, name: string): string | n
   return hasMechanism && isOfListener ? `write ${prefix}${setting}` : null;
 }
 
-/** A broker has settings for the controller listener too, by which it connects. */
+/** Includes the controller listeners, because a broker uses their settings to connect to controllers. */
 function listenerNames(config: SecurityConfig): string[] {
   const ofControllers = (config.effectiveText("controller.listener.names") ?? "").split(",");
   const names = [...config.listeners.listeners.map(({ name }) => name), ...ofControllers];

@@ -4,7 +4,7 @@ import type { LogConfig } from "./log_config.ts";
 
 interface State {
   readonly what: string;
-  /** The last record of a key says all about it. */
+  /** True if the latest record of a key holds its complete state. */
   readonly mayCompact: boolean;
 }
 
@@ -15,12 +15,12 @@ const STATES: ReadonlyMap<string, State> = new Map([
   [REMOTE_METADATA_TOPIC, { what: "the lists of remote segments", mayCompact: false }],
 ]);
 
-/** For messages. Null: it is a user's topic. */
+/** Describes an internal topic's contents for messages. Returns null for a user topic. */
 export function stateKeptIn(topic: string): string | null {
   return STATES.get(topic)?.what ?? null;
 }
 
-/** Each as `name=value`. */
+/** Returns the configs that would lose state, each as `name=value`. */
 export function harmfulConfigs(topic: string, config: LogConfig): string[] {
   const state = STATES.get(topic);
   if (state === undefined) return [];
@@ -32,7 +32,7 @@ export function harmfulConfigs(topic: string, config: LogConfig): string[] {
   return harmful;
 }
 
-/** What the log runs with. A Kafka controller accepts harmful configs, and broker defaults may be harmful. */
+/** Overrides harmful configs, which a Kafka controller may have accepted or the broker's defaults may supply. */
 export function withoutHarmfulConfigs(topic: string, config: LogConfig): LogConfig {
   if (harmfulConfigs(topic, config).length === 0) return config;
   const policy = STATES.get(topic)!.mayCompact ? "compact" : "delete";

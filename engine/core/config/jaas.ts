@@ -7,10 +7,7 @@ export interface JaasEntry {
 const FLAGS: ReadonlySet<string> = new Set(["required", "requisite", "sufficient", "optional"]);
 const END = ";";
 
-/**
- * Reads `sasl.jaas.config` as Java does. Returns a text instead when that is wrong; it quotes nothing of what
- * was read, which may be a password.
- */
+/** Parses `sasl.jaas.config` as Java does, or returns an error message. Errors never quote the secret input. */
 export function parseJaas(text: string): JaasEntry | string {
   const tokens = tokensOf(text, TOKEN);
   return typeof tokens === "string" ? tokens : entryOf(tokens);
@@ -18,7 +15,7 @@ export function parseJaas(text: string): JaasEntry | string {
 
 /** The inverse of `parseJaas`. */
 export function formatJaas({ module, options }: JaasEntry): string {
-  // `$` is escaped so that no config provider takes a password for a placeholder.
+  // `$` is escaped so that a config provider cannot mistake a password for a placeholder.
   const quoted = (text: string): string =>
     `"${text.replaceAll(/["\\\r\n$]/g, (sign) => `\\${sign.charCodeAt(0).toString(8).padStart(3, "0")}`)}"`;
   const pairs = Array.from(options, ([name, value]) => ` ${quoted(name)}=${quoted(value)}`);
@@ -32,8 +29,8 @@ export type JaasFile = ReadonlyMap<string, readonly JaasEntry[]>;
 type PropertyText = (name: string) => string | null;
 
 /**
- * Reads sections of the form `Name { entry; entry; };` and expands `${property}` in their values. Like
- * `parseJaas`, it returns a text that quotes nothing if the file is wrong.
+ * Parses sections of the form `Name { entry; entry; };` and expands `${property}` in their values. Like `parseJaas`, it
+ * returns an error message that does not quote the input if the file is invalid.
  */
 export function parseJaasFile(text: string, propertyText: PropertyText): JaasFile | string {
   const tokens = tokensOf(text.replace(/^\ufeff/, ""), FILE_TOKEN);
@@ -95,7 +92,7 @@ function entryOf(tokens: readonly Token[]): JaasEntry | string {
 
 interface Token {
   readonly text: string;
-  /** A name or a quoted text; else a single sign. */
+  /** True for a name or quoted string, false for a punctuation character. */
   readonly isWord: boolean;
 }
 
@@ -103,7 +100,7 @@ function isSign(token: Token | undefined, sign: string): boolean {
   return token?.isWord === false && token.text === sign;
 }
 
-/** A slash begins a comment, a bare word no digit: so it is with the tokens of Java. */
+/** As in Java's tokenizer, a slash starts a comment and an unquoted word cannot start with a digit. */
 const TOKEN = new RegExp([
   /[\0- ]+|\/\*[\s\S]*?\*\/|\/[^\r\n]*/,
   /"((?:\\[^\r\n]|[^"\\\r\n])*)"|'((?:\\[^\r\n]|[^'\\\r\n])*)'/,

@@ -1,9 +1,9 @@
 /**
- * Java's regular expressions, translated for the runtime. Whatever the two read differently is either
- * rewritten or refused, so an expression never matches other text than it does in Kafka.
+ * Translates Java regular expressions to JavaScript. Constructs whose meaning differs are rewritten or rejected, so an
+ * expression matches the same text as in Kafka.
  */
 
-/** What `Pattern.compile(pattern)` means, with the flags `g` and `v`. A text says why it is refused. */
+/** Returns the equivalent of `Pattern.compile(pattern)`, with the flags `g` and `v`, or an error message. */
 export function translateJavaRegex(pattern: string): RegExp | string {
   const [prefix = "", flags = ""] = /^\(\?([is]+)\)/.exec(pattern) ?? [];
   const mode = { ignoresCase: flags.includes("i"), dotIsAll: flags.includes("s") };
@@ -21,7 +21,7 @@ export function translateJavaRegex(pattern: string): RegExp | string {
 class Unsupported extends Error {}
 
 interface Mode {
-  /** Of ASCII letters only, as in Java. */
+  /** Applies only to ASCII letters, as in Java. */
   readonly ignoresCase: boolean;
   readonly dotIsAll: boolean;
 }
@@ -30,12 +30,12 @@ const LINE_END = String.raw`\n\r\x85\u2028\u2029`;
 const END = String.raw`(?=(?:\r\n|[${LINE_END}])?$)`;
 const ANCHORS: Readonly<Record<string, string>> = { A: "^", z: "$", Z: END, b: "\\b", B: "\\B" };
 const CONTROLS: Readonly<Record<string, number>> = { t: 9, n: 10, f: 12, r: 13, a: 7, e: 27 };
-/** Halves of surrogate pairs are left out: Java joins them. */
+/** Excludes surrogate escapes, because Java combines a pair into one code point. */
 const CODE_POINT = /^\\(?:x\{([\da-fA-F]{1,6})\}|x([\da-fA-F]{2})|u(?![dD][89a-fA-F])([\da-fA-F]{4}))/;
 const SPACE = String.raw` \t-\r`;
 const PUNCTUATION = String.raw`\x21-\x2f\x3a-\x40\x5b-\x60\x7b-\x7e`;
 
-/** By the letter behind the backslash; its capital is the complement. */
+/** Keyed by the letter after the backslash. The uppercase letter negates the class. */
 const SHORT_CLASSES: Readonly<Record<string, string>> = {
   d: "0-9",
   w: "a-zA-Z0-9_",
@@ -44,7 +44,7 @@ const SHORT_CLASSES: Readonly<Record<string, string>> = {
   v: String.raw`\n-\r\x85\u2028\u2029`,
 };
 
-/** In Java these hold ASCII only. */
+/** In Java these match only ASCII. */
 const POSIX_CLASSES: ReadonlyMap<string, string> = new Map(Object.entries({
   Lower: "a-z", Upper: "A-Z", Alpha: "a-zA-Z", Digit: "0-9", Alnum: "a-zA-Z0-9", XDigit: "0-9a-fA-F",
   Punct: PUNCTUATION, Space: SPACE, Blank: " \\t", ASCII: "\\x00-\\x7f", Cntrl: "\\x00-\\x1f\\x7f",
@@ -106,7 +106,7 @@ class Translation {
     return control;
   }
 
-  /** Up to the closing bracket. One that comes first is a member. */
+  /** Parses a character class up to its closing bracket. A leading `]` is a literal. */
   #members(): string {
     let members = "";
     do {

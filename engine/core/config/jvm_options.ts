@@ -4,7 +4,7 @@ export type Variables = Readonly<Record<string, string | undefined>>;
 
 export const JAAS_FILE_PROPERTY = "java.security.auth.login.config";
 
-/** What `kafka-run-class.sh` passes on, in its order. */
+/** The variables that `kafka-run-class.sh` passes to the JVM, in the same order. */
 export const KAFKA_JVM_VARIABLES: readonly string[] = [
   "KAFKA_HEAP_OPTS",
   "KAFKA_JVM_PERFORMANCE_OPTS",
@@ -33,7 +33,7 @@ function splitOptions(text: string): string[] {
   return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 }
 
-/** Null: it is another kind of option. */
+/** Returns null unless the option is a `-D` property. */
 export function systemProperty({ text }: JvmOption): [name: string, value: string] | null {
   const [, name, value = ""] = /^-D([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   return name === undefined ? null : [name, value];

@@ -6,11 +6,11 @@ import type { NameMapping } from "./principal_rules.ts";
 import { readTlsSettings } from "./tls_settings.ts";
 import type { SettingText, TlsSettings } from "./tls_settings.ts";
 
-/** Each at the place of its number in Kafka's records. */
+/** Indexed by the protocol's numeric ID in Kafka's records. */
 export const SECURITY_PROTOCOLS = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const;
 export type SecurityProtocol = (typeof SECURITY_PROTOCOLS)[number];
 
-/** How the clients of one listener are known, and what nobody else may read. Both null: not at all. */
+/** A listener's encryption and authentication settings. `tls` and `sasl` are both null for PLAINTEXT. */
 export interface ListenerSecurity {
   readonly protocol: SecurityProtocol;
   readonly tls: ListenerTls | null;
@@ -20,37 +20,37 @@ export interface ListenerSecurity {
 export interface ListenerTls {
   readonly settings: TlsSettings;
   readonly clientAuth: "none" | "requested" | "required";
-  /** From certificates to users. */
+  /** Maps certificate subjects to user names. */
   readonly mapping: NameMapping;
 }
 
 export interface ListenerSasl {
   readonly mechanisms: readonly OfferedMechanism[];
-  /** A wrong password is answered after this, so that guessing takes its time. */
+  /** Delays the response to a failed authentication, to slow down password guessing. */
   readonly failureDelayMs: number;
-  /** The largest request of somebody who has not logged in. */
+  /** The maximum request size for an unauthenticated client. */
   readonly requestBytesMax: number;
 }
 
 export interface OfferedMechanism {
   readonly name: (typeof OFFERED)[number];
   readonly jaas: JaasEntry | null;
-  /** Exactly those of OAUTHBEARER have it. */
+  /** Non-null if and only if the mechanism is OAUTHBEARER. */
   readonly tokens: TokenRules | null;
-  /** How long a login holds; 0: for as long as the connection. */
+  /** The lifetime of an authenticated session; 0 means as long as the connection. */
   readonly sessionMsMax: number;
 }
 
-/** Which tokens are taken, and where the keys are that sign them. */
+/** The token validation rules and the location of the signing keys. */
 export interface TokenRules extends JwtRules {
   /** Null: tokens are not signed. */
   readonly keysUrl: string | null;
   readonly keysRefreshMs: number;
-  /** How the provider is reached: the `ssl.*` options of the JAAS line. */
+  /** TLS settings for the identity provider, from the `ssl.*` options of the JAAS entry. */
   readonly keysTls: TlsSettings;
 }
 
-/** Those of a password. */
+/** The password-based mechanisms. */
 export const MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] as const;
 export type MechanismName = (typeof MECHANISMS)[number];
 const OAUTHBEARER = "OAUTHBEARER";
@@ -69,8 +69,8 @@ export function hasLogin(protocol: SecurityProtocol): boolean {
 }
 
 /**
- * What `ssl.*` and `sasl.*` say for the listener `name`, whose own settings, `listener.name.NAME.*`, win over
- * those of all. Adds a line to `problems` for each thing that is wrong; what is returned then is of no use.
+ * Reads the `ssl.*` and `sasl.*` settings of a listener; `listener.name.NAME.*` overrides the broker-wide values.
+ * Appends each error to `problems`, in which case the result must not be used.
  */
 export function readListenerSecurity(
   name: string,
@@ -106,7 +106,7 @@ function readTls(
     const text = "a file with its key and certificate, and ssl.keystore.type=PEM";
     problems.push(`set ssl.keystore.location to ${text}`);
   }
-  // Who logs in shows a certificate only where this very listener asks for it.
+  // A SASL_SSL listener requests client certificates only if its per-listener setting says so.
   const ofAll = protocol === "SSL" ? textOf("ssl.client.auth") : null;
   const clientAuth = (textOf(`${prefix}ssl.client.auth`) ?? ofAll ?? "none") as ListenerTls["clientAuth"];
   if (clientAuth !== "none" && settings.truststore === null) {
@@ -179,7 +179,7 @@ const UNSIGNED_HANDLER = "org.apache.kafka.common.security.oauthbearer.internals
   "OAuthBearerUnsecuredValidatorCallbackHandler";
 const VALIDATORS = /^org\.apache\.kafka\.common\.security\.oauthbearer\.(Default|Broker)JwtValidator$/;
 
-/** Kafka's own default takes tokens that nobody has signed: here that has to be asked for by name. */
+/** Kafka accepts unsigned tokens by default. Millrace does so only if the unsecured handler is set explicitly. */
 function readTokens(prefix: string, textOf: SettingText, problems: string[]): OfferedMechanism {
   const ofMechanism = `${prefix}oauthbearer.`;
   const own = (setting: string) =>

@@ -4,10 +4,7 @@ import { findBrokerConfig } from "./broker_config_table.ts";
 import type { ListenerSettings } from "./listener.ts";
 import { EVERY_ADDRESS, PORT_MAX, formatListener } from "./listener.ts";
 
-/**
- * The configs of a node that is one of several: those that a cluster of one node does not need. Kafka's
- * names, defaults and meanings.
- */
+/** Configs that apply only to multi-node clusters. Names, defaults and meanings follow Kafka. */
 export const MEMBER_CONFIGS = [
   "auto.leader.rebalance.enable",
   "broker.heartbeat.interval.ms",
@@ -45,14 +42,14 @@ export function isMemberConfig(name: string): boolean {
   return NAMES.has(name);
 }
 
-/** The one class of Kafka's own that has a reader go to another replica than the leader: one in its rack. */
+/** Kafka's only built-in selector for follower fetching: it directs a consumer to a replica in the same rack. */
 export const RACK_AWARE_SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-/** What this reads of a configuration. */
+/** The part of the broker configuration that this module reads. */
 export interface ConfigTexts {
   readonly nodeId: number;
   readonly listeners: ListenerSettings;
-  /** The names of all values that somebody set. */
+  /** The names of all explicitly set configs. */
   readonly setNames: ReadonlySet<string>;
   effectiveText(name: string): string | null;
 }
@@ -64,15 +61,14 @@ export interface HostAndPort {
 
 /** How a broker finds its cluster, and how others find it. */
 export interface QuorumPlace {
-  /** Controllers that may be asked, in this order. */
+  /** The controllers to contact, in order. */
   readonly servers: readonly HostAndPort[];
-  /** By id, where the voters are fixed. */
+  /** The voters of a static quorum, by node ID. */
   readonly voters: ReadonlyMap<number, HostAndPort>;
-  /** The listener by which brokers talk to each other. */
   readonly interBrokerListener: string;
 }
 
-/** What a process is in its cluster. "alone": all of it; "both": a broker and one of several controllers. */
+/** "alone" is a single node; "both" is a combined broker and controller in a cluster. */
 export type ClusterRole = "alone" | "broker" | "controller" | "both";
 
 export function clusterRole(config: Pick<ConfigTexts, "effectiveText">): ClusterRole {
@@ -82,18 +78,18 @@ export function clusterRole(config: Pick<ConfigTexts, "effectiveText">): Cluster
   if (isBroker !== isController) return isBroker ? "broker" : "controller";
   const namesSeveral = (name: string) => listOf(config.effectiveText(name)).length > 1;
   if (namesSeveral("controller.quorum.voters")) return "both";
-  // Without this there is no listener to open, and a plain start need not look further.
+  // Without a controller listener the node cannot have peers, so a typical startup skips the remaining lookups.
   if (listOf(config.effectiveText("controller.listener.names")).length === 0) return "alone";
   const isOpen = config.effectiveText("controller.listener.enable")?.trim().toLowerCase() === "true";
   return isOpen || namesSeveral("controller.quorum.bootstrap.servers") ? "both" : "alone";
 }
 
-/** Whether there are other nodes in its cluster. */
+/** Whether the node runs as a cluster member rather than as a single node. */
 export function isMember(config: Pick<ConfigTexts, "effectiveText">): boolean {
   return clusterRole(config) !== "alone";
 }
 
-/** The value in force; null: there is none. Of a config that was judged (`memberProblems`). */
+/** Returns the effective value, or null if there is none. The config must have passed `memberProblems`. */
 export function memberNumber(config: Pick<ConfigTexts, "effectiveText">, name: MemberConfigName): number {
   return valueOf(config, name) as number;
 }
@@ -120,10 +116,10 @@ function interBrokerListener(config: ConfigTexts): string {
   return (name ?? config.effectiveText("security.inter.broker.protocol") ?? "PLAINTEXT").toUpperCase();
 }
 
-/** The names of configs, and one line on what is wrong with them. */
+/** The names of the offending configs and a one-line error message. */
 type MemberProblem = readonly [names: string[], text: string];
 
-/** What is wrong with the configs of a member. */
+/** Validates the configuration of a cluster member. */
 export function* memberProblems(config: ConfigTexts): Generator<MemberProblem> {
   const role = clusterRole(config);
   if (!config.setNames.has("node.id") && !config.setNames.has("broker.id")) {
@@ -140,7 +136,7 @@ export function* memberProblems(config: ConfigTexts): Generator<MemberProblem> {
   if (role !== "controller") yield* ownListenerProblems(config);
 }
 
-/** How the node finds the controllers, and whether it is one. */
+/** Validates the controller addresses, and that the voter list agrees with this node's role. */
 function* quorumProblems(config: ConfigTexts, role: ClusterRole): Generator<MemberProblem> {
   const [voters, bootstrap] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"] as const;
   const voterTexts = listOf(config.effectiveText(voters));
@@ -168,7 +164,7 @@ function* quorumProblems(config: ConfigTexts, role: ClusterRole): Generator<Memb
     yield [[bootstrap], `process.roles=broker: name the controllers in ${bootstrap}, as HOST:PORT,HOST:PORT`];
   }
   if (role !== "broker" && voterTexts.length === 0) {
-    if (serverTexts.length > 0) return; // it is to be added to those that are there
+    if (serverTexts.length > 0) return; // The node will join an existing quorum.
     const text = `name all controllers in ${voters}, as ID@HOST:PORT,ID@HOST:PORT`;
     yield [[voters], `process.roles=controller: ${text}; or, to join them, some in ${bootstrap}`];
   } else if (role !== "broker" && !ids.has(config.nodeId)) {
@@ -228,7 +224,7 @@ function listOf(text: string | null): string[] {
   return (text ?? "").split(",").map((part) => part.trim()).filter((part) => part !== "");
 }
 
-/** HOST:PORT, with brackets around IPv6. */
+/** Parses HOST:PORT, with brackets around an IPv6 address. */
 export function parseAddress(text: string): HostAndPort | null {
   const match = /^(?:\[([^\]]+)\]|([^:[\]@]+)):(\d{1,5})$/.exec(text.trim());
   const port = Number(match?.[3] ?? 0);

@@ -1,4 +1,4 @@
-/** All directories of a node as written, given log.dirs and metadata.log.dir: the metadata log's first. */
+/** Merges log.dirs and metadata.log.dir, with the metadata directory first. Paths are returned as configured. */
 export function withMetadataDirectory(
   logDirs: readonly string[],
   metadataDir: string | null,

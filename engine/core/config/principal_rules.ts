@@ -1,9 +1,9 @@
 import { translateJavaRegex } from "./java_regex.ts";
 
-/** From the name in a certificate to the name of a user; null: no rule is about it. */
+/** Maps a certificate's distinguished name to a user name, or to null if no rule matches. */
 export type NameMapping = (distinguishedName: string) => string | null;
 
-/** Of a replacement: text, or the number or name of a group. */
+/** A piece of a replacement: literal text, or the number or name of a capture group. */
 type Part = string | number | { readonly name: string };
 
 interface Rule {
@@ -14,12 +14,12 @@ interface Rule {
 }
 
 /**
- * `ssl.principal.mapping.rules`: rules with commas between them. The first holds that fits the whole name.
+ * Parses the comma-separated `ssl.principal.mapping.rules`. The first rule that matches the whole name applies.
  *
  *   DEFAULT                         the name as it is
- *   RULE:pattern/replacement/[L|U]  $1 is the first group; L writes it in small letters, U in capitals
+ *   RULE:pattern/replacement/[L|U]  $1 is the first group; L converts the result to lowercase, U to uppercase
  *
- * Returns a text that says what is wrong instead.
+ * Returns an error message if the rules are invalid.
  */
 export function parsePrincipalRules(text: string): NameMapping | string {
   const rules: (Rule | null)[] = [];
@@ -39,10 +39,10 @@ export function parsePrincipalRules(text: string): NameMapping | string {
   return (name) => apply(rules, name);
 }
 
-/** In both parts of a rule a slash is written as `\/`; a comma is nothing special there. */
+/** In the pattern and the replacement, a slash is escaped as `\/` and a comma needs no escape. */
 const RULE = /^(?:DEFAULT|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))\s*(?:,\s*|$)/s;
 
-/** A text says what is wrong instead. */
+/** Returns an error message if the rule is invalid. */
 function compile(pattern: string, replacement: string, changesCase: string): Rule | string {
   const anywhere = translateJavaRegex(pattern);
   if (typeof anywhere === "string") return `"${pattern}": ${anywhere}`;
@@ -52,7 +52,7 @@ function compile(pattern: string, replacement: string, changesCase: string): Rul
   return typeof parts === "string" ? `"${replacement}": ${parts}` : { anywhere, whole, parts, changesCase };
 }
 
-/** As Java's Matcher reads it; Kafka keeps the number of a group that does not exist as text. */
+/** Parses a replacement like Java's Matcher. As in Kafka, a nonexistent group number stays literal text. */
 function replacementOf(text: string, groupCount: number, names: readonly string[]): Part[] | string {
   const parts: Part[] = [];
   for (const [whole, escaped, digits, name] of text.matchAll(/\\(.)|\$(\d+)|\$\{(\w*)\}|./gs)) {
@@ -81,7 +81,7 @@ function apply(rules: readonly (Rule | null)[], name: string): string | null {
   return null;
 }
 
-/** Kafka replaces every match: without ^ and $ there may be more than the one of the whole name. */
+/** Kafka replaces every match, and an unanchored pattern may match more than once. */
 function replaceAll({ anywhere, parts }: Rule, name: string): string {
   let [result, end] = ["", 0];
   for (const match of name.matchAll(anywhere)) {

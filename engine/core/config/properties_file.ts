@@ -4,21 +4,20 @@ import { textEncodingOf } from "../model/text_encoding.ts";
 
 export interface PropertiesFile {
   readonly properties: Map<string, string>;
-  /** What was most likely meant otherwise. */
+  /** Properties that were probably written in UTF-8. */
   readonly misreadings: readonly Misreading[];
 }
 
-/** A property whose bytes make sense as UTF-8, and are read as Latin-1 all the same. */
+/** A property whose bytes are valid UTF-8 but are decoded as Latin-1. */
 export interface Misreading {
   readonly read: Property;
-  /** Null: a comment or an empty line, but for the byte-order mark before it. */
+  /** Null if the line is a comment or blank, apart from a leading byte-order mark. */
   readonly asUtf8: Property | null;
 }
 
 /**
- * The bytes of a properties file, read as Java reads them: each is a character of Latin-1, whatever the
- * editor meant, so that a path names the same folder to every program. Throws SyntaxError for what is no such
- * text.
+ * Decodes a properties file as Latin-1, as Java does, so that a path names the same directory in Millrace and Kafka.
+ * Throws SyntaxError if the file is malformed, binary, UTF-16 or UTF-32.
  */
 export function parsePropertiesFile(bytes: Uint8Array): PropertiesFile {
   const encoding = textEncodingOf(bytes);
@@ -29,12 +28,12 @@ export function parsePropertiesFile(bytes: Uint8Array): PropertiesFile {
   const text = latin1(bytes);
   const read = parsePropertyList(text);
   const misreadings = misreadingsOf(text, read);
-  // To Java a property, which no program knows: as little use as the comment that it was.
+  // Java parses a comment after a byte-order mark as an unknown property, which is safe to drop.
   const noise = new Set(misreadings.filter(({ asUtf8 }) => asUtf8 === null).map((one) => one.read));
   return { properties: new Map(read.filter((property) => !noise.has(property))), misreadings };
 }
 
-/** For people: both readings, and what to do to have the second one. */
+/** Formats a warning that shows both decodings and how to get the UTF-8 one. */
 export function misreadingText({ asUtf8, read }: Misreading): string {
   if (asUtf8 !== null && SECRET_NAME.test(asUtf8[0])) {
     const rule = "write characters beyond ASCII as \\uXXXX, or other programs know another secret";
@@ -47,7 +46,7 @@ export function misreadingText({ asUtf8, read }: Misreading): string {
     : `${both}: to mean that, write ${formatProperties([asUtf8]).trimEnd()}`;
 }
 
-/** Their values are shown to nobody: passwords, keys, and texts with either. */
+/** Matches properties whose values must not be shown, because they may contain passwords or keys. */
 const SECRET_NAME = /password|passphrase|secret|jaas|credential|\.key$|^SCRAM-/i;
 
 /** The byte-order mark of UTF-8, as Latin-1. */
@@ -56,7 +55,7 @@ const UTF8_MARK = "\u00ef\u00bb\u00bf";
 function misreadingsOf(text: string, read: readonly Property[]): Misreading[] {
   if (!/[\u0080-\u00ff]/.test(text)) return [];
   const meant: (Property | null)[] = parsePropertyList(text.replace(/[\u0080-\u00ff]+/g, utf8Of));
-  // A mark before a comment or an empty line makes a property of it.
+  // A byte-order mark turns a comment or blank line into a property.
   if (meant.length < read.length) meant.unshift(null);
   return read.flatMap((one, index) => {
     const asUtf8 = meant[index]!;
@@ -65,7 +64,7 @@ function misreadingsOf(text: string, read: readonly Property[]): Misreading[] {
   });
 }
 
-/** Characters of Latin-1 as the text that their bytes are in UTF-8; the same where they are none. */
+/** Reinterprets Latin-1 text as UTF-8. Returns it unchanged if its bytes are not valid UTF-8. */
 function utf8Of(text: string): string {
   const bytes = Uint8Array.from(text, (char) => char.charCodeAt(0));
   try {
@@ -84,10 +83,10 @@ function latin1(bytes: Uint8Array): string {
   return pieces.join("");
 }
 
-/** What a call takes as arguments without harm. */
+/** Stays well below the runtime's limit on the number of call arguments. */
 const PIECE_BYTES = 4096;
 
-/** Control characters would be invisible, or do something to a terminal. */
+/** Escapes control characters, which a terminal would hide or interpret. */
 function shown([key, value]: Property): string {
   const code = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return `${key}=${value}`.replace(/[\u0000-\u001f\u007f-\u009f]/g, code);

@@ -1,4 +1,4 @@
-/** Tiered storage's store, by the property names of Aiven's plugin for Apache Kafka. */
+/** Object store settings for tiered storage, using the property names of Aiven's plugin for Apache Kafka. */
 import { atLeast, parseConfigValue } from "./config_definition.ts";
 import type { ConfigType, ConfigValue, ValueCheck } from "./config_definition.ts";
 import { UsageError } from "../model/errors.ts";
@@ -11,7 +11,7 @@ export interface Credentials {
 
 export type CredentialsProvider = "environment" | "webIdentity" | "profile" | "container" | "instance";
 
-/** What is null comes from the `AWS_*` variables, or has S3's default. */
+/** Null fields fall back to the `AWS_*` variables or to S3's defaults. */
 export interface Bucket {
   readonly kind: "s3";
   readonly name: string;
@@ -23,7 +23,7 @@ export interface Bucket {
   readonly credentialsProvider: CredentialsProvider | null;
   readonly storageClass: string | null;
   readonly partBytes: number;
-  /** How long an attempt may make no progress. */
+  /** An attempt times out after this long without progress. */
   readonly attemptMsMax: number;
 }
 
@@ -42,7 +42,7 @@ export interface RemoteSettings {
   /** Null: three, or one for each broker of a smaller cluster. */
   readonly metadataReplicas: number | null;
   readonly metadataMinIsr: number;
-  /** This start makes a restored or copied node the owner of the store. */
+  /** Whether a restored or copied node takes ownership of the store during this startup. */
   readonly takesOver: boolean;
 }
 
@@ -78,7 +78,7 @@ const PROVIDERS: ReadonlyMap<string, CredentialsProvider | "static" | null> = ne
   ["InstanceProfileCredentialsProvider", "instance"],
 ]);
 
-/** Name, the values that are allowed, and why no others are. */
+/** Each entry has a property name, its allowed values, and the reason for rejecting others. */
 const REFUSED: readonly (readonly [string, RegExp, string])[] = [
   ["rsm.config.encryption.enabled", OFF, "Millrace cannot read segments that the plugin has encrypted"],
   ["rsm.config.segment.format", /^(kafka)?$/i, "Millrace cannot read Iceberg tables"],
@@ -97,7 +97,7 @@ const TUNING = new RegExp(
     "storage\\.(overwrite|aws\\.checksum|s3\\.(legacy|api\\.call\\.timeout)))",
 );
 
-/** `s3://bucket/prefix`. Null: the text is no such URL. */
+/** Parses `s3://bucket/prefix`. Returns null for any other text. */
 export function parseS3Url(text: string): { readonly bucket: string; readonly prefix: string } | null {
   const [, bucket, path = ""] = /^s3:\/\/([\w.-]+)(?:\/(.*?)\/*)?$/.exec(text) ?? [];
   return bucket === undefined ? null : { bucket, prefix: path === "" ? "" : `${path}/` };
@@ -109,7 +109,7 @@ export function defaultBucket(name: string): Bucket {
   return { kind: "s3", name, ...unset, ...sources, partBytes: 8 * MIB, attemptMsMax: 60_000 };
 }
 
-/** Null: no store is named. Adds to `findings`; no message repeats a secret. */
+/** Returns null if no store is configured. Appends to `findings`; messages never contain secrets. */
 export function readRemoteSettings(
   all: ReadonlyMap<string, string>,
   findings: Findings,
@@ -214,7 +214,7 @@ class Properties {
   }
 }
 
-/** The value of `--remote`. Null: it names a folder. Throws UsageError. */
+/** Parses the value of `--remote`. Returns null for a local directory. Throws UsageError. */
 export function parseRemoteFlag(text: string): ReturnType<typeof parseS3Url> {
   const url = parseS3Url(text);
   if (url !== null || (text !== "" && !text.includes("://"))) return url;

@@ -1,4 +1,4 @@
-/** Security settings that were changed at run time, judged together with those of the start. */
+/** Validates dynamic security settings together with the static ones. */
 import { listenerSettingOf } from "./broker_config_security.ts";
 import type { ListenerSettings } from "./listener.ts";
 import { readListenerSecurity } from "./listener_security.ts";
@@ -11,8 +11,8 @@ export interface UnusableSettings {
 }
 
 /**
- * The `stored` settings that a listener cannot work with; all others stay in force. `textsWith` gives the
- * configuration in which only the named ones are applied.
+ * Returns the `stored` settings that would break a listener; all others remain in effect. `textsWith` returns the
+ * configuration with only the named settings applied.
  */
 export function unusableSecurity(
   { security }: ListenerSettings,
@@ -29,7 +29,7 @@ export function unusableSecurity(
   if (problemWith(stored) === undefined) return [];
   const waiting = new Set(Map.groupBy(stored, unitOf).values());
   const applied: string[] = [];
-  // One may need another, as ssl.client.auth needs a trust store.
+  // Settings can depend on each other (ssl.client.auth needs a trust store), so repeat until no more can be applied.
   for (let before = 0; before !== waiting.size;) {
     before = waiting.size;
     for (const names of waiting) {
@@ -41,7 +41,7 @@ export function unusableSecurity(
   return Array.from(waiting, (names) => ({ names, reason: problemWith([...applied, ...names])! }));
 }
 
-/** The location, type and passwords of a store make sense only together. */
+/** Groups the location, type and passwords of a key store or trust store, which must be applied together. */
 function unitOf(name: string): string {
   const setting = listenerSettingOf(name) ?? name;
   const prefix = name.slice(0, name.length - setting.length);
@@ -49,7 +49,7 @@ function unitOf(name: string): string {
   return setting.startsWith("ssl.truststore.") ? `${prefix}ssl.truststore` : name;
 }
 
-/** What is in force for a listener that began with `started`. */
+/** Returns a listener's effective security settings, or those from startup if they are invalid. */
 export function securityInForce(
   listener: string,
   started: ListenerSecurity,

@@ -1,9 +1,9 @@
-/** What every node needs to know of tiered storage's configs, whether it is on or not. */
+/** The tiered storage config rules that every node needs, even with tiered storage disabled. */
 import type { LogConfig } from "./log_config.ts";
 
 export const TIERING_CONFIG = "remote.log.storage.system.enable";
 
-/** Of `broker_config_inert.ts`: they take effect while tiered storage is on. */
+/** These are defined in `broker_config_inert.ts`, but take effect when tiered storage is enabled. */
 export const TIERING_CONFIGS = [
   TIERING_CONFIG,
   "follower.fetch.last.tiered.offset.enable",
@@ -20,12 +20,12 @@ export const TIERING_CONFIGS = [
 
 export type TieringConfigName = (typeof TIERING_CONFIGS)[number];
 
-/** They may hold secrets, and are never described to clients. */
+/** Plugin configs may hold secrets, so they are never described to clients. */
 export function isPluginConfig(name: string): boolean {
   return name.startsWith("rsm.config.") || name.startsWith("rlmm.config.");
 }
 
-/** Why a topic cannot go from `before` to `after`, or null. Kafka's rules. */
+/** Validates a topic config change by Kafka's tiering rules. Returns the reason for rejecting it, or null. */
 export function tieringRefusal(before: LogConfig | null, after: LogConfig, isOn: boolean): string | null {
   const wasTiered = before?.remoteStorageEnable === true;
   if (!after.remoteStorageEnable) {

@@ -1,4 +1,4 @@
-/** Where keys or certificates are: in a file, or written out as PEM text. */
+/** A key store or trust store, given as a file or as inline PEM text. */
 export interface TlsStore {
   readonly location: string | null;
   readonly password: string | null;
@@ -8,14 +8,14 @@ export interface TlsStore {
 
 export type TlsVersion = "TLSv1.2" | "TLSv1.3";
 
-/** What Kafka's `ssl.*` say, for a listener as for a client. */
+/** Kafka's `ssl.*` settings, for a listener or a client. */
 export interface TlsSettings {
   readonly keystore: TlsStore | null;
   readonly keyPassword: string | null;
-  /** Null: the well-known authorities. */
+  /** Null selects the default CAs. */
   readonly truststore: TlsStore | null;
   readonly versions: readonly TlsVersion[];
-  /** By the names of OpenSSL; empty: whatever is good. */
+  /** OpenSSL cipher names. An empty list selects the defaults. */
   readonly ciphers: readonly string[];
 }
 
@@ -25,7 +25,7 @@ export type SettingText = (name: string) => string | null;
 const VERSIONS: readonly TlsVersion[] = ["TLSv1.2", "TLSv1.3"];
 const STORE_TYPES = /^(JKS|PKCS12|PEM)$/i;
 
-/** Those of TLS 1.2. BoringSSL offers either all suites of TLS 1.3 or none. */
+/** The TLS 1.2 suites. BoringSSL offers either all TLS 1.3 suites or none. */
 const CIPHERS: ReadonlyMap<string, string> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
@@ -39,7 +39,7 @@ const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_C
 /** Settings that name a Java class, or something else that only Java has. */
 const JAVA_ONLY = ["ssl.engine.factory.class", "ssl.provider"];
 
-/** Adds a line to `problems` for each thing that is wrong; what is returned then is of no use. */
+/** Appends each error to `problems`, in which case the result must not be used. */
 export function readTlsSettings(textOf: SettingText, problems: string[]): TlsSettings {
   for (const name of JAVA_ONLY) {
     if (hasText(textOf(name))) problems.push(`${name}: Java classes cannot be loaded; leave it out`);
@@ -61,7 +61,7 @@ export function readTlsSettings(textOf: SettingText, problems: string[]): TlsSet
   return { keystore, keyPassword: textOf("ssl.key.password"), truststore, versions, ciphers };
 }
 
-/** Where the TLS in force differs from what `ssl.cipher.suites` and `ssl.enabled.protocols` ask for. */
+/** Yields a warning wherever the effective settings differ from `ssl.cipher.suites` or `ssl.enabled.protocols`. */
 export function* tlsDeviations(textOf: SettingText, { versions }: TlsSettings): Generator<string> {
   const suites = listOf(textOf("ssl.cipher.suites"));
   const unknown = suites.filter((name) => !CIPHERS.has(name) && !TLS13_SUITES.includes(name));

@@ -1,6 +1,6 @@
 type Units = ReadonlyMap<string, number>;
 
-/** How many milliseconds, by every name that people give the unit. */
+/** Milliseconds per unit, keyed by each common spelling. */
 const TIME_UNITS = unitsOf([
   [1, "ms millis millisecond milliseconds"],
   [1000, "s sec secs second seconds"],
@@ -10,7 +10,7 @@ const TIME_UNITS = unitsOf([
   [604_800_000, "w week weeks"],
 ]);
 
-/** How many bytes: powers of 1024, as Kafka's own defaults are. */
+/** Bytes per unit, in powers of 1024 like Kafka's defaults. */
 const SIZE_UNITS = unitsOf([
   [1, "b byte bytes"],
   [2 ** 10, "k kb kib"],
@@ -19,7 +19,7 @@ const SIZE_UNITS = unitsOf([
   [2 ** 40, "t tb tib"],
 ]);
 
-/** In which unit a config or a flag is, by a part of its name: the first that fits. */
+/** Infers the unit of a config or flag from its name. The first match wins. */
 const UNITS_BY_NAME: readonly (readonly [RegExp, Units, number])[] = [
   [/bytes?|(buffer|batch).size$/, SIZE_UNITS, 1],
   [/hours/, TIME_UNITS, 3_600_000],
@@ -29,9 +29,8 @@ const UNITS_BY_NAME: readonly (readonly [RegExp, Units, number])[] = [
 ];
 
 /**
- * The number that a config or flag `name` wants where somebody wrote a time or a size with its unit:
- * 604800000 for retention.ms and "7d". Null: it is none, or no whole number comes out. For advice alone: the
- * value itself is refused, as by Apache Kafka.
+ * Converts a time or size with a unit to the number that `name` expects: "7d" is 604800000 for retention.ms. Returns
+ * null unless the result is an integer. Only error hints use this; the value itself is rejected, as in Kafka.
  */
 export function plainNumber(name: string, text: string): number | null {
   const found = UNITS_BY_NAME.find(([pattern]) => pattern.test(name));
@@ -43,7 +42,7 @@ export function plainNumber(name: string, text: string): number | null {
   return Number.isSafeInteger(number) ? number : null;
 }
 
-/** "7d" or "1.5 hours" in milliseconds; null: any other text. */
+/** Converts "7d" or "1.5 hours" to milliseconds. Returns null if the text is not a duration. */
 export function typedMs(text: string): number | null {
   return parseQuantity(text, TIME_UNITS);
 }

@@ -1,19 +1,18 @@
 /**
- * Configs of brokers, topics and groups that are read, judged and described like all others, because other
- * configs go by them, and that change nothing here. What no other config goes by, either, stands in
- * `broker_config_inert.ts`.
+ * Broker, topic and group configs that have no effect, but are parsed, validated and described because other configs
+ * depend on them. Those with no dependents are in `broker_config_inert.ts`.
  */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
-  // lz4 is compressed in one way.
+  // The lz4 encoder has only one level.
   "compression.lz4.level",
-  // There is one assignor of share groups, and nothing to wait for between it and the state of a partition.
+  // Share groups have only one assignor, and it does not wait for partition state to be initialized.
   "group.share.assignors",
   "group.share.initialize.retry.interval.ms",
   // Two-phase commit is not offered to clients.
   "transaction.two.phase.commit.enable",
 ]);
 
-/** A single node has one replica of everything, which leads. A cluster honours these. */
+/** These apply only in a cluster: on a single node each partition has one replica, which is the leader. */
 const OF_CLUSTERS: ReadonlySet<string> = new Set([
   "follower.replication.throttled.replicas",
   "leader.replication.throttled.replicas",
@@ -26,7 +25,7 @@ const OF_CLUSTERS: ReadonlySet<string> = new Set([
   "unclean.leader.election.enable",
 ]);
 
-/** On a single node. */
+/** Whether the config has no effect on a single node. */
 export function isWithoutEffect(name: string): boolean {
   return WITHOUT_EFFECT.has(name) || OF_CLUSTERS.has(name);
 }
