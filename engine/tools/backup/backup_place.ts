@@ -1,20 +1,20 @@
 /** Where backups are kept: a folder, or a bucket. Keys are relative paths. */
 export interface BackupPlace {
-  /** For messages. */
+  /** The location as shown in messages. */
   readonly name: string;
-  /** Keeps other backups out. Rejects with UsageError. */
+  /** Excludes concurrent backups. Rejects with UsageError. */
   lock(): Promise<BackupLock>;
   /** The keys of all files below `folder`. */
   list(folder: "manifests" | "chunks"): Promise<string[]>;
-  /** -1: there is none. */
+  /** Resolves to -1 if the file does not exist. */
   sizeOf(key: string): Promise<number>;
   read(key: string): Promise<Uint8Array | null>;
-  /** Resolves to false if it has these bytes already. They need not be durable before `commit`. */
+  /** Resolves to false if these bytes are already stored. They need not be durable before `commit`. */
   add(key: string, bytes: Uint8Array): Promise<boolean>;
-  /** All that was added is durable, and then this file. */
+  /** Makes all added files durable, then writes this file durably. */
   commit(key: string, bytes: Uint8Array): Promise<void>;
   remove(keys: readonly string[]): Promise<void>;
-  /** Removed manifests stay removed. */
+  /** Makes the removal of manifests durable. */
   settleRemovals(): Promise<void>;
   close(): void;
 }

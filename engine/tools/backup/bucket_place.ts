@@ -8,14 +8,14 @@ import type { BackupLock, BackupPlace } from "./backup_place.ts";
 
 const CALLS_AT_ONCE = 4;
 const RENEW_MS = 30_000;
-/** A lock that was not renewed for so long is of a backup that was killed. */
+/** A lock that has not been renewed for this long is assumed to belong to a killed backup. */
 const LOCK_MS = 300_000;
 
 /**
  * BucketPlace: backups below a prefix of an object store.
  *
- * A backup announces itself in `locks/`, and then looks for others: of two that begin together, at least one
- * sees the other. It gives up when it could not renew its lock for half of the lock's life.
+ * A backup writes its entry in `locks/` before it lists the others, so of two concurrent backups at least one
+ * sees the other. A backup fails if it cannot renew its lock within half of the lock's lifetime.
  *
  * Errors: ObjectStoreError.
  */
@@ -25,9 +25,9 @@ export class BucketPlace implements BackupPlace {
   readonly #prefix: string;
   readonly #clock: Clock;
   readonly #lockKey: string;
-  /** Of chunks; listed once, under the lock. */
+  /** Chunk sizes, listed once while holding the lock. */
   readonly #sizes = new Map<string, number>();
-  /** Of this run. Uploads go on while the next chunks are read. */
+  /** This run's uploads, which continue while the next chunks are read. */
   readonly #uploads = new Map<string, Promise<void>>();
   readonly #unawaited: Promise<void>[] = [];
   #renewedAtMs = -Infinity;
@@ -49,7 +49,7 @@ export class BucketPlace implements BackupPlace {
     const release = async (): Promise<void> => {
       cancel();
       await Promise.allSettled([renewing, ...this.#unawaited]);
-      await this.#objects.remove(this.#prefix + this.#lockKey).catch(ignore); // it expires
+      await this.#objects.remove(this.#prefix + this.#lockKey).catch(ignore); // on failure, the lock expires
     };
     try {
       await this.#requireAlone();
@@ -114,7 +114,7 @@ export class BucketPlace implements BackupPlace {
     if (found !== null && Buffer.compare(found, bytes) === 0) return false;
     if (this.#unawaited.length === CALLS_AT_ONCE) await this.#unawaited.shift();
     const upload = this.#put(key, bytes);
-    upload.catch(ignore); // it is awaited in its turn
+    upload.catch(ignore); // a later `add` or `commit` reports the error
     this.#uploads.set(key, upload);
     this.#unawaited.push(upload);
     return true;

@@ -1,4 +1,4 @@
-/** Where a restored log ends. Markers and internal topics have the broker's time, other records any time. */
+/** Finds where to truncate restored logs. Only markers and internal topics are sure to have broker timestamps. */
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import { endOfLog } from "./manifest.ts";
 import type { SavedLog } from "./manifest.ts";
@@ -6,10 +6,10 @@ import { batchesOf, recordsOf } from "./saved_batches.ts";
 import type { SavedBatch } from "./saved_batches.ts";
 import type { Tools } from "./tools.ts";
 
-/** Whether the transaction that a producer has open in a log, behind its marker of that time, committed. */
+/** Whether the producer's open transaction in the log, which follows its marker at `lastMarkerMs`, committed. */
 export type IsCommitted = (log: SavedLog, producerId: number, lastMarkerMs: number) => boolean;
 
-/** Before the first commit or marker after the time: other logs may lack the records that it is about. */
+/** Ends before the first marker or internal batch after `timeMs`, since other logs may lack the records it covers. */
 export async function endAtBackup(tools: Tools, log: SavedLog, timeMs: number): Promise<number> {
   const isInternal = isInternalTopic(log.topic);
   for await (const batch of batchesOf(tools, log, log.settledOffset)) {
@@ -19,8 +19,8 @@ export async function endAtBackup(tools: Tools, log: SavedLog, timeMs: number): 
 }
 
 /**
- * Before the first record after the time. A record does not count as later when a transaction that was
- * committed by then ends behind it: its producer's clock was ahead.
+ * Ends the log before the first record after `timeMs`. A record is kept despite its timestamp if it precedes the
+ * end of a transaction committed by `timeMs`, because its producer's clock must have been ahead.
  */
 export async function endAtTime(
   tools: Tools,

@@ -10,14 +10,14 @@ import type { Tools } from "./tools.ts";
 
 const KEPT: readonly string[] = [LOCK_FILE, LOST_AND_FOUND];
 
-/** Throws UsageError unless the directory is absent, empty, or what a restore left unfinished. */
+/** Throws UsageError unless the directory is absent, empty, or left over from an unfinished restore. */
 export function requireVacant({ dir, disk }: DirectoryPlace): void {
   if (!disk.exists(dir) || disk.isDirectory(`${dir}/${RESTORING_DIRECTORY}`)) return;
   if (disk.isDirectory(dir) && disk.list(dir).every((name) => KEPT.includes(name))) return;
   throw new UsageError(`${dir} is not empty, and a restore overwrites nothing: name a new directory`);
 }
 
-/** A data directory while it is restored. Until `finish` it has a mark beside which no broker starts. */
+/** A data directory being restored. Until `finish`, a marker in it prevents a broker from starting. */
 export class Destination {
   readonly dir: string;
   readonly disk: Disk;
@@ -55,7 +55,7 @@ export class Destination {
     this.#lock.unlinkAndRelease();
   }
 
-  /** Gives the room back. The mark stays: a broker would take an empty directory for a new one. */
+  /** Frees the disk space but keeps the marker, because a broker would treat an empty directory as a new one. */
   abandon(): void {
     if (this.disk.fault === null) this.#empty();
     this.#lock.release();

@@ -18,7 +18,7 @@ export class FolderPlace implements BackupPlace {
     this.name = dir;
   }
 
-  /** Makes the folder where there is none. */
+  /** Creates the folder if it does not exist. */
   async lock(): Promise<BackupLock> {
     const [disk, dir] = [this.#disk, this.name];
     makeDirectories(disk, dir);
@@ -52,7 +52,7 @@ export class FolderPlace implements BackupPlace {
     return Promise.try(() => this.#disk.readAll(this.#path(key)));
   }
 
-  /** A file that is there is compared: it may be damaged, or half written by a run that was killed. */
+  /** Compares an existing file's content, because it may be corrupt or partly written by a killed run. */
   async add(key: string, bytes: Uint8Array): Promise<boolean> {
     const path = this.#path(key);
     const found = this.#disk.readAll(path);
@@ -98,7 +98,7 @@ function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }
 
-/** In place of what is there, and not synced. */
+/** Replaces any existing file. Does not fsync. */
 export async function writeFile(
   disk: Disk,
   path: string,

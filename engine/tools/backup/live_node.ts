@@ -28,7 +28,7 @@ export class LiveNode {
   readonly disk: Disk;
   readonly clusterId: string;
   readonly nodeId: number;
-  /** The first has the metadata log. */
+  /** The first directory holds the metadata log. */
   readonly directories: readonly Omit<SavedDirectory, "files">[];
 
   /** Throws UsageError, DataDirectoryError. */
@@ -60,14 +60,14 @@ export class LiveNode {
     }
   }
 
-  /** Also those that are on their way between two directories. */
+  /** Lists all partitions, including those that are moving between directories. */
   places(): Place[] {
-    // Twice: a partition may move into a directory that is listed already.
+    // List twice, because a partition may move into a directory that has already been listed.
     const folders = [...this.#folders(), ...this.#folders()];
     return [...new Map(folders.map((place) => [nameOf(place), place])).values()];
   }
 
-  /** Null: it was deleted. Throws Unsteady. */
+  /** Returns null if the partition was deleted. Throws Unsteady. */
   find(place: Place): { readonly directory: number; readonly path: string } | null {
     const paths = this.directories.map(({ path }) => `${path}/${nameOf(place)}`);
     const directory = paths.findIndex((path) => this.disk.isDirectory(path));
@@ -82,7 +82,7 @@ export class LiveNode {
     return parsed?.ok === true ? parsed.value.topicId : null;
   }
 
-  /** By directory. A file that cannot be understood says nothing, as at a start. */
+  /** Returns one entry per directory. An unparsable file counts as empty, as it does at startup. */
   checkpoints(): Checkpoints[] {
     const read = (path: string) => {
       const parsed = checkpoint.parseOffsetCheckpoint(this.disk.readAll(path) ?? new Uint8Array());

@@ -20,13 +20,13 @@ export interface SavedSegment {
   readonly baseOffset: number;
   readonly chunks: readonly BatchChunk[];
   readonly modifiedMs: number;
-  /** Of the file that it was read from. */
+  /** Identifies the source file. */
   readonly identity: string;
-  /** While that file has this header (base64) at this position, it begins with `chunks`. */
+  /** As long as the source file has this header (base64) at this position, `chunks` is a prefix of it. */
   readonly lastBatch: { readonly position: number; readonly header: string } | null;
 }
 
-/** What a log has of its records before the first local segment. */
+/** Describes the part of a log that precedes its first local segment. */
 export interface RemoteFront {
   readonly logStartOffset: number;
   readonly localStartOffset: number;
@@ -38,14 +38,14 @@ export interface SavedLog {
   readonly topic: string;
   readonly partition: number;
   readonly topicId: Uuid | null;
-  /** Which of the node's data directories had it. */
+  /** The index of the data directory that held the log. */
   readonly directory: number;
   readonly startOffset: number;
-  /** Only of tiered topics. */
+  /** Set only for tiered topics. */
   readonly remote?: RemoteFront | undefined;
-  /** All below was there before the time of the backup, whatever its timestamps say. */
+  /** Records below this offset were written before the backup time, regardless of their timestamps. */
   readonly settledOffset: number;
-  /** Up to where it may have been compacted; null: it never was. */
+  /** The offset up to which the log may have been compacted, or null if it never was. */
   readonly cleanedOffset: number | null;
   readonly segments: readonly SavedSegment[];
 }
@@ -71,27 +71,27 @@ export interface SavedDirectory {
   readonly files: readonly SavedFile[];
 }
 
-/** One backup. It names all its chunks, so it needs no other backup. */
+/** One backup. It lists all its chunks, so it depends on no other backup. */
 export interface Manifest {
-  /** Every log has all that was written by then, and perhaps more. */
+  /** Every log contains at least the records written by this time. */
   readonly timeMs: number;
   readonly clusterId: string;
   readonly nodeId: number;
-  /** The node is one of several. */
+  /** Whether the node belongs to a multi-node cluster. */
   readonly isMember: boolean;
-  /** The first has the metadata log. */
+  /** The first directory holds the metadata log. */
   readonly directories: readonly SavedDirectory[];
   readonly metadata: SavedMetadata;
   readonly logs: readonly SavedLog[];
   readonly znodes?: SavedZnodes;
-  /** Where the remote parts of its logs are. */
+  /** The tiered store that holds the remote segments. */
   readonly store?: StoreLocation;
 }
 
-/** A release that knows no znodes would leave them out of a restore, and sweep their chunks. */
+/** Znodes need their own version: a release without znode support would not restore them and would delete chunks. */
 const [VERSION, VERSION_WITH_ZNODES] = [1, 2];
 
-/** Two lines: the SHA-256 of the second, and JSON. */
+/** The format has two lines: the SHA-256 of the JSON, then the JSON. */
 export function formatManifest(manifest: Manifest): Uint8Array {
   const version = manifest.znodes === undefined ? VERSION : VERSION_WITH_ZNODES;
   const json = JSON.stringify({ version, ...manifest });
@@ -110,7 +110,7 @@ export function parseManifest(path: string, bytes: Uint8Array): Manifest {
   throw new DataDirectoryError("DAMAGED", `${path} names files that no data directory has`);
 }
 
-/** Names become paths, and none may lead out of its directory. */
+/** Prevents path traversal, since these names are used in file paths. */
 function hasPlainNames(manifest: Manifest): boolean {
   return filesOf(manifest).every(({ name }) => !name.includes("/")) &&
     manifest.logs.every((log) => topicNameInvalidReason(log.topic) === null) &&

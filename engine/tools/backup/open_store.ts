@@ -1,4 +1,4 @@
-/** A tiered store, for commands. */
+/** Opens a tiered store for CLI commands. */
 import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
 import { StoreNotes } from "../../cluster/tier/store_notes.ts";
 import { DirectTransfers } from "../../cluster/tier/transfers.ts";
@@ -8,7 +8,7 @@ import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import { SystemRandom } from "../../io/random.ts";
 
-/** `text`: as for `serve --remote`. Throws UsageError. */
+/** `text` has the syntax of `serve --remote`. Throws UsageError. */
 export function parseLocation(text: string): StoreLocation {
   const url = parseRemoteFlag(text);
   if (url !== null) return { address: defaultBucket(url.bucket), keyPrefix: url.prefix };

@@ -15,15 +15,15 @@ const READ_AHEAD = 3;
  *   chunks/ab/ab12...        bytes, by their SHA-256
  *
  * Invariants:
- *  R1  a manifest gets its name when all its chunks are durable
- *  R2  a chunk goes only when no durable manifest names it
+ *  R1  a manifest becomes visible only after all its chunks are durable
+ *  R2  a chunk is deleted only when no durable manifest references it
  *  R3  only the holder of the lock changes anything
  *
- * Errors: those of its place; DataDirectoryError for what is damaged; UsageError for a wrong folder.
+ * Errors: those of its BackupPlace; DataDirectoryError for corruption; UsageError for a wrong folder.
  */
 export class Repository {
   readonly name: string;
-  /** Written by this object. */
+  /** Chunk bytes written by this instance. */
   addedBytes = 0;
   readonly #place: BackupPlace;
 
@@ -48,7 +48,7 @@ export class Repository {
     throw new UsageError(`${this.name} has no backup ${id}: see \`millrace backup --list\``);
   }
 
-  /** Null: it is damaged. */
+  /** Resolves to null if the manifest is corrupt. */
   async soundManifest(id: number): Promise<Manifest | null> {
     try {
       return await this.manifest(id);
@@ -58,7 +58,7 @@ export class Repository {
     }
   }
 
-  /** By their sizes alone. */
+  /** Checks only the sizes, not the content. */
   async hasAll(chunks: readonly Chunk[]): Promise<boolean> {
     for (const { bytes, hash } of chunks) {
       if (await this.#place.sizeOf(chunkKey(hash)) !== bytes) return false;
@@ -73,12 +73,12 @@ export class Repository {
     throw new DataDirectoryError("DAMAGED", `${this.name}/${chunkKey(hash)} ${what}`);
   }
 
-  /** In order, with the next ones on their way. */
+  /** Yields the chunks in order, with read-ahead. */
   async *readEach(chunks: readonly Chunk[]): AsyncGenerator<Uint8Array> {
     const reads: Promise<Uint8Array>[] = [];
     for (const chunk of chunks) {
       reads.push(this.read(chunk));
-      reads.at(-1)!.catch(() => {}); // it is awaited in its turn, or not needed
+      reads.at(-1)!.catch(() => {}); // awaited below, unless the caller stops early
       if (reads.length > READ_AHEAD) yield await reads.shift()!;
     }
     for (const read of reads) yield await read;
@@ -97,14 +97,14 @@ export class Repository {
     return id;
   }
 
-  /** Removes all but the newest `count` backups, and resolves to the ids that went. */
+  /** Removes all but the newest `count` backups, and resolves to the removed ids. */
   async keep(count: number): Promise<number[]> {
     const removed = (await this.ids()).slice(0, -count);
     await this.#place.remove(removed.map(manifestKey));
     return removed;
   }
 
-  /** Removes chunks that no backup needs. None while a manifest is damaged: it may be put back. */
+  /** Removes unreferenced chunks. Removes nothing while a manifest is corrupt, because it may yet be recovered. */
   async sweep(): Promise<void> {
     const needed = new Set<string>();
     await this.#place.settleRemovals(); // R2

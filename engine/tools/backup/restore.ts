@@ -43,7 +43,7 @@ export function requirePlaces(plan: RestorePlan, places: readonly DirectoryPlace
   throw new UsageError(`backup ${plan.id} is of ${paths.join(", ")}: name one directory for each`);
 }
 
-/** Everything is on the device when it resolves. Rejects with DiskFault, DataDirectoryError, UsageError. */
+/** Resolves once everything is fsynced. Rejects with DiskFault, DataDirectoryError, UsageError. */
 export async function restore(tools: Tools, plan: RestorePlan, places: readonly DirectoryPlace[]) {
   requirePlaces(plan, places);
   const destinations: Destination[] = [];
@@ -57,15 +57,15 @@ export async function restore(tools: Tools, plan: RestorePlan, places: readonly 
   for (const destination of destinations.toReversed()) destination.finish();
 }
 
-/** The restored node then only reads from the tiered store, which the original may still use. */
+/** If true, the restored node uses the tiered store read-only, because the original node may still use it. */
 export function hasTieredTopics({ image, logs }: RestorePlan): boolean {
   return topicsWithCopies(image).length > 0 || logs.some(({ topic }) => topic === REMOTE_METADATA_TOPIC);
 }
 
-/** What was met while the segments of a log were written. */
+/** State collected while writing a log's segments. */
 interface Written {
   endOffset: number;
-  /** Of each producer's last marker. */
+  /** The timestamp of each producer's last marker. */
   readonly markerTimes: Map<number, number>;
 }
 
@@ -74,7 +74,7 @@ class Restore {
   readonly #plan: RestorePlan;
   readonly #destinations: readonly Destination[];
   readonly #ends = new Map<string, number>();
-  /** They are closed together, and so share their syncs. */
+  /** These logs are closed together so that they share fsyncs. */
   readonly #open: Log[] = [];
   readonly #appends: Promise<void>[] = [];
   readonly #bytesTotal: number;
@@ -89,7 +89,7 @@ class Restore {
 
   async run(): Promise<void> {
     const { logs, manifest, transactions } = this.#plan;
-    // Internal topics come last: their repairs need the ends of the others.
+    // Internal topics come last, because their repairs need the end offsets of the other logs.
     const rank = ({ topic }: PlannedLog) => Number(isInternalTopic(topic));
     try {
       for (const log of logs.toSorted((one, other) => rank(one) - rank(other))) {
@@ -127,11 +127,11 @@ class Restore {
     if (this.#plan.transactions !== null) await this.#repair(log, planned, written);
     destination.ends.set(topic, partition, log.logEndOffset);
     if (log.logStartOffset > 0) destination.starts.set(topic, partition, log.logStartOffset);
-    // Named, so that its gaps are legal. All counts as dirty: it may have been copied in mid-compaction.
+    // The entry makes offset gaps legal. It marks the whole log dirty, as it may have been copied mid-compaction.
     if (cleanedOffset !== null) destination.cleaned.set(topic, partition, log.logStartOffset);
   }
 
-  /** Recovery then checks every batch as it lies there, and makes indexes, epochs and producer state. */
+  /** Writes and opens the log. Recovery validates every batch on disk and rebuilds indexes, epochs and producers. */
   async #writeLog({ dir: root, disk, environment }: Destination, planned: PlannedLog) {
     const dir = `${root}/${nameOf(planned)}`;
     const topicId = planned.topicId!;
@@ -141,7 +141,7 @@ class Restore {
     for (const segment of planned.segments.filter(({ baseOffset }) => baseOffset <= planned.endOffset)) {
       const path = segmentPath(dir, segment.baseOffset as Offset, LOG_SUFFIX);
       await writeFile(disk, path, this.#piecesOf(segment, planned.endOffset, written));
-      disk.setModifiedMs(path, segment.modifiedMs); // retention goes by it where records have no time
+      disk.setModifiedMs(path, segment.modifiedMs); // retention uses the mtime if records have no timestamp
     }
     const { remote } = planned;
     if (remote?.producers != null) {
@@ -181,7 +181,7 @@ class Restore {
     }
   }
 
-  /** Ends every open transaction, and takes the state of coordinators back into the logs. */
+  /** Ends every open transaction, and rewinds coordinator state to match the restored logs. */
   async #repair(log: Log, planned: PlannedLog, { markerTimes }: Written): Promise<void> {
     const [tools, plan] = [this.#tools, this.#plan];
     const epoch = restoredEpoch(plan, log.topicId, log.partition);
@@ -205,7 +205,7 @@ class Restore {
 
   #note(result: AppendResult): void {
     if (!result.ok) throw new KafkaError(result.errorCode, result.message);
-    result.settled.catch(() => {}); // told when the logs are closed
+    result.settled.catch(() => {}); // #closeLogs reports the error
     this.#appends.push(result.settled);
   }
 
@@ -217,7 +217,7 @@ class Restore {
     if (partition === 0) new RewoundMark(destination.disk, destination.dir).set();
   }
 
-  /** As a new replica: the old one may have voted, and acknowledged writes, after the backup. */
+  /** Restores as a new replica, because the old one may have voted and acknowledged writes after the backup. */
   async #restoreZnodes(saved: SavedZnodes): Promise<void> {
     const [{ clock, random }, { znodes }, { dir, disk }] = [this.#tools, this.#plan, this.#destinations[0]!];
     const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
@@ -230,7 +230,7 @@ class Restore {
     if (saved.treeId !== null) writeReplica(disk, folder, replica);
   }
 
-  /** One snapshot, and an empty log behind it. The directories get new ids: their history parts here. */
+  /** Writes one snapshot followed by an empty log. The directories get new ids, as their history diverges here. */
   async #writeMetadata(): Promise<void> {
     const { clock, crc32c, random } = this.#tools;
     const nowMs = clock.wallMs();
@@ -253,7 +253,7 @@ class Restore {
     }
   }
 
-  /** Returns its folder. */
+  /** Returns the log's directory. */
   async #writeRaftLog(partition: number, segments: readonly SavedSegment[]): Promise<string> {
     const { log } = await this.#writeLog(this.#destinations[0]!, {
       topic: METADATA_TOPIC_NAME, partition, topicId: METADATA_TOPIC_ID, directory: 0, segments,

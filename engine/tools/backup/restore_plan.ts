@@ -16,12 +16,12 @@ import type { TransactionsAt } from "./transactions_at.ts";
 import type { SavedBatch } from "./saved_batches.ts";
 
 export interface RestorePoint {
-  /** Null: the newest, or the first that reaches `timeMs`. */
+  /** Null selects the newest backup, or the first that covers `timeMs`. */
   readonly backup: number | null;
   readonly timeMs: number | null;
-  /** The first offset that is left out, by the name of the partition. */
+  /** The first offset to omit, by partition name. */
   readonly offsets: ReadonlyMap<string, number>;
-  /** A node of a cluster becomes one that is alone. */
+  /** Restores a cluster member as a single node. */
   readonly isStandalone: boolean;
 }
 
@@ -33,20 +33,20 @@ export interface RestorePlan {
   readonly id: number;
   readonly manifest: Manifest;
   readonly timeMs: number;
-  /** At that time. */
+  /** The metadata at the restore point. */
   readonly image: MetadataImage;
-  /** At the end of the backup. */
+  /** The metadata at the end of the backup. */
   readonly newest: MetadataImage;
   readonly logs: readonly PlannedLog[];
-  /** Null: the node goes back to its cluster, so its logs must stay as their leaders wrote them. */
+  /** Null if the node rejoins its cluster, in which case its logs must stay as their leaders wrote them. */
   readonly transactions: TransactionsAt | null;
-  /** What the znodes begin anew with. Null: there are none, or the node rejoins with its copy. */
+  /** The initial znode state. Null if there are no znodes, or if the node rejoins with its own copy. */
   readonly znodes: ZnodeState | null;
-  /** Where the result differs from what was there at that point, for people. */
+  /** User-facing notes on how the result differs from the actual state at the restore point. */
   readonly losses: readonly string[];
 }
 
-/** Only reads. Throws UsageError for a point that the backups do not have, DataDirectoryError for damage. */
+/** Writes nothing. Throws UsageError if no backup covers the point, and DataDirectoryError for corruption. */
 export async function planRestore(tools: Tools, point: RestorePoint): Promise<RestorePlan> {
   const id = point.backup ?? await chooseBackup(tools, point.timeMs);
   const manifest = await tools.repository.manifest(id);
@@ -102,7 +102,7 @@ async function planTopics(
   const total = bytesOf(saved.flatMap(batchChunksOf));
   let done = 0;
   const logs = await Array.fromAsync(saved, async (log) => {
-    // Its later records tell of segments that the backup no longer has.
+    // Keep this log whole: its later records describe remote segments that are not in the backup.
     if (log.topic === REMOTE_METADATA_TOPIC) return { ...log, endOffset: endOfLog(log) };
     const atTime = point.timeMs === null || isInternalTopic(log.topic)
       ? await endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
@@ -132,7 +132,7 @@ async function chooseBackup({ repository }: Tools, timeMs: number | null): Promi
 
 type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
 
-/** The topics of an earlier time. What was deleted since comes from the backup before. */
+/** Reconstructs the topics at an earlier time. Data deleted since then comes from the previous backup. */
 async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
   requireReach(id, manifest, timeMs);
   const image = await imageAt(tools, manifest.metadata, timeMs);
@@ -164,14 +164,14 @@ async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: nu
   return { image, logs: [...logs.values()], losses };
 }
 
-/** Null also where a restore lies between the two: the same offsets may mean other records. */
+/** Also returns null if a restore happened between the two backups, since equal offsets may hold other records. */
 async function backupBefore({ repository }: Tools, id: number, manifest: Manifest): Promise<Manifest | null> {
   const before = (await repository.ids()).findLast((other) => other < id);
   const earlier = before === undefined ? null : await repository.soundManifest(before);
   return earlier?.directories[0]!.id === manifest.directories[0]!.id ? earlier : null;
 }
 
-/** `log` with the front that it lost since `old`. Null: there would be a hole between them. */
+/** Prepends the segments that `log` has lost since `old`. Returns null if that would leave a gap. */
 function joined(old: SavedLog, log: SavedLog): SavedLog | null {
   const { baseOffset } = log.segments[0]!;
   if (endOfLog(old) < baseOffset) return null;

@@ -11,7 +11,7 @@ export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, par
   return topic.partitions[partition]!.leaderEpoch + EPOCHS_SKIPPED as LeaderEpoch;
 }
 
-/** The metadata of the plan, for a stopped node that is alone and has the directories of these ids. */
+/** Yields the plan's metadata, rewritten for a stopped single node with the given directory ids. */
 export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[]): Generator<MetadataRecord> {
   const { image, manifest: { nodeId }, newest } = plan;
   const places = new Map(plan.logs.map((log) => [nameOf(log), ids[log.directory]]));

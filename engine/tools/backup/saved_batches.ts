@@ -48,7 +48,7 @@ function kindOf(attributes: number): SavedBatch["kind"] {
   return (attributes & format.TRANSACTIONAL_BIT) !== 0 ? "transactional" : "plain";
 }
 
-/** Those that hold offsets from `from` on. */
+/** Yields the batches that contain offsets at or above `from`. */
 export async function* batchesOf({ repository }: Tools, log: SavedLog, from = 0): AsyncGenerator<SavedBatch> {
   const chunks = batchChunksOf(log).filter(({ endOffset }) => endOffset > from);
   for await (const bytes of repository.readEach(chunks)) {
@@ -56,7 +56,7 @@ export async function* batchesOf({ repository }: Tools, log: SavedLog, from = 0)
   }
 }
 
-/** None of a marker or of an old message. */
+/** Returns no records for a marker or a legacy message. */
 export function recordsOf({ codecs }: Tools, batch: SavedBatch): StoredRecord[] {
   return batch.kind === "legacy" ? [] : [...recordsOfBatch(batch.bytes, batch, 0 as Offset, codecs)];
 }
@@ -65,7 +65,7 @@ export function isCommit({ bytes, end, kind, start }: SavedBatch): boolean {
   return kind === "marker" && endTransactionMarker(bytes, start, end)?.isAbort === false;
 }
 
-/** The batch without its records from `endOffset` on. Empty where none is left. */
+/** Truncates the batch at `endOffset`. Returns an empty array if no record remains. */
 export function shortened({ codecs, crc32c }: Tools, batch: SavedBatch, endOffset: number): Uint8Array {
   const packed = batch.baseOffset < endOffset ? packedRecordsOf(batch.bytes, batch) : null;
   if (packed === null) return new Uint8Array();

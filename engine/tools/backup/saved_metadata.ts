@@ -10,10 +10,7 @@ import { batchChunksOf } from "./manifest.ts";
 import type { SavedLog, SavedMetadata } from "./manifest.ts";
 import type { Tools } from "./tools.ts";
 
-/**
- * The metadata as it was at a time. Where the saved log does not reach back so far, the earliest that it has.
- * Throws DataDirectoryError.
- */
+/** Returns the metadata at `timeMs`, or the earliest saved state if that is later. Throws DataDirectoryError. */
 export async function imageAt(tools: Tools, saved: SavedMetadata, timeMs: number): Promise<MetadataImage> {
   const replay = new MetadataReplay(await snapshotAt(tools, saved, timeMs));
   for (const chunk of batchChunksOf(saved)) {
@@ -42,7 +39,7 @@ async function snapshotAt(tools: Tools, saved: SavedMetadata, timeMs: number): P
   throw new DataDirectoryError("DAMAGED", "no snapshot says what was before the metadata log");
 }
 
-/** Whether the log is of a partition that the image has, and not of another topic of the same name. */
+/** Whether the log belongs to a partition in the image, rather than to another topic with the same name. */
 export function isKnown(image: MetadataImage, log: SavedLog): boolean {
   const topic = image.topic(log.topic);
   return topic?.partitions[log.partition] !== undefined && (log.topicId ?? topic.id) === topic.id;

@@ -5,7 +5,7 @@ import { batchChunksOf } from "./manifest.ts";
 import type { SavedZnodes } from "./manifest.ts";
 import type { Tools } from "./tools.ts";
 
-/** The znodes at a time, or the earliest that the backup has. Throws DataDirectoryError. */
+/** Returns the znodes at `timeMs`, or the earliest saved state if that is later. Throws DataDirectoryError. */
 export async function znodesAt(tools: Tools, saved: SavedZnodes, timeMs: number): Promise<ZnodeState> {
   const { repository } = tools;
   const state = new ZnodeState();

@@ -22,7 +22,7 @@ interface ListedSegment {
   readonly baseOffset: number;
 }
 
-/** Whole batches whose checksums are right. */
+/** Complete batches with valid checksums. */
 interface Run {
   readonly bytes: Buffer;
   readonly lastBatchAt: number;
@@ -31,17 +31,17 @@ interface Run {
 }
 
 /**
- * SegmentCopier: copies the segments of logs that another process writes, rolls, compacts and cuts.
+ * SegmentCopier: copies the segments of logs that another process writes, rolls, compacts and truncates.
  *
- * All files of a log are opened before the first is read, so retention and compaction take nothing away. Of a
- * file that was copied before, only what was appended since is read. Errors: Unsteady, DiskFault.
+ * It opens all files of a log before reading any, so retention and compaction cannot remove data mid-copy. For a
+ * previously copied file, it reads only the newly appended bytes. Errors: Unsteady, DiskFault.
  */
 export class SegmentCopier {
   readonly #disk: Disk;
   readonly #repository: Repository;
   readonly #onBytes: (count: number) => void;
   readonly #scan = new RunScan();
-  /** By log and identity of the file. */
+  /** Copied segments, keyed by log and file identity. */
   readonly #known = new Map<string, SavedSegment>();
   #journaled = new Map<string, JournaledRun>();
 
@@ -51,7 +51,7 @@ export class SegmentCopier {
     this.#onBytes = onBytes;
   }
 
-  /** Segments of an earlier backup. `log` names the log and no other that ever was. */
+  /** Registers the segments of an earlier backup. `log` must be unique, even among deleted logs. */
   async remember(log: string, segments: readonly SavedSegment[]): Promise<void> {
     for (const segment of segments) {
       const isThere = await this.#repository.hasAll(segment.chunks);
@@ -59,7 +59,7 @@ export class SegmentCopier {
     }
   }
 
-  /** Copies from now on have all that was acknowledged by now, whether or not the segment files do. */
+  /** Makes later copies include every write acknowledged so far, even if it is not yet in a segment file. */
   readJournals(dirs: readonly string[]): void {
     this.#journaled = new Map(dirs.flatMap((dir) => [...journaledRuns(this.#disk, dir)]));
     for (const path of this.#journaled.keys()) {
@@ -73,7 +73,7 @@ export class SegmentCopier {
     }
   }
 
-  /** False: the file and the journal conflict. */
+  /** Returns false if the file and the journal conflict. */
   #addJournaled(file: PinnedFile): boolean {
     const run = this.#journaled.get(file.path);
     const rest = run?.restBeside(file.read(run.from, run.bytes.length));
@@ -97,10 +97,10 @@ export class SegmentCopier {
       if (!files.every((file, at) => file.path === again[at]?.path && isInPlace(file))) throw changing();
       const segments: SavedSegment[] = [];
       for (const [at, { baseOffset }] of listed.entries()) {
-        if (baseOffset < endOfLog({ segments })) continue; // the swap before it replaces it
+        if (baseOffset < endOfLog({ segments })) continue; // the preceding swap file replaces this segment
         segments.push(await this.#copySegment(log, files[at]!, baseOffset, at === files.length - 1));
       }
-      // A cut removes the last segment first. The earlier ones may have other batches by now.
+      // Truncation removes the last segment first. If it is gone, earlier segments may have been rewritten.
       if (!isInPlace(files.at(-1)!)) throw changing();
       return segments;
     } finally {
@@ -129,7 +129,7 @@ export class SegmentCopier {
       lastBatch = { position: position + lastBatchAt, header };
       position += bytes.length;
       this.#onBytes(bytes.length);
-      // Room ahead of the end fills while it is read: to follow the writer would make many tiny chunks.
+      // The writer fills preallocated space during the copy. Following it would create many tiny chunks.
       if (isLast && run.isBeforeZeros) break;
     }
     const segment = { baseOffset, chunks, modifiedMs, identity, lastBatch };
@@ -139,7 +139,7 @@ export class SegmentCopier {
     throw new Unsteady(`${file.path} is damaged at byte ${position}`);
   }
 
-  /** Null: no sound batch begins there. */
+  /** Returns null if no valid batch starts at `position`. */
   #readRun(file: PinnedFile, position: number, length = CHUNK_BYTES): Run | null {
     if (isZero(file.read(position, BATCH_HEADER_BYTES))) return null;
     const scan = this.#scan;
@@ -161,7 +161,7 @@ export class SegmentCopier {
   }
 }
 
-/** In order. A finished swap stands for the segment whose name it will take, as in recovery_files.ts. */
+/** Lists segments in order. A finished swap file overrides the segment it will replace, as in recovery_files.ts. */
 export function listSegments(disk: Disk, dir: string): ListedSegment[] {
   const files = disk.list(dir).flatMap((name) => {
     const parsed = parseSegmentFileName(name);
@@ -180,14 +180,14 @@ function isInPlace({ facts, path }: PinnedFile): boolean {
   return factsOf(path)?.identity === facts.identity;
 }
 
-/** The header has offset, leader epoch and checksum: what is written after a cut differs in it. */
+/** The header holds the offset, leader epoch and checksum, so it differs for a batch written after a truncation. */
 function stillHas(file: PinnedFile, batch: SavedSegment["lastBatch"]): boolean {
   if (batch === null) return true;
   const header = Buffer.from(batch.header, "base64");
   return file.read(batch.position, header.length).equals(header);
 }
 
-/** Behind the batches there may be room for more and, in the last segment, one that is written in part. */
+/** The batches may be followed by preallocated zeros or, in the last segment, by a partly written batch. */
 function mayEndAt(file: PinnedFile, position: number, isLast: boolean): boolean {
   const header = file.read(position, BATCH_HEADER_BYTES);
   if (isZero(header)) return true;

@@ -1,4 +1,4 @@
-/** Records for internal topics that make what coordinators have stored fit the restored logs. */
+/** Builds records for internal topics that make coordinator state consistent with the restored logs. */
 import {
   OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 } from "../../server/coordinators/runtime/internal_topic.ts";
@@ -17,7 +17,7 @@ import type { Tools } from "./tools.ts";
 export interface RepairContext {
   readonly tools: Tools;
   readonly plan: RestorePlan;
-  /** Behind the last record that a partition gets back. */
+  /** Returns the offset after the last restored record of a partition. */
   readonly endOf: (topic: string, partition: number) => number;
 }
 
@@ -39,7 +39,7 @@ export async function repairsOf(
     case SHARE_STATE_TOPIC.name:
       return sharesWithinLogs(context, committedRecords(context.tools, log, committing));
     case TRANSACTION_STATE_TOPIC.name:
-      // Forgotten, so that a producer that lives on cannot commit a transaction whose first part is gone.
+      // Delete these ids, so that a surviving producer cannot commit a transaction whose first part is lost.
       return context.plan.transactions!.inUse.filter(({ partition }) => partition === log.partition)
         .map(({ id }) => tombstone(id));
     default:
@@ -47,7 +47,7 @@ export async function repairsOf(
   }
 }
 
-/** In the order in which they took effect. */
+/** Yields the records in the order in which they took effect. */
 async function* committedRecords(tools: Tools, log: PlannedLog, committing: number[]): Records {
   const open = new Map<number, PlacedRecord[]>();
   for await (const batch of batchesOf(tools, log)) {
@@ -61,7 +61,7 @@ async function* committedRecords(tools: Tools, log: PlannedLog, committing: numb
   for (const producerId of committing) yield* open.get(producerId) ?? [];
 }
 
-/** A group whose offset lies beyond the end would skip the records that get those offsets next. */
+/** Clamps committed offsets to the log end. A group beyond the end would skip newly produced records. */
 async function offsetsWithinLogs({ endOf, plan }: RepairContext, records: Records): Promise<StateRecord[]> {
   const latest = new Map<string, { readonly at: number; readonly repair: StateRecord | null }>();
   for await (const stored of records) {
@@ -81,7 +81,7 @@ async function offsetsWithinLogs({ endOf, plan }: RepairContext, records: Record
   return [...latest.values()].flatMap(({ repair }) => repair ?? []);
 }
 
-/** The same for what share groups have acknowledged. */
+/** Clamps the acknowledgements of share groups to the log end, like `offsetsWithinLogs`. */
 async function sharesWithinLogs({ endOf, plan }: RepairContext, records: Records): Promise<StateRecord[]> {
   const states = new Map<string, { readonly key: ShareKey; readonly state: ShareState | null }>();
   for await (const stored of records) {

@@ -32,7 +32,7 @@ import { readOwnerFile } from "../../cluster/tier/owner_file.ts";
 export interface BackupOptions {
   /** Trust no earlier backup: read everything, and compare it with what is stored. */
   readonly isFull: boolean;
-  /** How many backups are left afterwards. */
+  /** The number of backups to retain. */
   readonly keep: number;
 }
 
@@ -42,16 +42,16 @@ export interface TakenBackup {
   readonly removed: readonly number[];
 }
 
-/** Timestamps count whole milliseconds: the one of the backup has to be over. */
+/** Timestamps have millisecond resolution, so the copy waits until the backup's millisecond has passed. */
 const SETTLE_MS = 2;
-/** A follower has what its leader wrote a little later, and their clocks differ. */
+/** Allows for replication lag and for clock skew between leader and follower. */
 const MEMBER_SETTLE_MS = 1000;
 const PASSES_MAX = 50;
 const COPIED_LAST: readonly string[] = [TRANSACTION_STATE_TOPIC.name, REMOTE_METADATA_TOPIC];
-/** Who the node is, and its place in a cluster. A restore makes the other files beside the logs anew. */
+/** The node's identity and cluster membership. A restore regenerates the other top-level files. */
 const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, SEAT_FILE];
 
-/** Rejects with DataDirectoryError, DiskFault, UsageError; earlier backups are as they were then. */
+/** Rejects with DataDirectoryError, DiskFault or UsageError, leaving earlier backups intact. */
 export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOptions): Promise<TakenBackup> {
   const { repository } = tools;
   const lock = await repository.lock();
@@ -62,7 +62,7 @@ export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOp
     await repository.sweep();
     return { id, manifest, removed };
   } catch (error) {
-    // After other failures the next run goes on with the chunks that are there.
+    // Sweep only if the disk is full. After other failures, the next run reuses the stored chunks.
     if (error instanceof DiskFault && ["ENOSPC", "EDQUOT"].includes(error.systemCode)) {
       await repository.sweep();
     }
@@ -75,9 +75,9 @@ export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOp
 type Logs = ReadonlyMap<string, SavedLog>;
 
 /**
- *   first pass: the bulk | the time of the backup | second pass: what came meanwhile | metadata
+ *   first pass: bulk copy | backup time | second pass: new appends | metadata
  *
- * So every log has all that was written by that time. A restore takes off what must not be later (cuts.ts).
+ * Every log thus contains all records written by the backup time. A restore truncates unsafe later ones (cuts.ts).
  */
 class Backup {
   readonly #tools: Tools;
@@ -148,8 +148,8 @@ class Backup {
   }
 
   /**
-   * The state of transactions comes last, so that it knows of every batch in the other logs. So does the list
-   * of remote segments, so that it has every segment that they have deleted.
+   * Copies the transaction state last, so that it covers every batch in the other logs. The remote segment metadata
+   * also comes last, so that it lists every segment that those logs have deleted locally.
    */
   async #pass(before: Logs): Promise<Logs> {
     await steadily(() => this.#copier.readJournals(this.#node.directories.map(({ path }) => path)));
@@ -186,7 +186,7 @@ class Backup {
     if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} keeps being recreated`);
     if (segments.length === 0) return null;
     const { cleaned, starts, synced } = checkpoints[directory]!;
-    // The checkpoint tells how far a compaction went only when it is over.
+    // The cleaner updates its checkpoint only after a compaction finishes.
     const isBeingCleaned = this.#node.disk.list(path)
       .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
     const [start, { baseOffset }] = [starts.get(topic, partition) ?? 0, segments[0]!];
@@ -204,12 +204,12 @@ class Backup {
 
   #remoteFront(dir: string, logStartOffset: number, localStartOffset: number): RemoteFront {
     const path = segmentPath(dir, localStartOffset as Offset, SNAPSHOT_SUFFIX);
-    // Retention may have taken the segment while it was copied.
+    // Retention may have deleted the segment during the copy.
     const bytes = this.#node.disk.readAll(path) ?? this.#node.disk.readAll(path + DELETED_SUFFIX);
     return { logStartOffset, localStartOffset, producers: bytes && Buffer.from(bytes).toString("base64") };
   }
 
-  /** Whether compaction may have removed records for the sake of later ones that a restore takes off. */
+  /** Whether compaction may have removed records that are superseded by ones that a restore truncates. */
   async #isOvertaken(log: SavedLog, before: SavedLog | undefined, timeMs: number): Promise<boolean> {
     if (log.cleanedOffset === null) return false;
     const identities = new Set(log.segments.map(({ identity }) => identity));
@@ -269,7 +269,7 @@ function isSnapshot(name: string): boolean {
   return parseSnapshotName(name)?.isRest === false;
 }
 
-/** Null: the log reaches its recovery point, and has no hole that compaction does not explain. */
+/** Returns null if the log reaches its recovery point and has no gap that compaction cannot explain. */
 function firstLostOffset(log: SavedLog, recoveryPoint: number): number | null {
   if (endOfLog(log) < recoveryPoint) return endOfLog(log);
   if (log.cleanedOffset !== null) return null;

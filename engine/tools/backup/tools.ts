@@ -4,7 +4,7 @@ import type { Codecs } from "../../core/model/compression.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import type { Repository } from "./repository.ts";
 
-/** What backup and restore work with. */
+/** The dependencies of backup and restore. */
 export interface Tools {
   readonly repository: Repository;
   readonly clock: Clock;

@@ -8,29 +8,29 @@ import type { SavedLog } from "./manifest.ts";
 import { batchesOf, recordsOf } from "./saved_batches.ts";
 import type { Tools } from "./tools.ts";
 
-/** What the coordinators of transactions knew at one moment. */
+/** The state of the transaction coordinators at a point in time. */
 export interface TransactionsAt {
-  /** The time that was asked for, or a little before it. */
+  /** The requested time, or slightly earlier. */
   readonly timeMs: number;
   readonly isCommitted: IsCommitted;
-  /** Ids that were in a transaction then, or went on later, with their partition of the state topic. */
+  /** Transactional ids that had an open transaction then or were used later, with their state topic partition. */
   readonly inUse: readonly { readonly id: string; readonly partition: number }[];
 }
 
-/** The last record of one transactional id up to the moment. */
+/** The last record of a transactional id at the restore point. */
 interface Standing {
   readonly partition: number;
   readonly transaction: Transaction;
   readonly writtenMs: number;
-  /** When the id was last between two transactions. */
+  /** When the id was last idle. */
   readonly idleMs: number;
   wentOn: boolean;
 }
 
 /**
- * A commit that was decided may have its marker in some logs only. Where it has, what is open there is of
- * the next transaction. The time of the producer's last marker tells the two apart, unless the transaction
- * before ended in the millisecond of the decision: then the moment before that one is taken.
+ * A prepared commit may have its marker in only some logs. In those logs, open records belong to the next
+ * transaction. The timestamp of the producer's last marker distinguishes the cases, unless the previous transaction
+ * ended in the same millisecond as the prepare. The restore point then moves to the preceding millisecond.
  */
 export async function transactionsAt(
   tools: Tools,
@@ -57,7 +57,7 @@ export async function transactionsAt(
   };
 }
 
-/** For a time before that of its backup: any batch may be later. */
+/** Clears `settledOffset` for a restore point before the backup time, since any batch may be newer than that. */
 export function unsettled(log: SavedLog): SavedLog {
   return { ...log, settledOffset: 0 };
 }

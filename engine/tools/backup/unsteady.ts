@@ -2,15 +2,15 @@ import { pause } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 
-/** Files do not fit together. Their owner is in the middle of a change; if it stays so, they are damaged. */
+/** The files are inconsistent. Either the node is changing them or, if the error persists, they are corrupt. */
 export class Unsteady extends Error {
   override readonly name = "Unsteady";
 }
 
-/** With pauses that grow by a millisecond: 1.2 s in all. */
+/** The backoff grows by 1 ms per attempt, for a total of 1.2 s. */
 const ATTEMPTS_MAX = 50;
 
-/** Reads until the files fit together. Rejects with DataDirectoryError when they never do. */
+/** Retries `read` until the files are consistent. Rejects with DataDirectoryError after the last attempt. */
 export async function steadily<Result>(read: (isAgain: boolean) => Soon<Result>): Promise<Result> {
   for (let attempt = 0; ; attempt++) {
     try {

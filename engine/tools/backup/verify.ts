@@ -3,7 +3,7 @@ import { bytesOf, chunksOf } from "./manifest.ts";
 import type { Chunk } from "./manifest.ts";
 import type { Tools } from "./tools.ts";
 
-/** Reads every chunk once. Returns what is wrong with each that is not sound, by its hash. */
+/** Reads every chunk once. Returns an error message for each corrupt or unreadable chunk, keyed by hash. */
 export async function damagedChunks({ onProgress, repository }: Tools): Promise<Map<string, string>> {
   const chunks = new Map<string, Chunk>();
   for (const id of await repository.ids()) {

@@ -12,7 +12,7 @@ import type { Manifest, SavedLog } from "./manifest.ts";
 import { withStore } from "./open_store.ts";
 
 export interface RemoteFindings {
-  /** Records that a restore would not serve, although nobody has deleted them. */
+  /** Records that a restore would not serve, although neither retention nor DeleteRecords removed them. */
   readonly missing: string[];
   readonly warnings: string[];
 }

@@ -1,4 +1,4 @@
-/** Judges the properties of a client file. What would connect less safely than it was meant is refused. */
+/** Validates a client properties file, and rejects one that would connect less securely than intended. */
 import { didYouMean, nearestName } from "../../core/base/spelling.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SECURITY_PROTOCOLS, hasLogin, isEncrypted } from "../../core/config/listener_security.ts";
@@ -17,14 +17,14 @@ import { protocolOfServers } from "../../cluster/client/server_address.ts";
 type Properties = ReadonlyMap<string, string>;
 
 export interface ClientPlan extends Translation {
-  /** Those of the command line, else those of the file. */
+  /** The bootstrap servers from the command line, or else from the file. */
   readonly servers: string | undefined;
   readonly usesTls: boolean;
 }
 
 const PROTOCOL = "security.protocol";
 
-/** A certificate, a JAAS file or another program's settings, given in the hope of a secure connection. */
+/** Detects a certificate, a JAAS file or another program's security settings passed by mistake. */
 const FOREIGN_FILE = /-----BEGIN|LoginModule|ssl|tls|sasl|password/i;
 
 /** Throws UsageError. Neither errors nor warnings quote a value, which may be a secret. */
@@ -43,7 +43,7 @@ export function planClient(given: Properties, namedServers: string | undefined):
     throw new UsageError("nothing in it is a client property: give a client.properties, or leave it out");
   }
   const warnings = [...unknownWarnings(given, unknown), ...translation.warnings];
-  // A protocol that does not exist is refused by readClientSecurity.
+  // readClientSecurity rejects an unknown protocol.
   const protocol = SECURITY_PROTOCOLS.find((one) => one === named.trim().toUpperCase());
   if (protocol !== undefined) {
     checkFeatures(given, protocol, settings.get("sasl.mechanism")?.trim());
@@ -53,7 +53,7 @@ export function planClient(given: Properties, namedServers: string | undefined):
   return { settings, sources: translation.sources, warnings, servers, usesTls };
 }
 
-/** Where going on without the property changes whom the client talks to, whom it trusts, or who it is. */
+/** Rejects a misspelt property if ignoring it would change the client's servers, trust or identity. */
 function refuseMisspelt(given: Properties, unknown: readonly string[], hasServers: boolean): void {
   const decisive = [PROTOCOL, ...TLS_MATERIAL, ...LOGIN_MATERIAL, ...hasServers ? [] : SERVER_LISTS];
   for (const name of unknown) {
@@ -63,12 +63,12 @@ function refuseMisspelt(given: Properties, unknown: readonly string[], hasServer
   }
 }
 
-/** As behind a prefix, in the line of another property, or under quite another name. */
+/** Matches a protocol setting that has a prefix, shares a line with another property, or uses the wrong name. */
 const STRAY_PROTOCOL = /security[._-]?protocol\W*(ssl|sasl)|protocol\W*(ssl|sasl_\w+)\W*$/i;
 
 function defaultProtocol(given: Properties): SecurityProtocol {
   const missing = `${PROTOCOL} is missing, so everything would be sent in the clear`;
-  // These two are about TLS versions and the schema registry.
+  // The two exceptions configure TLS versions and the schema registry.
   const isStray = ([name, value]: readonly [string, string]): boolean =>
     name !== "ssl.protocol" && !name.startsWith("schema.registry.") &&
     STRAY_PROTOCOL.test(`${name}=${value}`);
@@ -103,7 +103,7 @@ function unusedWarnings(given: Properties, protocol: SecurityProtocol): string[]
   ];
 }
 
-/** A stray line may be part of a password or a key: only what looks like a property is shown. */
+/** Prints only names that look like properties, because a stray line may be part of a password or key. */
 function unknownWarnings(given: Properties, unknown: readonly string[]): string[] {
   const names = unknown.filter((name) => nearestName(name, CLIENT_PROPERTIES) !== null ||
     (/^[a-z]+([._-][a-z\d]+)+$/i.test(name) && isSet(given, name)));
@@ -115,7 +115,7 @@ function unknownWarnings(given: Properties, unknown: readonly string[]): string[
   return [...warnings, `${others === 1 ? "1 line is" : `${others} lines are`} no client property: ${advice}`];
 }
 
-/** The difference to the right name may be a character that a terminal does not show. */
+/** Escapes unusual characters, because the typo may be invisible in a terminal. */
 function visible(name: string): string {
   return name.replace(/[^!-~]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

@@ -1,4 +1,4 @@
-/** The property names of Kafka's Java clients and of librdkafka, to tell a typing mistake from a real one. */
+/** The property names of Kafka's Java clients and of librdkafka, used to detect typos. */
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/);
 
@@ -31,7 +31,7 @@ const OTHER_SECURITY = words(`
   sasl.oauthbearer.extensions sasl.oauthbearer.grant.type sasl.oauthbearer.metadata.authentication.type
   enable.sasl.oauthbearer.unsecure.jwt`);
 
-/** What producers, consumers and admin clients are tuned with. The commands have flags for that. */
+/** Tuning properties of producers, consumers and admin clients. The commands use flags instead. */
 const UNRELATED = words(`
   acks allow.auto.create.topics application.id auto.commit.enable auto.commit.interval.ms
   auto.include.jmx.reporter auto.offset.reset batch.num.messages batch.size bootstrap.controllers
@@ -50,7 +50,7 @@ const UNRELATED = words(`
   send.buffer.bytes session.timeout.ms statistics.interval.ms sticky.partitioning.linger.ms
   transactional.id`);
 
-/** Whole families of the same, and of serializers, plugins and tools that share the file. */
+/** Prefixes of further tuning properties, and of serializers, plugins and tools that share the file. */
 const FAMILIES = words(`
   api.version. basic.auth. bearer.auth. compression. config.providers confluent. default.list. fetch. group.
   internal. kafkacat. kcat. key. metrics. offset.store. partitioner. queue.buffering. queued. reconnect.

@@ -1,26 +1,26 @@
-/** What `millrace cluster` judges. */
+/** The input to the risk checks of `millrace cluster`. */
 export interface ClusterState {
   readonly brokers: readonly BrokerState[];
   readonly partitions: readonly PartitionState[];
-  /** Null: the controllers do not answer, or nobody leads them. */
+  /** Null if the controllers do not respond or have no leader. */
   readonly quorum: QuorumState | null;
-  /** The user may not ask the controllers, so a null `quorum` says nothing. Absent: false. */
+  /** The user lacks permission to describe the quorum, so a null `quorum` is inconclusive. Defaults to false. */
   readonly isQuorumHidden?: boolean;
 }
 
 export interface BrokerState {
   readonly id: number;
   readonly isInService: boolean;
-  /** Its port answers, whether or not it is in service. Absent: false. */
+  /** The broker's port responds, whether or not it is in service. Defaults to false. */
   readonly isRunning?: boolean;
-  /** The address that it advertises, if nothing answered there. */
+  /** The broker's advertised address, if it is unreachable. */
   readonly unreachableAt?: string;
 }
 
 export interface PartitionState {
   readonly topic: string;
   readonly partition: number;
-  /** -1: nobody. */
+  /** -1 if there is no leader. */
   readonly leader: number;
   readonly replicas: readonly number[];
   readonly isr: readonly number[];
@@ -30,18 +30,18 @@ export interface PartitionState {
 export interface QuorumState {
   readonly leaderId: number;
   readonly voters: readonly VoterState[];
-  /** The voters are in everybody's properties, and no other can be added. Absent: false. */
+  /** The voters are configured statically on every node, so none can be added. Defaults to false. */
   readonly isFixed?: boolean;
 }
 
 export interface VoterState {
   readonly id: number;
-  /** It takes what the leader writes. */
+  /** Whether the voter is replicating from the leader. */
   readonly isFollowing: boolean;
 }
 
 export interface Risk {
-  /** "down": something does not work now; "at risk": one more death, and it does not. */
+  /** "down" is a current outage. "at risk" means that one more failure could cause one. */
   readonly kind: "down" | "at risk";
   readonly what: string;
   readonly advice: string;
@@ -50,7 +50,7 @@ export interface Risk {
 const NAMES_TOLD_MAX = 3;
 const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
-/** What is wrong with a cluster, and what to do about it; what is down first. */
+/** Lists a cluster's problems with advice for each, outages first. */
 export function risksOf(state: ClusterState): Risk[] {
   return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state)]
     .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
@@ -81,7 +81,7 @@ function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Genera
   }
 }
 
-/** A node that joins becomes a controller only beside controllers that are brokers, and are not fixed. */
+/** A joining node becomes a controller only if the controllers are also brokers and the voter set is dynamic. */
 function moreControllers(quorum: QuorumState, brokers: readonly BrokerState[]): string {
   const { isFixed, leaderId, voters } = quorum;
   const isCombined = brokers.some(({ id }) => id === leaderId);
@@ -137,7 +137,7 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
   }
 }
 
-/** For partitions that lack a leader, or replicas in sync: the first cause that can be seen. */
+/** Gives advice for the first detectable cause of leaderless or under-replicated partitions. */
 function replicaAdvice(partitions: readonly PartitionState[], state: ClusterState): string {
   const { brokers, isQuorumHidden, quorum } = state;
   const brokerOf = (id: number): BrokerState | undefined => brokers.find((broker) => broker.id === id);

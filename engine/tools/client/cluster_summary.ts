@@ -7,7 +7,7 @@ import type { BrokerState, ClusterState, QuorumState } from "./cluster_risks.ts"
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { describeQuorum, hasFixedVoters, isFollowing } from "../../cluster/client/described_quorum.ts";
 
-/** Without a leader the controllers never answer. */
+/** A timeout is needed because controllers without a leader never respond. */
 const QUORUM_MS_MAX = 5_000;
 
 export interface State extends ClusterState {
@@ -15,12 +15,12 @@ export interface State extends ClusterState {
   readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
 }
 
-/** Null: the controllers do not answer in time. */
+/** Resolves to null if the controllers do not respond in time. */
 export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
   return (await askQuorum(cluster)).quorum;
 }
 
-/** The same, and whether the reason for a null is that this user may not ask. */
+/** Like `quorumOf`, but also reports whether a null result is due to missing permissions. */
 export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
   try {
     const quorum = await within(new SystemClock(), QUORUM_MS_MAX, describeQuorum(cluster), () => null);

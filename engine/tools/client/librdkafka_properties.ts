@@ -4,9 +4,9 @@ import { UsageError } from "../../core/model/errors.ts";
 type Properties = ReadonlyMap<string, string>;
 
 export interface Translation {
-  /** By Java's names. Where the source is one of `PEM_FILES`, the value is still the path. */
+  /** Keyed by Java property name. If the source is one of `PEM_FILES`, the value is still the path. */
   readonly settings: Properties;
-  /** By Java's name, librdkafka's name that the value comes from. */
+  /** Maps each Java property name to the librdkafka property that supplied its value. */
   readonly sources: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
 }
@@ -14,7 +14,7 @@ export interface Translation {
 /** Each names a file whose text is the value of the Java property. */
 export const PEM_FILES = ["ssl.ca.location", "ssl.key.location", "ssl.certificate.location"];
 
-/** librdkafka has no escapes and reads UTF-8, which matters in these. */
+/** Properties for which it matters that librdkafka reads UTF-8 and has no escapes. */
 export const LITERAL_PROPERTIES =
   ["sasl.username", "sasl.password", "sasl.oauthbearer.client.secret", ...PEM_FILES];
 
@@ -32,7 +32,7 @@ const JAVA_NAMES: Properties = new Map([
   ["ssl.certificate.pem", "ssl.keystore.certificate.chain"],
 ]);
 
-/** Where a file has both kinds of names for one thing, Java's decides. */
+/** If a file sets both names of a property, the Java name takes precedence. */
 export function translateLibrdkafka(given: Properties): Translation {
   const [settings, sources] = [new Map(given), new Map<string, string>()];
   const warnings: string[] = [];
@@ -56,7 +56,7 @@ export function translateLibrdkafka(given: Properties): Translation {
   return { settings, sources, warnings };
 }
 
-/** Null: the property asks for nothing. */
+/** Returns null if the property is unset or selects the default. */
 function javaValue(given: Properties, name: string): string | null {
   const value = given.get(name)?.trim() ?? "";
   // "probe" is the system's CAs, which are the default.
@@ -78,7 +78,7 @@ export function isSet(properties: Properties, name: string): boolean {
 interface Unsupported {
   readonly of: "TLS" | "OAUTHBEARER";
   readonly name: string;
-  /** The values that ask for what is done anyway. */
+  /** Values that match the built-in behaviour and are therefore accepted. */
   readonly harmless?: RegExp;
   readonly advice?: string;
 }

@@ -10,7 +10,7 @@ import { isAbsentGroup, refuseError, retryWhilePassing } from "../../cluster/cli
 export type DescribedStreamsGroup = ValueOf<typeof streamsGroupDescribeResponse>["groups"][number];
 type Assignment = DescribedStreamsGroup["members"][number]["assignment"];
 
-/** Null: there is no such group, or the cluster serves none. Throws KafkaError. */
+/** Resolves to null if the group does not exist or the cluster lacks streams groups. Throws KafkaError. */
 export async function describeStreamsGroup(
   client: Client,
   clock: Clock,

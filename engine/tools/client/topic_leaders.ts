@@ -5,10 +5,10 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 
 const LOOK_AGAIN_MS = 200;
-/** A broker that died is noticed after its session (9 s by default); then others lead. */
+/** Retries must outlast a failover, which starts when a dead broker's session times out (9 s by default). */
 const LOOKS_MAX = 150;
 
-/** What a broker says that leads a partition no more, or not yet. */
+/** Errors from a broker that is no longer, or not yet, the partition's leader. */
 const LEADER_MOVES: ReadonlySet<number> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -22,11 +22,11 @@ export function saysLeaderMoves(code: number): boolean {
   return LEADER_MOVES.has(code);
 }
 
-/** Who leads each partition of a topic, also while brokers of its cluster come and go. */
+/** Tracks the partition leaders of a topic across broker failures and restarts. */
 export class TopicLeaders {
   readonly #cluster: Cluster;
   #topic: TopicPlace;
-  /** Since a leader answered last. */
+  /** Retries since the last response from a leader. */
   #looks = 0;
 
   constructor(cluster: Cluster, topic: TopicPlace) {
@@ -34,31 +34,31 @@ export class TopicLeaders {
     this.#topic = topic;
   }
 
-  /** -1: nobody does. */
+  /** Returns -1 if the partition has no leader. */
   of(partition: number): number {
     return this.#topic.leaders[partition] ?? -1;
   }
 
-  /** A leader answered. */
+  /** Resets the retry count after a leader has responded. */
   found(): void {
     this.#looks = 0;
   }
 
-  /** Asks for the leaders of now. Whoever cannot be asked changes nothing. */
+  /** Refreshes the leaders. Keeps the known ones if the request fails. */
   async renew(): Promise<void> {
     try {
       const topic = await this.#cluster.topic(this.#topic.name, false);
-      // Another topic under the same name is not the one that is read or written.
+      // Ignore a topic that was recreated under the same name.
       if (topic.id === this.#topic.id) this.#topic = topic;
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof ConnectionLost)) throw error;
     }
   }
 
-  /** Resolves when it is worth while to try again. Throws `error` when nobody else will take over. */
+  /** Resolves when the caller should retry. Throws `error` if it is not retriable or the retries are exhausted. */
   async afterLoss(error: unknown): Promise<void> {
     const code = error instanceof KafkaError ? error.errorCode : ErrorCode.NONE;
-    // A single broker does not lead a tiered partition while it looks for its end in the store.
+    // A single broker does not lead a tiered partition while it looks up the log end in remote storage.
     const isPassing = this.#cluster.hasSeveralBrokers
       ? error instanceof ConnectionLost || saysLeaderMoves(code)
       : code === ErrorCode.NOT_LEADER_OR_FOLLOWER;

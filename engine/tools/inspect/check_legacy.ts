@@ -17,10 +17,10 @@ import { BATCH_HEADER_BYTES, CODEC_MASK, baseOffsetOf } from "../../core/model/r
 import { RecordsError } from "../../core/model/records.ts";
 import type { FileWindow } from "./check_window.ts";
 
-/** More than a broker took in one message; only for what may be one behind damage. */
+/** Exceeds any realistic message size. Used only to filter candidates when scanning past corruption. */
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Why no message of format 0 or 1 starts at `position`, or null. The window then holds all of it. */
+/** Returns why no format 0 or 1 message starts at `position`. On null, the window holds the whole message. */
 export function legacyFrameReason(window: FileWindow, position: number, to: number): string | null {
   const left = to - position;
   const size = legacyBytesOf(window.bytes, window.at, window.at + Math.min(left, LEGACY_BYTES_MIN));
@@ -31,7 +31,7 @@ export function legacyFrameReason(window: FileWindow, position: number, to: numb
   return isWhole ? null : "CRC-32 of the message does not match";
 }
 
-/** Whether the head at `at`, of which the window holds BATCH_HEADER_BYTES, may be one of a message. */
+/** Whether the header at `at` could start a legacy message. BATCH_HEADER_BYTES must be available there. */
 export function mayBeLegacy(bytes: Uint8Array, at: number): boolean {
   const end = at + BATCH_HEADER_BYTES;
   const size = legacyBytesOf(bytes, at, end);
@@ -42,7 +42,7 @@ export function mayBeLegacy(bytes: Uint8Array, at: number): boolean {
 
 const NO_PRODUCER = { leaderEpoch: -1, producerId: -1, producerEpoch: -1, baseSequence: -1 };
 
-/** Fills `scan` as for a batch, and says what is wrong inside the message that fills `bytes`. */
+/** Validates the message that spans `bytes` and fills `scan` as for a batch. Returns the problem, or null. */
 export function legacyContentReason(
   bytes: Uint8Array,
   codecs: Codecs,

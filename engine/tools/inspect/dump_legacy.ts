@@ -12,7 +12,7 @@ import {
 import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { CODEC_MASK, TIMESTAMP_TYPE_BIT, baseOffsetOf, magicOf } from "../../core/model/record_batch.ts";
 
-/** The line of a message of format 0 or 1, which fills `bytes`. */
+/** Formats the dump line for the format 0 or 1 message that spans `bytes`. */
 export function legacyLine(bytes: Uint8Array, position: number): string {
   return `offset: ${baseOffsetOf(bytes, 0)} position: ${position} ` +
     `${timeName(bytes)}: ${legacyTimestampOf(bytes, 0)} size: ${bytes.length} magic: ${magicOf(bytes, 0)} ` +
@@ -20,7 +20,7 @@ export function legacyLine(bytes: Uint8Array, position: number): string {
     `crc: ${legacyCrcOf(bytes, 0)} isvalid: ${isLegacyMessage(bytes, 0, bytes.length)}`;
 }
 
-/** What stands in front of each record, and the record. Throws RecordsError, CompressionError. */
+/** Yields each record with the prefix of its dump line. Throws RecordsError, CompressionError. */
 export function* legacyRecords(
   bytes: Uint8Array,
   codecs: Codecs,

@@ -1,7 +1,4 @@
-/**
- * Whether a small file was never synced before a power cut: its size may reach the device before its bytes,
- * which then read as zeros.
- */
+/** Detects a small file not fsynced before a power loss: its size can persist without its data, leaving zeros. */
 export function isUnwritten(bytes: Uint8Array): boolean {
   return bytes.every((byte) => byte === 0);
 }

@@ -1,5 +1,5 @@
-// The files of browser/ as texts, so that every bundle holds them. JavaScript, because TypeScript would
-// read an imported .ts file as a module whatever the import says.
+// Imports the files of browser/ as text, so that every bundle includes them. This file is JavaScript because
+// TypeScript treats an imported .ts file as a module regardless of import attributes.
 import charts from "./browser/charts.ts" with { type: "text" };
 import cluster from "./browser/cluster.ts" with { type: "text" };
 import dialogs from "./browser/dialogs.ts" with { type: "text" };

@@ -1,4 +1,4 @@
-/** Changes that are one request of Kafka's protocol. */
+/** Write operations that each map to one Kafka request. */
 import { CREATE_IN_CLUSTER, CREATE_TOPIC, DELETE_GROUP } from "../../server/security/needs.ts";
 import { DELETE_IN_CLUSTER, DELETE_TOPIC, DESCRIBE_TOPIC, WRITE_TOPIC } from "../../server/security/needs.ts";
 import { GROUP_KEY, coordinatorOf, refuseError } from "../../cluster/client/coordinators.ts";
@@ -34,7 +34,7 @@ export async function createTopic(visit: Visit, ask: Ask<"createTopic">): Promis
   if (may(visit, DESCRIBE_TOPIC, name)) await untilServed(visit, name);
 }
 
-/** The browser shows a new topic next, and brokers hear of it a moment after their controller. */
+/** Waits for the leaders, because the browser opens the new topic next and brokers lag behind the controller. */
 async function untilServed(visit: Visit, name: string): Promise<void> {
   for (let look = 0; look < LOOKS_MAX; look++) {
     const { image } = visit.broker.store;

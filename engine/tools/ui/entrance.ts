@@ -5,19 +5,19 @@ import type { MechanismName } from "../../core/config/listener_security.ts";
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import type { Session } from "./browser/api.ts";
 
-/** The listener through which the page is a client of its broker, and what people must show for that. */
+/** The listener through which the web UI connects to its broker, and how users must authenticate. */
 export interface Entrance {
   readonly entry: Session["entry"];
   readonly listener: string;
   readonly mechanisms: readonly MechanismName[];
   readonly tls: TlsSettings | null;
-  /** Looking needs neither token nor password. */
+  /** Read-only access needs no token or password. */
   readonly isOpen: boolean;
 }
 
 /**
- * Where any listener asks who comes, the page does: an open listener beside it may be meant for other brokers
- * alone. A listener that requires a certificate is never taken, because the page has none of the user's.
+ * If any listener authenticates clients, so does the web UI, since an open listener may be only for other brokers.
+ * Logins never use a listener that requires a client certificate, because the web UI does not have the user's.
  */
 export function entranceOf({ listeners, security }: ListenerSettings, pageHost: string): Entrance {
   const ways = listeners.map(({ name }) => {

@@ -4,16 +4,16 @@ import type { HttpAnswer, HttpRequest } from "../../server/net/http.ts";
 import { FILES, SCRIPTS } from "./browser_sources.mjs";
 import { Refusal } from "./refusal.ts";
 
-/** Of the sources while they are put together; it is on no disk. */
+/** The virtual directory of the sources during bundling. */
 const FOLDER = "/millrace-page";
 
-/** What a browser loads. The script is made from its sources once, in memory and beside the loop. */
+/** Serves the static files. The script is bundled once, in memory and off the event loop. */
 export class PageFiles {
   #script: Promise<string> | null = null;
 
   /** Throws Refusal. */
   async answer({ headers, method, path }: HttpRequest): Promise<HttpAnswer> {
-    // Begun with the first file, so that it is there when the browser asks for it.
+    // Start bundling on the first request, so that the script is ready when the browser requests it.
     this.#script ??= buildScript();
     this.#script.catch(() => {});
     const file =

@@ -80,7 +80,7 @@ async function existing(visit: Visit, groupId: string): Promise<DescribedGroup> 
   return group;
 }
 
-/** `lag` where the coordinator knows it better than a subtraction. */
+/** `lag` is set if the coordinator reports it, which is more accurate than subtracting offsets. */
 interface Position extends TopicPartition {
   readonly offset?: number;
   readonly lag?: number | null;
@@ -125,7 +125,7 @@ async function viewOf(visit: Visit, group: DescribedGroup): Promise<GroupView> {
   return { type, state, coordinator, members, offsets, lag: lags.length === 0 ? null : sumOf(lags) };
 }
 
-/** Changes nothing. No offset of the plan lies outside of its log. */
+/** Computes a reset without applying it. Every target offset is clamped to its log's range. */
 export async function planReset(visit: Visit, ask: Ask<"planReset">): Promise<Move[]> {
   const { group, value, way } = ask;
   await existing(visit, group);
@@ -146,7 +146,7 @@ export async function planReset(visit: Visit, ask: Ask<"planReset">): Promise<Mo
   });
 }
 
-/** Commits exactly what the user was shown, and only while the group stands where it stood then. */
+/** Commits exactly the previewed offsets, and only if the committed offsets have not changed since the preview. */
 export async function reset(visit: Visit, { group, moves }: Ask<"reset">): Promise<void> {
   demand(visit, READ_GROUP, group);
   for (const { topic } of moves) demand(visit, READ_TOPIC, topic);

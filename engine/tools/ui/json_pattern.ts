@@ -1,25 +1,25 @@
-/** White space between two tokens that a search still bridges: a line break and a deep indent. */
+/** The most whitespace that a match allows between two tokens: enough for a line break and a deep indent. */
 const GAP_LENGTH_MAX = 128;
 const GAP = `\\s{0,${GAP_LENGTH_MAX}}`;
 
-/** Some JSON writers escape these for HTML's sake: Go's, Gson, PHP's, .NET's. */
+/** Some JSON encoders (Go, Gson, PHP, .NET) escape these characters for HTML safety. */
 const OFTEN_ESCAPED = /[/<>&'=+]/;
 
 export interface JsonPattern {
-  /** For text in lower case. */
+  /** Expects lower-case input. */
   readonly regex: RegExp;
-  /** No match is longer. */
+  /** An upper bound on the length of a match. */
   readonly lengthMax: number;
 }
 
 /**
- * The page shows JSON indented and unescaped, and people search for what they see. This matches such text as
- * any writer may have stored it. Null: the text has nothing that writers differ in.
+ * The web UI shows JSON indented and unescaped, and users search for what they see. The pattern matches such text
+ * regardless of stored whitespace and escaping. Returns null if the text needs no such pattern.
  */
 export function jsonPatternOf(text: string): JsonPattern | null {
   const isJson = /["{}[\]]/.test(text);
   if (!isJson && !OFTEN_ESCAPED.test(text)) return null;
-  // Never two gaps in a row, nor one at an end: a search must not backtrack over white space.
+  // Gaps are never adjacent or at either end, which avoids costly backtracking over whitespace.
   const tokens = isJson ? text.split(/([{}[\],:])/).map((token) => token.trim()) : [text];
   const spelt = tokens.filter((token) => token !== "").map((token) => token.replace(/[^]/gu, spellingsOf));
   const lengthMax = text.length * "\\u0000".length + (spelt.length - 1) * GAP_LENGTH_MAX;

@@ -1,4 +1,4 @@
-/** Figures of many partitions, from whoever leads them: in the order asked, null where nobody tells. */
+/** Queries leaders for partition offsets and sizes. Results are in input order, with null where unavailable. */
 import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
 import type { Client } from "../../cluster/client/client.ts";
 import type { TopicPartition } from "../client/groups.ts";
@@ -8,7 +8,7 @@ import { describeLogDirsRequest, describeLogDirsResponse } from "../../core/wire
 import { may, unheard } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
-/** Of one request, so that neither it nor its answer holds the loop. */
+/** Limits each request, so that neither it nor its response blocks the event loop. */
 const PARTITIONS_MAX = 100;
 
 type ByTopic = { readonly topic: string; readonly partitions: number[] }[];

@@ -10,15 +10,15 @@ import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 import type { Entrance } from "./entrance.ts";
 
 const CLIENT_ID = "millrace-page";
-/** Somebody is waiting in front of a screen. */
+/** The response timeout, chosen for interactive use. */
 const ANSWER_MS_MAX = 30_000;
 
-/** Answers come in order, and controllers without a leader never answer: they get a connection apart. */
+/** Controller requests get their own connection: responses are ordered, and a leaderless quorum never responds. */
 type Purpose = "brokers" | "controllers";
 
 /**
- * Link: the connections of one user of the page to the cluster. They are those of any Kafka client, so
- * logins, ACLs and quotas hold, and what other brokers lead is found there.
+ * Link: one web UI user's connections to the cluster. They are ordinary Kafka client connections, so
+ * authentication, ACLs and quotas apply, and partitions led by other brokers are reachable.
  *
  * Owner: Visitors; it can be used again after `close`. Errors: those of `Cluster.connect`.
  */
@@ -35,7 +35,7 @@ export class Link {
     this.#login = login;
   }
 
-  /** It knows where each broker is. */
+  /** Returns a client that has the current address of every broker. */
   async cluster(purpose: Purpose = "brokers"): Promise<Cluster> {
     const connecting = this.#clusters.get(purpose) ?? this.#connect();
     this.#clusters.set(purpose, connecting);
@@ -51,7 +51,7 @@ export class Link {
     return cluster;
   }
 
-  /** As clients are told. */
+  /** Returns the broker's advertised address. */
   addressOf(id: number): { readonly host: string; readonly port: number } | undefined {
     const { config, image, nodeId } = this.#broker.store;
     const { listener } = this.#entrance;
@@ -82,9 +82,9 @@ export class Link {
   #dialer(): Dialer {
     const { config, nodeId } = this.#broker.store;
     const { tls } = this.#entrance;
-    // Without the key of this node: with it, the user would be taken for a broker.
+    // Omit this node's key, which would authenticate the user as a broker.
     const settings = tls && { ...tls, keystore: null };
-    // With a trust store that cannot be loaded, this node is still reached.
+    // The fallback keeps this node reachable if the trust store cannot be loaded.
     const identity = settings && openTlsIdentity(settings, { fallback: { ...settings, truststore: null } });
     const checksHost = config.effectiveText("ssl.endpoint.identification.algorithm") !== "";
     const toSelf = identity === null ? SYSTEM_DIALER : ownTlsDialer(identity);
@@ -98,7 +98,7 @@ export class Link {
           onEnd(error);
         };
         const events = { onData, onEnd: ended };
-        // From inside a container, what this node advertises may lead nowhere.
+        // This node's advertised address may be unreachable from inside its container.
         const isSelf = [own, this.addressOf(nodeId)!].some((one) => one.host === host && one.port === port);
         stream = isSelf
           ? await toSelf.connect(own.host, own.port, events)

@@ -5,13 +5,13 @@ import type { Visit } from "./visit.ts";
 export const ROWS_MAX = 50;
 const FRESH_MS = 700;
 
-/** Beyond the end of the list, its last page. */
+/** Returns the last page if `wanted` is past the end of the list. */
 export function pageOf<Row>(all: readonly Row[], wanted: number): Listed<Row> {
   const skip = wanted < all.length ? wanted : Math.max(0, Math.ceil(all.length / ROWS_MAX) - 1) * ROWS_MAX;
   return { total: all.length, skip, rowsMax: ROWS_MAX, rows: all.slice(skip, skip + ROWS_MAX) };
 }
 
-/** `rows` are in the order of their names. Unknown figures come last. */
+/** `rows` must be sorted by name. Unknown values sort last. */
 export function sorted<Row>(
   rows: readonly Row[],
   { descending, sort }: ListQuery,
@@ -25,7 +25,7 @@ export function sorted<Row>(
   return keyed.sort((one, other) => one.key - other.key).map(({ row }) => row);
 }
 
-/** Null where a part is not known. */
+/** Returns null if any value is unknown. */
 export function sumOf(figures: readonly (number | null)[]): number | null {
   return figures.includes(null) ? null : figures.reduce<number>((sum, each) => sum + each!, 0);
 }
@@ -35,7 +35,7 @@ interface Measured<Value> {
   readonly atMs: number;
 }
 
-/** Figures that cost requests. They are kept for each user apart, for as long as his connections. */
+/** Caches statistics that take requests to compute. Each user's cache lives as long as their connections. */
 export class Figures<Value> {
   readonly #known = new WeakMap<Cluster, Map<string, Measured<Value>>>();
 
@@ -43,7 +43,7 @@ export class Figures<Value> {
     return this.#known.get(visit.cluster)?.get(key);
   }
 
-  /** Whether it is to be measured again. Who wants thousands gives them a longer life, to bound the load. */
+  /** Callers that need thousands of entries pass a longer `lifeMs` to bound the load. */
   isStale(visit: Visit, key: string, lifeMs: number): boolean {
     const atMs = this.last(visit, key)?.atMs ?? -Infinity;
     return visit.clock.monotonicMs() - atMs > Math.max(FRESH_MS, lifeMs);

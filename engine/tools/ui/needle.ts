@@ -6,7 +6,7 @@ import type { JsonPattern } from "./json_pattern.ts";
 
 type Hit = NonNullable<Excerpt["hit"]>;
 
-/** So much is decoded and searched before the clock is looked at. */
+/** The number of bytes to decode and search between checks of the time slice. */
 export const PIECE_BYTES = 64 * 1024;
 const EXCERPT_LENGTH = 240;
 const BEFORE_HIT_LENGTH = 30;
@@ -14,9 +14,9 @@ const HEX_BYTES = 32;
 const UTF8_BYTES_MAX = 4;
 const UTF8 = new TextDecoder();
 
-/** A text that is looked for in keys, values and headers, in capitals or small letters. */
+/** A case-insensitive search term for keys, values and headers. */
 export class Needle {
-  /** As it is, and as the JSON writers that keep to ASCII spell it. */
+  /** The term in literal form, and as escaped by ASCII-only JSON encoders. */
   readonly #forms: readonly string[];
   readonly #json: JsonPattern | null;
   readonly #header: { readonly name: string; readonly value: string } | null;
@@ -32,7 +32,7 @@ export class Needle {
     this.#overlapBytes = Math.max(escaped(text).length * UTF8_BYTES_MAX, this.#json?.lengthMax ?? 0);
   }
 
-  /** For a record of PIECE_BYTES at most. */
+  /** Use only for records of at most PIECE_BYTES. */
   isIn({ headers, key, value }: StoredRecord): boolean {
     return this.#holds(value) || this.#holds(key) ||
       headers.some((one) => this.#hitIn(one.key) !== null || this.#holds(one.value) || this.#isHeader(one));
@@ -47,7 +47,7 @@ export class Needle {
     return false;
   }
 
-  /** One line for a list: where the text stands if that is in the first piece, else the beginning. */
+  /** Returns a one-line excerpt around a match within the first PIECE_BYTES, or else from the start. */
   excerptOf(bytes: Uint8Array | null): Excerpt | null {
     if (bytes === null) return null;
     const wantedBytes = this.#forms[0] === "" ? (EXCERPT_LENGTH + 1) * UTF8_BYTES_MAX : PIECE_BYTES;
@@ -60,7 +60,7 @@ export class Needle {
     const to = from + EXCERPT_LENGTH;
     const text = `${from > 0 ? "…" : ""}${whole.slice(from, to)}${to < whole.length ? "…" : ""}`;
     if (hit === null) return { text, isHex: false };
-    const shift = from > 0 ? from - 1 : 0; // the ellipsis takes one place
+    const shift = from > 0 ? from - 1 : 0; // the ellipsis takes one character
     return { text, isHex: false, hit: { from: hit.from - shift, to: Math.min(hit.to, to) - shift } };
   }
 
@@ -76,7 +76,7 @@ export class Needle {
     return bytes !== null && this.#hitIn(UTF8.decode(bytes)) !== null;
   }
 
-  /** "name: value" and "name=value" find a header of that name whose value starts so. */
+  /** "name: value" and "name=value" match a header by its name and a prefix of its value. */
   #isHeader({ key, value }: RecordHeader): boolean {
     const wanted = this.#header;
     if (wanted === null || value === null || key.toLowerCase() !== wanted.name) return false;

@@ -51,7 +51,7 @@ export function overview(visit: Visit, { since }: Ask<"overview">): Overview {
   };
 }
 
-/** Of this node's disk and logs, which the cluster's metadata does not show. */
+/** Lists this node's disk and log problems, which the cluster metadata does not show. */
 function ownProblems(visit: Visit): string[] {
   const { disk, problems } = visit.broker.store;
   return [
@@ -75,7 +75,7 @@ function ailmentsOf(image: MetadataImage): readonly string[] {
   return lines;
 }
 
-/** What `millrace cluster` tells. */
+/** Returns the same report as `millrace cluster`. */
 export async function describeCluster(visit: Visit): Promise<ClusterView> {
   demand(visit, DESCRIBE_CLUSTER);
   const {

@@ -29,7 +29,7 @@ export interface PageOptions {
   readonly broker: Broker;
   readonly entrance: Entrance;
   readonly token: string;
-  /** Host names by which browsers may come. */
+  /** Names allowed in the Host header. */
   readonly names: readonly string[];
   readonly version: string;
   readonly use: () => ProcessUse;
@@ -37,19 +37,19 @@ export interface PageOptions {
 
 const API = "/api/";
 const BEAT_MS = 1_000;
-/** Charts go on for so long after the last look. */
+/** Sampling for the charts continues for this long after the last request. */
 const WATCHED_MS = 15 * 60_000;
 const CALLS_MAX = { look: 32, records: 4, change: 8, login: 4 } as const;
 const LOGIN_BYTES_MAX = 16 * 1024;
-/** What the log says of a change: never a value, which may be a secret. */
+/** The request fields logged for a change. Values are excluded because they may be secrets. */
 const LOGGED_FIELDS = ["topic", "group", "kind", "name", "setting"];
 
 /**
- * Page: answers browsers.
+ * Page: the HTTP handler of the web UI.
  *
  *   request -> same_site -> visitors -> routes -> link -> brokers
  *
- * Owner: `serve`, from the first request on. Errors: none; each becomes an answer.
+ * Owner: `serve`, from the first request on. Errors: none; each becomes an HTTP response.
  */
 export class Page {
   readonly #options: PageOptions;
@@ -118,7 +118,7 @@ export class Page {
     try {
       return await this.#counted("login", () => this.#visitors.logIn(ask));
     } catch (error) {
-      // The listener sees this node's own address; whoever bans guessers needs the browser's.
+      // The listener sees only this node's address, but tools that block password guessing need the browser's.
       if (isWrongPassword(error)) this.#options.broker.logger.warn("a login to the web UI failed", { peer });
       throw error;
     }
@@ -139,7 +139,7 @@ export class Page {
     const result = await route.serve(visit, ask);
     if (route.kind === "change") {
       const about = Object.fromEntries(Object.entries(ask).filter(([key]) => LOGGED_FIELDS.includes(key)));
-      // Floods are gathered by their words: many changes of one kind must not hide one of another.
+      // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
       logger.info(`a change was made in the web UI (${name})`, {
         ...about,
         user,

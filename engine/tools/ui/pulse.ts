@@ -15,7 +15,7 @@ export interface ProcessUse {
   readonly upMs: number;
 }
 
-/** The last minutes of this node, for charts. Its owner calls `beat` every second while somebody looks. */
+/** Samples this node's metrics for the charts. The owner calls `beat` every second while the web UI is in use. */
 export class Pulse {
   readonly use: () => ProcessUse;
   samples: Sample[] = [];

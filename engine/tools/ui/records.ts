@@ -16,7 +16,7 @@ import { topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 
-/** This reader lives in a broker: it may take less memory than one in a process of its own. */
+/** This reader runs inside a broker, so its memory limit is lower than that of a standalone tool. */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
 const SHOWN_BYTES_MAX = 8 * 1024 * 1024;
 const HEADERS_MAX = 1_000;
@@ -33,14 +33,14 @@ export interface Reading {
 export interface FetchedBatch {
   readonly from: number;
   readonly to: number;
-  /** Unpacks beside the loop. It, or its records, throw CompressionError or RecordsError. */
+  /** Decompresses off the event loop. The call or the iteration may throw CompressionError or RecordsError. */
   open(): Promise<Iterable<StoredRecord>>;
 }
 
-/** Each of them waits for remote.fetch.max.wait.ms. */
+/** Each fetch waits up to remote.fetch.max.wait.ms. */
 const REMOTE_FETCHES_MAX = 20;
 
-/** Waits only for remote storage. None: the log has nothing from that offset on. */
+/** Waits only for remote storage. The result is empty if the log has no records at or after the offset. */
 export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
   const { bytesMax, committed, offset, partition, topic } = reading;
   const client = await visit.cluster.broker(topic.partitions[partition].leader);

@@ -8,7 +8,7 @@ const STATUS = {
   away: "503 Service Unavailable",
 } as const;
 
-/** Why the page does not do what it is asked. The message is shown to the user. */
+/** Rejects a web UI request with an HTTP status. The message is shown to the user. */
 export class Refusal extends Error {
   readonly status: string;
 

@@ -1,6 +1,6 @@
 import { Refusal } from "./refusal.ts";
 
-/** No call needs more than four levels, and each costs the parser some eighty bytes for one of the body. */
+/** No request needs more than four levels, and nesting costs the parser about 80 bytes of memory per input byte. */
 const DEPTH_MAX = 32;
 const [QUOTE, BACKSLASH] = Buffer.from('"\\');
 const OPENING = Buffer.from("[{");

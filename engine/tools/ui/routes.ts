@@ -11,7 +11,7 @@ import type { Fields } from "./shapes.ts";
 import { describeTopic, listLeaders, listPartitions, listTopics } from "./topics.ts";
 import type { Visit } from "./visit.ts";
 
-/** Calls of a kind share a limit. A "change" needs the token or a login, and is logged. */
+/** Calls of one kind share a concurrency limit. A "change" needs the token or a login, and is logged. */
 export type Kind = "look" | "records" | "change";
 
 export interface Route<Given = unknown, Result = unknown> {
@@ -34,7 +34,7 @@ const partition = whole(0, 2 ** 31 - 1);
 const count = whole(0);
 const list = { filter: name, descending: truth, skip: count };
 const resource = { kind: oneOf("topic", "broker"), name: topic };
-/** Producers choose timestamps as they like. */
+/** Producers can set arbitrary timestamps. */
 const time = orNull(whole(-(2 ** 63), 2 ** 63));
 const stretch = record<Stretch>({ partition, from: count, to: count, time, step: whole(1) });
 const move = record<Move>({ topic, partition, from: whole(0, 2 ** 63), to: count, end: count });

@@ -1,4 +1,4 @@
-/** What keeps other sites, which the user's browser shows too, away from the page. */
+/** Protects the web UI against cross-site attacks. */
 import { isForOwnHost } from "../../server/net/http.ts";
 import type { HttpRequest } from "../../server/net/http.ts";
 import { Refusal } from "./refusal.ts";
@@ -14,7 +14,7 @@ export const SAFE_HEADERS = {
   "Cache-Control": "no-store",
 } as const;
 
-/** Against DNS rebinding. Throws Refusal. */
+/** Prevents DNS rebinding. Throws Refusal. */
 export function checkHost(request: HttpRequest, names: readonly string[]): void {
   if (isForOwnHost(request, names)) return;
   throw new Refusal(
@@ -23,7 +23,7 @@ export function checkHost(request: HttpRequest, names: readonly string[]): void 
   );
 }
 
-/** No form can send JSON, and no script of another site without a leave that is never given. */
+/** Prevents CSRF: forms cannot send application/json, and cross-origin scripts need CORS, which is never granted. */
 export function checkCall({ headers, method }: HttpRequest): void {
   const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
   const isOwn =

@@ -14,19 +14,19 @@ import { placesOf } from "./topics.ts";
 import { topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
-/** A call begins no step after this. The browser asks again, so a search ends when nobody waits for it. */
+/** A call starts no new step after this time. The browser must request more, so an abandoned search stops. */
 const CALL_MS = 250;
 const FETCH_BYTES = 256 * 1024;
-/** Unpacked. A step backwards aims at the first; any step ends at the second. */
+/** Decompressed sizes. A backward step targets STEP_BYTES, and every step stops at STEP_BYTES_MAX. */
 const STEP_BYTES = 1024 * 1024;
 const STEP_BYTES_MAX = 4 * STEP_BYTES;
 const FIRST_STEP = 16;
 const STEP_GROWTH_MAX = 8;
-/** What a record costs beside its bytes. */
+/** The overhead charged per record. */
 const RECORD_BYTES = 64;
 const NOTES_MAX = 5;
 
-/** `unread` lies beyond `hits`, which are in the order of reading. */
+/** One partition's search state. `hits` are in read order, and `unread` follows them. */
 interface Lane {
   unread: Stretch;
   hits: MessageRow[];
@@ -62,19 +62,19 @@ export async function findMessages(visit: Visit, query: MessageQuery): Promise<F
     ends[partition] = end;
     const one =
       rest === null ? { partition, from, to: end, time: null, step: FIRST_STEP } : rest.get(partition);
-    // Retention may have taken some since the call before.
+    // Retention may have deleted records since the previous call.
     return one === undefined ? [] : [{ ...one, from: Math.max(one.from, start), to: Math.min(one.to, end) }];
   });
   return { ...(await search.run(stretches)), ends };
 }
 
 /**
- * Search: one call's part of a walk over partitions, merged by timestamp. The broker keeps nothing between
- * two calls: the browser brings back what is left.
+ * Search: one call's part of a scan over partitions, merged by timestamp. The broker keeps no state between
+ * calls: the browser sends back the remaining ranges.
  *
  * Invariants:
- *  S1  over all calls each match is told once, those of a partition in the order of reading
- *  S2  every call takes a step, which shortens a stretch or its `step`: a walk ends
+ *  S1  across all calls, each match is returned once, in read order within its partition
+ *  S2  every call takes a step, which shrinks a range or its `step`, so the scan terminates
  */
 class Search {
   readonly #visit: Visit;
@@ -114,7 +114,7 @@ class Search {
     return { rows, rest, passed: lengthOf(stretches) - lengthOf(rest), notes: [...this.#notes] };
   }
 
-  /** Whose next message comes first; before all, one of which nothing is known. */
+  /** Picks the partition whose next message sorts first. One with an unknown timestamp takes priority. */
   #foremost(lanes: readonly Lane[]): Lane | null {
     let [best, bestRank]: [Lane | null, number] = [null, Infinity];
     for (const lane of lanes) {
@@ -140,7 +140,7 @@ class Search {
     lane.unread = { ...unread, from: to, time: lastTime ?? unread.time };
   }
 
-  /** A log can only be read forwards: goes `step` offsets back, and reads from there to the end. */
+  /** Logs can only be read forwards, so this seeks back `step` offsets and reads to the end of the unread range. */
   async #stepBack(lane: Lane): Promise<void> {
     const { unread } = lane;
     const start = Math.max(unread.from, unread.to - unread.step);
@@ -168,7 +168,7 @@ class Search {
     }
   }
 
-  /** Takes the first batch whole, as far as it is in the stretch: it is unpacked anyway. */
+  /** Also scans the first batch's in-range records before `start`, since the batch is decompressed anyway. */
   async #scan(stretch: Stretch, start: number): Promise<Scan> {
     const scan: Scan = { from: start, to: start, bytes: 0, firstTime: null, lastTime: null, hits: [] };
     const { partition } = stretch;
@@ -202,7 +202,7 @@ class Search {
     }
   }
 
-  /** Keeps the ROWS_MAX hits that are told first. */
+  /** Keeps the first ROWS_MAX hits in result order. */
   async #look(records: Iterable<StoredRecord>, { from, to }: Stretch, scan: Scan): Promise<void> {
     const [needle, turn] = [this.#needle, this.#turn];
     for (const record of records) {

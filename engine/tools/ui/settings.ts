@@ -11,7 +11,7 @@ import type { Ask, Resource, Setting } from "./browser/api.ts";
 import { demand } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
-/** By Kafka's number of a config's source. */
+/** Indexed by Kafka's config source id. */
 const SOURCES = ["unknown", "topic", "broker", "cluster", "at start", "default"];
 const [SET, DELETE] = [0, 1];
 
@@ -42,7 +42,7 @@ export async function changeSetting(visit: Visit, ask: Ask<"set">): Promise<void
   refuseError(result.errorCode, ask.setting, result.errorMessage);
 }
 
-/** Only a broker itself knows its settings. */
+/** A broker's settings must be requested from that broker. */
 async function ownerOf({ broker, cluster }: Visit, { kind, name }: Resource) {
   const resourceType = kind === "topic" ? ConfigResourceType.TOPIC : ConfigResourceType.BROKER;
   const client = await cluster.broker(kind === "topic" ? broker.store.nodeId : Number(name));

@@ -1,6 +1,6 @@
 import { Refusal } from "./refusal.ts";
 
-/** Gives a value from JSON its type. Throws Refusal, which names the field. */
+/** Validates a JSON value and narrows its type. Throws Refusal, which names the field. */
 export type Shape<Value> = (value: unknown, name: string) => Value;
 
 function shape<Value>(wanted: string, fits: (value: unknown) => boolean): Shape<Value> {

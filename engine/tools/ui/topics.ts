@@ -10,16 +10,16 @@ import { may, topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 const TOPICS_AT_ONCE = 50;
-/** An older look says nothing of the rate now. */
+/** A sample older than this is not used to compute the current rate. */
 const RATE_MS_MAX = 120_000;
 const LIFE_MS_A_TOPIC = 1;
 const PLACEMENTS_MAX = 100;
 
-/** By topic id. `end`: the sum of the end offsets. */
+/** Keyed by topic id. `end` is the sum of the end offsets. */
 const figures = new Figures<TopicFigures & { readonly end: number | null }>();
 const inOrder = new WeakMap<MetadataImage, readonly TopicImage[]>();
 
-/** Leaders are asked about the rows that are shown, and about all only to sort by a figure. */
+/** Queries leaders only for the visible rows, unless sorting by a statistic requires all topics. */
 export async function listTopics(visit: Visit, query: Ask<"topics">): Promise<Answer<"topics">> {
   const all = await visibleTopics(visit, query.filter, query.internal);
   const by = (["messages", "bytes", "rate"] as const).find((name) => name === query.sort);
@@ -91,7 +91,7 @@ async function visibleTopics(visit: Visit, filter: string, withInternal: boolean
   return visible;
 }
 
-/** Texts are sorted natively; a comparing function would run cold, for the first view. */
+/** Uses the native string sort, because a comparator would not yet be JIT-compiled for the first view. */
 function byName(image: MetadataImage): TopicImage[] {
   const topics = new Map<string, TopicImage>();
   for (const topic of image.topics()) topics.set(topic.name, topic);
@@ -110,7 +110,7 @@ async function measure(visit: Visit, topics: readonly TopicImage[]): Promise<voi
     const extents = await extentsOf(visit, some.flatMap(placesOf));
     for (const { id, partitions } of some) {
       const [start, end, bytes] = extents.map((all) => sumOf(all.splice(0, partitions.length)));
-      if (!figures.isStale(visit, id, 0)) continue; // another call was first: too short a time for a rate
+      if (!figures.isStale(visit, id, 0)) continue; // a concurrent call sampled it too recently for a rate
       const last = figures.last(visit, id);
       const passedMs = visit.clock.monotonicMs() - (last?.atMs ?? -Infinity);
       const before = passedMs > RATE_MS_MAX ? null : last!.value.end;

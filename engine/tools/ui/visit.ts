@@ -9,7 +9,7 @@ import type { Link } from "./link.ts";
 import type { Pulse } from "./pulse.ts";
 import { Refusal } from "./refusal.ts";
 
-/** What one call of the browser works with. */
+/** The context of one API request. */
 export interface Visit {
   readonly broker: Broker;
   readonly clock: Clock;
@@ -18,8 +18,8 @@ export interface Visit {
   readonly cluster: Cluster;
   readonly pulse: Pulse;
   /**
-   * Of the user at the browser's address; null without an authorizer. Brokers see the address of this node,
-   * and what is read from `image` passes no broker: so the page asks, too.
+   * The user's permissions at the browser's address, or null without an authorizer. The web UI checks ACLs itself,
+   * because brokers see only this node's address and reads from `image` bypass them.
    */
   readonly rights: Rights | null;
 }
@@ -35,7 +35,7 @@ export function demand({ rights }: Visit, need: Need, name?: string): void {
   throw new Refusal("forbidden", `${what}: see \`millrace acls\``);
 }
 
-/** Throws Refusal; without the right, the same whether there is such a topic or not. */
+/** Throws Refusal. Checks permissions first, so an unauthorized user cannot tell whether the topic exists. */
 export function topicFor(visit: Visit, need: Need, name: string, partition?: number | null): TopicImage {
   demand(visit, need, name);
   const topic = visit.image.topic(name);
@@ -45,7 +45,7 @@ export function topicFor(visit: Visit, need: Need, name: string, partition?: num
   throw new Refusal("missing", `${name} has ${length} partitions, numbered from 0`);
 }
 
-/** For `catch`: one broker that is away or refuses must not take the whole view with it. */
+/** A `catch` handler that keeps one unreachable or failing broker from failing the whole view. */
 export function unheard(error: unknown): null {
   if (error instanceof ConnectionLost || error instanceof KafkaError) return null;
   throw error;

@@ -16,7 +16,7 @@ const LINK_IDLE_MS = 120_000;
 const TOKEN_BYTES = 24;
 
 export interface Visitor {
-  /** Null: anonymous. */
+  /** Null for an anonymous user. */
   readonly user: string | null;
   readonly mayChange: boolean;
   readonly link: Link;
@@ -24,7 +24,7 @@ export interface Visitor {
   seenAt: number;
 }
 
-/** Who uses the page, by the token that the browser shows. A password is kept in memory with its login. */
+/** The web UI's sessions, keyed by bearer token. A login session keeps its password in memory. */
 export class Visitors {
   readonly #broker: Broker;
   readonly #entrance: Entrance;
@@ -41,7 +41,7 @@ export class Visitors {
     this.#holder = this.#visitor(null, true, new Link(broker, entrance, null));
   }
 
-  /** Null: a stranger. */
+  /** Returns null if the client must authenticate first. */
   find(token: string): Visitor | null {
     const { entry, isOpen } = this.#entrance;
     const holdsToken = entry === "token" && isSameSecret(Buffer.from(token), this.#token);
@@ -50,16 +50,16 @@ export class Visitors {
     return visitor;
   }
 
-  /** The broker judges the password. Resolves with the token of the login. */
+  /** The broker verifies the password. Resolves with the session token. */
   async logIn({ mechanism: name, password, user }: Ask<"login">): Promise<string> {
-    // SCRAM first: it does not hand the password over.
+    // Try SCRAM first, because it does not transmit the password.
     const mechanisms = this.#entrance.mechanisms
       .filter((each) => name === "" || each === name)
       .sort((one, other) => Number(one === "PLAIN") - Number(other === "PLAIN"));
     if (mechanisms.length === 0) {
       throw new Refusal("bad", `this broker takes no password${name === "" ? "" : ` by ${name}`}`);
     }
-    // PLAIN parts its fields by this character: the broker must read the same name as we do.
+    // PLAIN separates fields with NUL, so the broker could otherwise authenticate a different user name.
     if (`${user}${password}`.includes("\0")) throw new Refusal("bad", "no name or password holds a NUL");
     const link = await this.#linkOf(user, password, mechanisms);
     if (this.#logins.size >= LOGINS_MAX) {
@@ -76,7 +76,7 @@ export class Visitors {
     this.#logins.delete(token);
   }
 
-  /** Ends what is too old at that time. */
+  /** Closes idle connections and ends sessions that have expired by `nowMs`. */
   sweep(nowMs: number): void {
     for (const { link, seenAt } of [this.#reader, this.#holder, ...this.#logins.values()]) {
       if (nowMs - seenAt > LINK_IDLE_MS) link.close();
@@ -86,7 +86,7 @@ export class Visitors {
     }
   }
 
-  /** Each mechanism has users and passwords of its own, and people seldom know which one has theirs. */
+  /** Tries each mechanism, because each has its own credentials and users seldom know which one holds theirs. */
   async #linkOf(user: string, password: string, mechanisms: readonly MechanismName[]): Promise<Link> {
     const [mechanism, ...others] = mechanisms;
     const link = new Link(this.#broker, this.#entrance, { mechanism, password, user });

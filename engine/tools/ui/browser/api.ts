@@ -1,7 +1,7 @@
-/** What the browser asks by `POST api/NAME`, and what it is answered. Types alone: both sides import them. */
+/** The requests and responses of `POST api/NAME`. Contains only types, because browser and server both import it. */
 export interface Api {
   session(ask: Nothing): Session;
-  /** An empty mechanism: each that the listener offers is tried. */
+  /** With an empty mechanism, the server tries each one that the listener offers. */
   login(ask: { user: string; password: string; mechanism: string }): { token: string };
   logout(ask: Nothing): Nothing;
   overview(ask: { since: number }): Overview;
@@ -21,7 +21,7 @@ export interface Api {
   reset(ask: { group: string; moves: readonly Move[] }): Nothing;
   deleteGroup(ask: { group: string }): Nothing;
   settings(ask: Resource): readonly Setting[];
-  /** A value of null takes the setting away. */
+  /** A null value deletes the setting. */
   set(ask: Resource & { setting: string; value: string | null }): Nothing;
 }
 
@@ -30,12 +30,12 @@ export type Answer<Name extends keyof Api> = ReturnType<Api[Name]>;
 export type Nothing = Record<never, never>;
 
 export interface Session {
-  /** How people show who they are. "none": the broker asks in a way that the page cannot pass on. */
+  /** How users authenticate. "none" means that the broker requires a method that the web UI cannot relay. */
   readonly entry: "token" | "password" | "none";
   readonly mechanisms: readonly string[];
   readonly user: string | null;
   readonly mayChange: boolean;
-  /** Null: nothing is shown before a login. */
+  /** Null if the user must log in first. */
   readonly node: {
     readonly id: number;
     readonly version: string;
@@ -46,7 +46,7 @@ export interface Session {
 
 export interface ListQuery {
   readonly filter: string;
-  /** A field of the rows. */
+  /** The row field to sort by. */
   readonly sort: string;
   readonly descending: boolean;
   readonly skip: number;
@@ -59,7 +59,7 @@ export interface Listed<Row> {
   readonly rows: readonly Row[];
 }
 
-/** One second of this node. */
+/** This node's metrics for one second. */
 export interface Sample {
   readonly time: number;
   readonly messagesIn: number;
@@ -88,7 +88,7 @@ export interface BusyTopic extends Pick<Sample, "messagesIn" | "bytesIn" | "byte
 
 export interface ClusterView {
   readonly clusterId: string | null;
-  /** Of the node that answers: its disk and its logs. */
+  /** Disk and log problems of the responding node. */
   readonly problems: readonly string[];
   readonly risks: readonly { readonly kind: string; readonly what: string; readonly advice: string }[];
   readonly nodes: readonly {
@@ -103,17 +103,17 @@ export interface ClusterView {
 }
 
 export interface Placement {
-  /** -1: nobody. */
+  /** -1 if there is no leader. */
   readonly leader: number;
   readonly replicas: readonly number[];
   readonly isr: readonly number[];
 }
 
-/** A figure is null where a leader does not answer, or the user has no right to it. */
+/** A value is null if a leader does not respond or the user lacks permission. */
 export interface TopicFigures {
   readonly messages: number | null;
   readonly bytes: number | null;
-  /** Offsets a second. */
+  /** Offsets per second. */
   readonly rate: number | null;
 }
 
@@ -131,14 +131,14 @@ export interface PartitionRow extends Placement {
   readonly bytes: number | null;
 }
 
-/** What a search has still to read of one partition: offsets [from, to). */
+/** The offsets [from, to) of one partition that a search has yet to read. */
 export interface Stretch {
   readonly partition: number;
   readonly from: number;
   readonly to: number;
-  /** The timestamp where reading goes on; null: not known yet. */
+  /** The timestamp at which reading resumes, or null if not yet known. */
   readonly time: number | null;
-  /** Offsets of one step backwards. */
+  /** The number of offsets in one backward step. */
   readonly step: number;
 }
 
@@ -151,20 +151,20 @@ export interface MessageQuery {
   readonly text: string;
   readonly committed: boolean;
   readonly rowsMax: number;
-  /** `rest` of the answer before, to go on. */
+  /** Pass `rest` from the previous response to continue a search. */
   readonly rest: readonly Stretch[] | null;
-  /** `ends` of an answer before, to get what came since. */
+  /** Pass `ends` from an earlier response to get only newer messages. */
   readonly after: readonly (number | null)[] | null;
 }
 
 export interface Found {
   readonly rows: readonly MessageRow[];
   readonly rest: readonly Stretch[];
-  /** Offsets that this call left behind. */
+  /** The number of offsets by which this call advanced the search. */
   readonly passed: number;
-  /** By partition. */
+  /** End offsets, indexed by partition. */
   readonly ends: readonly (number | null)[];
-  /** What could not be read. */
+  /** Warnings about data that could not be read. */
   readonly notes: readonly string[];
 }
 

@@ -12,13 +12,13 @@ interface Point {
   readonly value: number;
 }
 
-/** One figure over the last minutes. Under the pointer it tells the value of that moment. */
+/** Plots one metric over the last minutes. On hover, it shows the value at that time. */
 export class Chart {
   readonly element: HTMLElement;
   readonly #title: string;
   readonly #format: (value: number) => string;
   #points: Point[] = [];
-  /** From 0 at the left to 1. */
+  /** The pointer position, from 0 (left) to 1 (right). */
   #pointer: number | null = null;
 
   constructor(title: string, format: (value: number) => string, colour = 0) {
@@ -88,7 +88,7 @@ function curve(points: readonly (readonly [number, number])[], peak: number): Ch
   ];
 }
 
-/** Small curves in a table: each call adds a value to that of a row. */
+/** Draws sparklines for a table. Each call appends a value to the named row's series. */
 export function trends(): (name: string, value: number | null) => Child {
   const seen = new Map<string, number[]>();
   return (name, value) => {

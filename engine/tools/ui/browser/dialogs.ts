@@ -27,7 +27,7 @@ export function toast(text: string): void {
   setTimeout(() => line.remove(), TOAST_MS);
 }
 
-/** Shows what `submit` rejects with, and keeps what was typed. */
+/** If `submit` rejects, the form shows the error and keeps its input. */
 export function form(content: Child, action: HTMLButtonElement, submit: () => Promise<void>): Child {
   const trouble = h("div");
   const onsubmit = (event: Event) => {
@@ -50,7 +50,7 @@ export function tokenField(): { readonly content: Child; readonly check: () => P
   return { content: [field("Token", input), h("p.faint", {}, hint)], check };
 }
 
-/** Asks for the token as well, where it is missing. `make` resolves with what to tell. */
+/** Also prompts for the token if the session is read-only. `make` resolves with the toast message. */
 export function changeDialog(
   title: string,
   content: Child,

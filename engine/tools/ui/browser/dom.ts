@@ -1,4 +1,4 @@
-/** Elements are made here and nowhere else. A string always becomes a text node, never markup. */
+/** All elements are created here. A string always becomes a text node, never markup. */
 export type Child = Node | string | number | null | false | readonly Child[];
 
 type Tag = keyof HTMLElementTagNameMap;
@@ -30,8 +30,8 @@ function nodesOf(child: Child): Node[] {
 }
 
 /**
- * Makes `parent` show the children, and keeps the nodes that it has: focus, selection and scrolling outlive
- * a refresh. Of handlers only `onclick` is carried over, so fields stand outside of what is refreshed.
+ * Patches the children of `parent` in place, so focus, selection and scroll position survive a refresh. `onclick` is
+ * the only handler that is copied, so input fields must be outside the refreshed subtree.
  */
 export function show(parent: Element, ...children: readonly Child[]): void {
   const [old, fresh] = [[...parent.childNodes], nodesOf(children)];

@@ -37,20 +37,20 @@ export function duration(ms: number): string {
   return `${ms >= 10 * length ? Math.round(ms / length) : short(ms / length)} ${name}`;
 }
 
-/** In the zone of the browser, without naming it: "2026-03-01 17:05:09.120". Null: no date can show it. */
+/** Formats in the browser's time zone, without a suffix: "2026-03-01 17:05:09.120". Returns null if out of range. */
 export function localTime(ms: number): string | null {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
   return ms < 0 || Number.isNaN(local.getTime()) ? null : local.toISOString().slice(0, -1).replace("T", " ");
 }
 
-/** Of the browser at that time: "+09:00", "UTC". */
+/** The browser's UTC offset at that time: "+09:00", "UTC". */
 export function zone(ms: number): string {
   const ahead = -new Date(ms).getTimezoneOffset();
   const clock = new Date(Math.abs(ahead) * 60_000).toISOString().slice(11, 16);
   return ahead === 0 ? "UTC" : `${ahead < 0 ? "-" : "+"}${clock}`;
 }
 
-/** "2026-03-01 17:05:09.120 +09:00", which the command line takes as it is. */
+/** Formats as "2026-03-01 17:05:09.120 +09:00", which the CLI accepts unchanged. */
 export function moment(ms: number): string {
   const local = localTime(ms);
   return local === null ? String(ms) : `${local} ${zone(ms)}`;
@@ -66,7 +66,7 @@ export interface Token {
   readonly text: string;
 }
 
-/** Strings, literals and punctuation as they are spelt; null: it is no JSON. */
+/** Splits JSON into verbatim strings, literals and punctuation. Returns null for invalid JSON. */
 export function jsonWords(source: string): string[] | null {
   try {
     JSON.parse(source);
@@ -76,7 +76,7 @@ export function jsonWords(source: string): string[] | null {
   }
 }
 
-/** JSON with indents; null: it is none. It is never written anew, so that long numbers keep their digits. */
+/** Indents JSON token by token, so that long numbers keep their digits. Returns null for invalid JSON. */
 export function indentedJson(source: string): Token[] | null {
   const words = jsonWords(source);
   if (words === null) return null;

@@ -8,16 +8,16 @@ const FLAT = /^(?:\{(?:s:[sv],?)*\}|\[(?:\[s,[sv]\],?)*\])$/;
 
 const FORMS = 'name=value, {"name": "value"} or [["name", "value"]]';
 
-/** Lines of `name: value` or `name=value`, or JSON. Throws an Error that says what to write. */
+/** Parses lines of `name: value` or `name=value`, or JSON. Throws an Error that describes the expected syntax. */
 export function parseHeaders(typed: string): Header[] {
   const text = typed.trim();
   if (/^[{[]/.test(text)) return headersOfJson(text);
-  // Members that were copied without their braces.
+  // Accept object members that were pasted without their braces.
   if (/^"[^"\n]*"\s*:/.test(text)) return headersOfJson(`{${text.replace(/,$/, "")}}`);
   return text.split("\n").filter((line) => line.trim() !== "").map(headerOfLine);
 }
 
-/** The first separator counts, so a value may hold both. */
+/** Splits at the first separator, so a value may contain `:` and `=`. */
 function headerOfLine(line: string): Header {
   const at = line.search(/[:=]/);
   if (at < 0) return { key: line.trim(), value: "" };
@@ -26,7 +26,7 @@ function headerOfLine(line: string): Header {
   return { key, value: line.slice(at + 1).trim() };
 }
 
-/** From its words, so that a name may repeat and long numbers keep their digits. */
+/** Works on tokens, so that a name may repeat and long numbers keep their digits. */
 function headersOfJson(text: string): Header[] {
   const words = jsonWords(text);
   if (words === null) throw new Error(`The headers are not valid JSON: write ${FORMS}.`);

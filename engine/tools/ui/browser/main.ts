@@ -1,4 +1,4 @@
-/** The frame of the page: which view is shown, the way to the others, keys, colours. */
+/** The shell of the web UI: routing, navigation, keyboard shortcuts and theme. */
 import type { Session } from "./api.ts";
 import { clusterView } from "./cluster.ts";
 import { changeDialog, openDialog } from "./dialogs.ts";
@@ -61,7 +61,7 @@ const THEME_KEY = "millrace.theme";
 
 const [side, main] = [h("aside"), h("main.stack", { tabIndex: -1 })];
 let leaving = new AbortController();
-/** Of the view that is shown; null: there is none yet. */
+/** The login state that the current view was rendered with, or null if there is no view yet. */
 let isSignedIn: boolean | null = null;
 
 function sectionsOf({ node }: Session): Section[] {
@@ -128,7 +128,7 @@ function drawView(session: Session): void {
   const { signal } = leaving;
   show(main, node === null ? loginView(session) : currentSection(session)!.open({ node, signal }, item, tab));
   document.title = `${main.querySelector("h1")?.textContent} · Millrace`;
-  // To move the focus lays everything out, which the first view need not wait for.
+  // Moving the focus forces a layout, which would delay the first view.
   if (isFirst) return;
   main.focus({ preventScroll: true });
   scrollTo(0, 0);
@@ -179,7 +179,7 @@ function arrive(): void {
   if (token === undefined && session !== null) return drawView(session);
   if (token !== undefined) {
     keepToken(token);
-    history.replaceState(null, "", linkTo()); // so that it is not passed on with a link
+    history.replaceState(null, "", linkTo()); // keeps the token out of shared links
   }
   isSignedIn = null;
   renewSession().catch((error: unknown) => show(main, failure(error)));

@@ -53,7 +53,7 @@ function bytesOf(base64: string): Uint8Array<ArrayBuffer> {
   return new Uint8Array(letters.length).map((_, at) => letters.charCodeAt(at));
 }
 
-/** Null: these bytes are no text. */
+/** Returns null for binary data. */
 function textOf(bytes: Uint8Array): string | null {
   const text = new TextDecoder().decode(bytes);
   return /[\0-\x08\x0e-\x1a\ufffd]/.test(text) ? null : text;
@@ -96,7 +96,7 @@ function payload(title: string, coded: string | null, fileName: string): Child {
   return section;
 }
 
-/** `length` counts no indents, so that a message below it is shown whole. */
+/** `length` excludes indentation, so that a message under the limit is shown in full. */
 function coloured(tokens: readonly Token[], length: number): Child {
   const shown: Token[] = [];
   for (const { kind, text } of tokens) {

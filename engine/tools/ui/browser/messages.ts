@@ -13,7 +13,7 @@ const ROWS_MAX = 500;
 const FOLLOW_MS = 1_000;
 const STARTS = { newest: "Newest", live: "Live", oldest: "Oldest", offset: "Offset", time: "Time" };
 
-/** How far one search has come. */
+/** The progress of one search. */
 interface Walk {
   readonly query: MessageQuery;
   readonly notes: Set<string>;
@@ -22,7 +22,7 @@ interface Walk {
   last: Found | null;
 }
 
-/** The messages of a topic. The broker searches for a moment at a time; this asks on until a page is full. */
+/** Lists a topic's messages. Each search request is time-limited, so this class repeats it until a page is full. */
 export class Messages {
   readonly content: Child;
   readonly #view: View;
@@ -139,7 +139,7 @@ export class Messages {
       const after = walk.last?.ends ?? null;
       let found = await this.#step(walk, { after }, signal);
       const { ends } = found;
-      // Where partitions are many, one call may only learn which of them come first.
+      // With many partitions, a call may use up its time just finding their timestamp order.
       while (found.rows.length === 0 && found.rest.some(({ time }) => time === null)) {
         found = await this.#step(walk, { rest: found.rest }, signal);
       }
@@ -212,7 +212,7 @@ function excerpt(part: Excerpt | null): Child {
   return h("code", { dir: "auto" }, marked);
 }
 
-/** In a line of JSON the eye looks for the values. */
+/** Dims JSON keys so that the values stand out. */
 function withFaintNames(text: string): Child {
   return text.split(/([{,]\s*"[^"]*":)/).map((part, at) => (at % 2 === 0 ? part : h("span.faint", {}, part)));
 }

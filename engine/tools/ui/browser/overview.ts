@@ -9,7 +9,7 @@ import type { Column } from "./parts.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 
-/** Judging the cluster walks every partition and asks the controllers: not every second. */
+/** The risk check scans every partition and queries the controllers, which is too costly to do every second. */
 const RISKS_MS = 5_000;
 
 const COLUMNS: readonly Column<BusyTopic>[] = [
@@ -85,9 +85,9 @@ export function overviewView(view: View): Child {
   ];
 }
 
-/** Null: the cluster is not judged yet. */
+/** Returns null while the risks are unknown. */
 function stateOf(risks: ClusterView["risks"] | null): string | null {
-  return risks === null ? null : risks.at(0)?.kind ?? "healthy"; // what is down comes first
+  return risks === null ? null : risks.at(0)?.kind ?? "healthy"; // outages sort first
 }
 
 function stateBadge(problems: readonly string[], risks: ClusterView["risks"] | null): Child {

@@ -1,4 +1,4 @@
-/** What all views are made of. */
+/** Components shared by all views. */
 import type { ListQuery, Listed } from "./api.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
@@ -35,7 +35,7 @@ export function notice(tone: Tone, ...text: Child[]): Child {
   return h("p", { className: `notice ${tone}`, role: tone === "bad" ? "alert" : "status" }, text);
 }
 
-/** The broker's sentences have commands in backticks. */
+/** Renders the backtick-quoted commands in a broker message as code. */
 export function withCommands(sentence: string): Child {
   return sentence.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", {}, part)));
 }
@@ -90,7 +90,7 @@ export function timeField(input: HTMLInputElement): HTMLElement {
   return h("label.field", {}, h("span", {}, `Local time (${timeZone})`), input);
 }
 
-/** Kept in the address under `name`. */
+/** A checkbox whose state is stored in the URL parameter `name`. */
 export function toggle(label: string, name: string, changed: () => void): Child {
   const box = h("input", { type: "checkbox", checked: chosen(name) !== "" });
   box.onchange = () => {
@@ -116,7 +116,7 @@ export interface Live {
   readonly refresh: () => void;
 }
 
-/** A part of a view that keeps itself fresh. While that fails, what it showed last stays, faded. */
+/** A part of a view that refreshes periodically. While refreshes fail, it shows its last content dimmed. */
 export function live(
   { signal }: View,
   draw: (refresh: () => void) => Promise<Child>,
@@ -148,7 +148,7 @@ export function live(
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => Child;
-  /** Classes: "number" stands right, "wide" is left out on a phone. */
+  /** CSS classes: "number" aligns right, and "wide" hides the column on phones. */
   readonly look?: string;
   readonly sort?: string;
 }
@@ -199,7 +199,7 @@ function titleOf<Row>({ look = "", sort, title }: Column<Row>, resort: () => voi
   );
 }
 
-/** The chosen page of a list that the browser has whole. */
+/** Paginates a list on the client side. */
 export function pageOf<Row>(all: readonly Row[]): Listed<Row> {
   const skip = listQuery().skip < all.length ? listQuery().skip : 0;
   return { total: all.length, skip, rowsMax: ROWS_MAX, rows: all.slice(skip, skip + ROWS_MAX) };

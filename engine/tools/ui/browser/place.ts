@@ -1,4 +1,4 @@
-/** The address says what is shown, `#/topics/orders/messages?text=x`: it can be kept and passed on. */
+/** The URL holds the view state, as in `#/topics/orders/messages?text=x`, so views can be bookmarked and shared. */
 export function path(): string[] {
   try {
     return location.hash.split("?")[0].split("/").slice(1).map(decodeURIComponent);
@@ -19,7 +19,7 @@ export function chosen(name: string): string {
   return query().get(name) ?? "";
 }
 
-/** Changes the address, and neither the view nor the history. */
+/** Updates the URL without rendering the view or adding a history entry. */
 export function choose(values: Readonly<Record<string, string>>): void {
   const pairs = Object.entries({ ...Object.fromEntries(query()), ...values }).filter(
     ([, text]) => text !== "",

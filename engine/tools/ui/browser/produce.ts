@@ -42,7 +42,7 @@ export function produceDialog(topic: string, done: () => void): void {
   );
 }
 
-/** A line such as `a=1,b=2` can be meant in two ways: this shows which one will be sent. */
+/** Shows the headers that will be sent, because a line such as `a=1,b=2` is ambiguous. */
 function previewOf(typed: string): Child {
   let headers: NewMessage["headers"];
   try {

@@ -14,7 +14,7 @@ const WAYS: Record<ResetWay, string> = {
   shift: "Shift by",
 };
 
-/** What is committed is the preview that stands on the screen, not the choice that led to it. */
+/** Commits exactly the offsets in the preview, rather than recomputing them from the form. */
 export function resetDialog(group: string, { members, offsets }: GroupView, done: () => void): void {
   const topic = select(new Map([["", "All"], ...offsets.map((one) => [one.topic, one.topic] as const)]));
   const way = select(Object.entries(WAYS));

@@ -1,15 +1,15 @@
 import type { Answer, Api, Ask, Session } from "./api.ts";
 
-/** Not a cookie: those go to every port of a host, and with requests that other sites cause. */
+/** The token is in localStorage, because browsers send cookies to every port of a host and on cross-site requests. */
 const TOKEN_KEY = "millrace.token";
 
 export interface View {
-  /** Aborted when the user goes elsewhere. */
+  /** Aborted when the user navigates away. */
   readonly signal: AbortSignal;
   readonly node: NonNullable<Session["node"]>;
 }
 
-/** Tells "session" when the user may have become another. */
+/** Emits "session" when the current user may have changed. */
 export const events = new EventTarget();
 let session: Session | null = null;
 
@@ -42,7 +42,7 @@ export async function renewSession(): Promise<Session> {
   return session;
 }
 
-/** Resolves after the time, and not while the tab is hidden: that costs the broker nothing. */
+/** Waits for the delay and then until the tab is visible, so that hidden tabs do not poll the broker. */
 export async function rest(delayMs: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, delayMs));
   while (document.hidden) {

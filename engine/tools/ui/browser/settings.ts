@@ -28,7 +28,7 @@ export function settingsView(view: View, name = String(view.node.id)): Child {
   ];
 }
 
-/** What somebody has set stands first. */
+/** Lists explicitly configured settings before defaults. */
 export function settingList(view: View, resource: Resource): Child {
   const isDefault = ({ source }: Setting) => source === "default";
   const list = live(
