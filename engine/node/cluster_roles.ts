@@ -1,4 +1,4 @@
-/** What startNode does for a node among others: a broker joins its cluster, a controller takes its vote. */
+/** The cluster roles of startNode: a broker joins its cluster, and a controller joins the quorum. */
 import type { ClusterMember } from "../cluster/member/cluster_member.ts";
 import { clusterIdOf, joinCluster } from "../cluster/member/join_cluster.ts";
 import type { JoinOptions } from "../cluster/member/join_cluster.ts";
@@ -18,12 +18,12 @@ import { storeOptionsOf } from "./store_options.ts";
 export interface Membership {
   readonly store: Store;
   readonly member: ClusterMember;
-  /** Null: this process is none of the controllers. */
+  /** Null if this process has no controller role. */
   readonly controller: ControllerNode | null;
   readonly ended: Promise<NodeEnd>;
   /** Asks to be unfenced. Rejects if the node is excluded before. */
   enterService(): Promise<void>;
-  /** Resolves when others have taken over, or have not in time. */
+  /** Resolves when other brokers have taken over the leaderships, or on timeout. */
   handOver(waitMsMax: number): Promise<void>;
 }
 
@@ -50,7 +50,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   });
   const isRemoved = () => !store.image.brokers.has(store.nodeId);
   const removed = new Promise<NodeEnd>((resolve) => store.onImage(() => {
-    const hasVote = controller?.quorum.controllers.has(store.nodeId) === true; // the others may need it
+    const hasVote = controller?.quorum.controllers.has(store.nodeId) === true; // the quorum may need its vote
     if (isRemoved() && !hasVote) resolve({ kind: "removed" });
   }));
   return {
@@ -60,7 +60,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
     ended: Promise.race([excluded, removed]),
     enterService() {
       const ready = Promise.race([member.ready(), failed]);
-      ready.catch(() => {}); // `ended` tells an owner that does not wait
+      ready.catch(() => {}); // `ended` also reports the failure
       return ready;
     },
     async handOver(waitMsMax) {
@@ -72,7 +72,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   };
 }
 
-/** A controller without a broker beside it. Throws DataDirectoryError or UsageError. */
+/** Starts a controller-only node. Throws DataDirectoryError or UsageError. */
 export function startController(platform: Platform, options: NodeOptions): Node {
   const directory = holdForController(platform, options);
   try {
@@ -97,7 +97,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
   }
 }
 
-/** What the data directory says, once this process holds it. */
+/** The identity and state of a data directory that this process has locked. */
 export type Held = Pick<
   ControllerNodeOptions,
   "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed"
@@ -106,7 +106,7 @@ export type Held = Pick<
 export interface ControllerDirectory {
   readonly held: Held;
   useThreads(): void;
-  /** `isWhole`: its logs have written all. Resolves to whether the stop is a clean one. */
+  /** `isWhole` means that the logs were fully written. Resolves to whether the shutdown is clean. */
   close(isWhole: boolean): Promise<boolean>;
   abandon(): void;
 }

@@ -52,32 +52,32 @@ export interface ControllerNodeOptions {
   readonly net: Net;
   readonly dialer: Dialer;
   readonly requestMeter?: RequestMeter;
-  /** What others know this machine by, for a listener without a host. */
+  /** The host name to advertise for a listener without a host. */
   readonly hostName?: string;
   readonly hasOtherQuorums?: boolean;
 }
 
 /**
- * ControllerNode: one controller of a cluster: its vote, its listener, and the decisions while it leads.
+ * ControllerNode: one controller's quorum voter, its listener and, while it leads, the active Controller.
  *
  *   brokers, tools -> ControllerListener -> ControllerRole -> Controller -> one batch of the metadata log
  *                                       `-> MetadataQuorum: votes, and the log for those who follow it
  *
- * Owner: the process; alone, or beside a broker. Errors: the constructor throws DataDirectoryError, `start`
- * UsageError for an address that cannot be had.
+ * Owner: the process, with or without a broker. Errors: the constructor throws DataDirectoryError; `start` throws
+ * UsageError if it cannot bind an address.
  */
 export class ControllerNode {
   readonly quorum: MetadataQuorum;
-  /** Its listener serves these too. */
+  /** Additional quorums that the controller listener serves. */
   readonly otherQuorums: QuorumTable = new Map();
   readonly role: ControllerRole;
-  /** To another controller, with this node's credentials. */
+  /** Connects to another controller with this node's credentials. */
   readonly connect: ConnectController;
   readonly #options: ControllerNodeOptions;
   readonly #listener: ControllerListener;
   readonly #registration: SelfRegistration;
   readonly #sameCluster: SameCluster;
-  /** Of a cluster that grows alone. */
+  /** The background tasks of an auto-growing cluster. */
   readonly #growth: readonly { start(): void; stop(): void }[];
 
   constructor(options: ControllerNodeOptions) {
@@ -101,7 +101,7 @@ export class ControllerNode {
           ? null
           : memberNumber(config, "leader.imbalance.check.interval.seconds") * 1_000,
         uncleanMs: memberNumber(config, "unclean.leader.election.interval.ms"),
-        // Unasked, an idle cluster does not wake the disks of all its nodes twice a second.
+        // No-op records are opt-in, so that an idle cluster does not wake every disk twice a second.
         idleMs: config.isSet(IDLE_INTERVAL) ? memberNumber(config, IDLE_INTERVAL) : 0,
       },
       firstRecords: () => firstRecords(environment.disk, dir),
@@ -111,7 +111,7 @@ export class ControllerNode {
       preferredListener: quorumPlace(config).interBrokerListener,
       image: () => quorum.image,
     });
-    // It judges only those whom it has reached.
+    // The watch declares dead only brokers that `follow` has reached, so omitting this disables it.
     if (config.flag("fast.failover.enable")) quorum.onImage((image) => watch.follow(image));
     quorum.onLeadership(role);
     this.#sameCluster = new SameCluster({ ...options, others: otherControllers(options, quorum), connect });
@@ -155,7 +155,7 @@ export class ControllerNode {
     });
   }
 
-  /** Rejects when this node can be no controller of its cluster, or not any more. */
+  /** Rejects when this node cannot serve as a controller of its cluster. */
   get failed(): Promise<never> {
     return Promise.race([this.quorum.failed, this.#sameCluster.failed]);
   }
@@ -164,7 +164,7 @@ export class ControllerNode {
     return this.#options.clusterId;
   }
 
-  /** The one with its metadata log. */
+  /** The directory with the metadata log. */
   get directory(): DirectoryPlace {
     return { dir: this.#options.dir, disk: this.#options.environment.disk };
   }
@@ -173,7 +173,7 @@ export class ControllerNode {
     return this.#options.environment;
   }
 
-  /** Of its listeners that authenticate or encrypt. */
+  /** The security settings of the listeners that authenticate or encrypt. */
   get gates(): ControllerListener["gates"] {
     return this.#listener.gates;
   }
@@ -198,7 +198,7 @@ export class ControllerNode {
   }
 }
 
-/** The other voters; where none are known yet, those whom it may ask. */
+/** The other voters, or the bootstrap controllers if no voters are known yet. */
 function otherControllers({ config, hostName }: ControllerNodeOptions, { controllers }: MetadataQuorum) {
   if (controllers.size > 0) return [...controllers].flatMap(([id, at]) => (id === config.nodeId ? [] : at));
   const [own] = controllerEndpoints(config, hostName);

@@ -21,13 +21,13 @@ import { writeSeat } from "./seat_file.ts";
 type GrowthOptions = Pick<NodeOptions, "adopt" | "config" | "logger"> & { readonly net: Net };
 
 /**
- * Growth: a node that is alone gets ready for others, when the first of them comes.
+ * Growth: turns a single node into a cluster member when a second node joins.
  *
- *   alone -- `--join` asks, or somebody speaks at the controller's port --> checks --> `opened`
+ *   single node -- `--join`, or a request on the controller port --> checks --> `opened`
  *
- * What could keep it from serving as one of several is looked at first: a refusal changes nothing.
+ * All preconditions are checked first, so a rejected join changes nothing.
  *
- * Owner: the node, until it stops. `opened` gets the config with which it is to start again.
+ * Owner: the node, until it stops. `opened` receives the config to restart with.
  */
 export class Growth {
   readonly #options: GrowthOptions;
@@ -43,13 +43,13 @@ export class Growth {
     this.#opened = opened;
   }
 
-  /** Nodes that are configured as Kafka's are come to the controller's port without asking first. */
+  /** Nodes with a Kafka-style configuration connect to the controller port without a `--join` request. */
   watchControllerPort(): void {
     const { config, logger, net } = this.#options;
     const { host, port } = config.listeners.controllers[0]!;
     try {
       const member = this.#memberConfig(OPENED);
-      // Anybody can speak at a port, and a node whose user lacks rights would serve nobody afterwards.
+      // The trigger is unauthenticated, and a node whose user lacks permissions could not serve after the restart.
       if (member.listeners.security.size > 0 || authorizerSettings(member) !== null) {
         throw new UsageError("this node is secured: set controller.listener.enable=true to open it");
       }
@@ -86,20 +86,20 @@ export class Growth {
     const seat = { address, controllerPort, servers: [] };
     const properties = seatProperties(config, store.nodeId, seat);
     const member = this.#memberConfig(properties);
-    // From now on it has to let itself in, as any other node.
+    // As a cluster member, the node must pass its own authentication and authorization.
     await new JoinTarget(address, securityTowardsBrokers(member)).describe();
     writeSeat(store.disk, store.dir, seat);
     this.#opened(member);
   }
 
-  /** For a node that listens on every address: from now on all clients are told this one. */
+  /** Chooses the host that a node with a wildcard listener advertises to all clients from now on. */
   async #hostOf({ askedHost, reachedHost }: OpeningWish): Promise<string> {
     if (isLoopback(reachedHost)) {
       const certified = await this.#certifiedHost(reachedHost);
       if (certified !== null) return certified;
       throw new UsageError("it listens on every address: join it by the one that its clients use");
     }
-    // Certificates are made out to names.
+    // Prefer the host name, because certificates are issued for names.
     return (await this.#options.net.resolve(askedHost)).includes(reachedHost) ? askedHost : reachedHost;
   }
 
@@ -125,7 +125,7 @@ export class Growth {
     throw new UsageError(`its controller listener would be less protected than the others: ${advice}`);
   }
 
-  /** A node asks for the versions first, and tries again by itself. A port scanner does something else. */
+  /** A node sends ApiVersions first, unlike a port scanner, and reconnects by itself. */
   #receive(socket: Socket, member: BrokerConfig): SocketHandler {
     this.#visitors.add(socket);
     return {

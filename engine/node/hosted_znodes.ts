@@ -25,9 +25,9 @@ import { VoterPublisher } from "./voter_publisher.ts";
 import { ZnodeService } from "./znode_service.ts";
 
 const LOOK_MS = 100;
-/** A node that was removed from the cluster waits so long for the leader to take its vote. */
+/** How long a removed node waits for the leader to drop it from the voter set. */
 const LEAVING_MS_MAX = 10_000;
-/** What is amiss for so long is logged. */
+/** A problem is logged once it has lasted this long. */
 const PATIENCE_MS = 15_000;
 
 /** Adds the role to a node that has just started. Stops that node if it fails. */
@@ -116,7 +116,7 @@ class HostedZnodes implements ZnodeRole {
     });
   }
 
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if some data could not be written. */
   async stop(): Promise<boolean> {
     const { clock } = this.#platform;
     this.#cancelLooks();
@@ -195,7 +195,7 @@ class HostedZnodes implements ZnodeRole {
       clusterId: `${clusterId}-znodes-${treeId}`,
       nodeId,
       directoryId,
-      cleanStop: false, // the directory's marker may be of a run without znodes
+      cleanStop: false, // the clean-shutdown marker may be from a run without znodes
       address,
       voters: new Map(isFounder ? [[nodeId, address]] : []),
       moreServers: () => this.#otherControllers(),
@@ -238,13 +238,13 @@ class HostedZnodes implements ZnodeRole {
     return [...all].flatMap(([id, address]) => (id === this.#node.nodeId ? [] : (address ?? [])));
   }
 
-  /** A controller's registration is never removed, so it says nothing. */
+  /** Controller registrations are never removed, so they do not indicate membership. */
   #hasLeft(id: number): boolean {
     const voters = this.#node.controller?.quorum.voters ?? [];
     return voters.length > 0 && !voters.some((voter) => voter.id === id) && !this.#image.brokers.has(id);
   }
 
-  /** The others may have no majority without this node before its vote is gone. */
+  /** Until this voter is removed, the others may need it for a majority. */
   #isNeededToLeave(): boolean {
     const { nodeId } = this.#node;
     const voter = this.service?.voter;
@@ -282,15 +282,15 @@ class HostedZnodes implements ZnodeRole {
   #end(): Promise<boolean> {
     const { service } = this;
     this.#votes?.stop();
-    // Until then a leader says goodbye to its followers.
+    // The service stays set until it has stopped, while a leader announces its resignation.
     return (this.#ended ??= (service?.stop() ?? Promise.resolve(true)).finally(() => (this.service = null)));
   }
 }
 
-/** Stands for a node that is alone. */
+/** The placeholder endpoint of a single node. */
 const NOT_LISTENING = { name: "CONTROLLER", host: "127.0.0.1", port: 0 };
 
-/** Both quorums log the same lines. */
+/** Adds a prefix, because both quorums log the same messages. */
 function ofZnodes(logger: Logger): Logger {
   const marked =
     (level: keyof Logger): Logger["info"] =>

@@ -19,22 +19,22 @@ import type { DescribedQuorum } from "../cluster/client/described_quorum.ts";
 
 export interface FoundCluster extends DescribedQuorum {
   readonly brokers: readonly (HostAndPort & { readonly brokerId: number; readonly isFenced: boolean })[];
-  /** Those that can be reached from here. */
+  /** The controllers that are reachable from this host. */
   readonly controllers: readonly HostAndPort[];
 }
 
 const ANSWER_MS_MAX = 10_000;
 const ASK_AGAIN_MS = 50;
-/** A node closes its connections once when it opens to others. Who does it each time wants no strangers. */
+/** A node closes its connections once when it becomes a cluster member. Repeated closes suggest TLS or SASL. */
 const CLOSINGS_MAX = 5;
 
 /**
- * JoinTarget: the broker that `--join` names, asked with the login that this node has for other brokers.
+ * JoinTarget: a client for the broker that `--join` names, using this node's inter-broker credentials.
  *
- * Errors: ConnectionLost where asking again may help, else UsageError or KafkaError.
+ * Errors: ConnectionLost if a retry may help, otherwise UsageError or KafkaError.
  */
 export class JoinTarget {
-  /** For people. */
+  /** The address as shown in messages. */
   readonly name: string;
   readonly #address: HostAndPort;
   readonly #security: ClientSecurity;
@@ -55,7 +55,7 @@ export class JoinTarget {
     }
   }
 
-  /** Also finds out whether this node may be one of the cluster. */
+  /** Also checks that this node has the permissions of a cluster member. */
   describe(answerMsMax?: number): Promise<FoundCluster> {
     return this.ask(async (client) => {
       const about = await client.call(
@@ -76,7 +76,7 @@ export class JoinTarget {
     }, answerMsMax);
   }
 
-  /** Resolves when the cluster, as it was found, takes others in. Else it is asked to do so from now on. */
+  /** Resolves if the cluster accepts new nodes. For a single node, requests its restart as a member and rejects. */
   async open(found: FoundCluster, sparedPort: number): Promise<void> {
     const { brokers, clusterId, controllers, leaderId, voters } = found;
     if (voters.length === 1 && brokers.every(({ brokerId }) => brokerId === leaderId)) {
@@ -100,7 +100,7 @@ export class JoinTarget {
     throw new UsageError(`--join ${this.name}: no controller can be reached from here: ${advice}`);
   }
 
-  /** Does `work` again while nobody answers: the other node may be starting, too. */
+  /** Retries `work` on transient errors, because the other node may be starting too. */
   async patiently<Result>(waitMsMax: number, logger: Logger, work: () => Promise<Result>): Promise<Result> {
     const clock = new SystemClock();
     const untilMs = clock.monotonicMs() + waitMsMax;

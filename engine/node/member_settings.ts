@@ -6,7 +6,7 @@ import type { BrokerConfig } from "../core/config/broker_config.ts";
 import { UsageError } from "../core/model/errors.ts";
 import type { Properties } from "./seat.ts";
 
-/** With more properties, which win. The file is not read again: it may have changed. Throws UsageError. */
+/** Overrides properties without rereading the file, which may have changed. Throws UsageError. */
 export function configWith(given: BrokerConfig, more: Properties): BrokerConfig {
   const own = new Map(Array.from(given.setNames, (name) => [name, given.effectiveText(name)!]));
   const { config, problems } = parseBrokerConfig(new Map([...own, ...given.pluginProperties]), more);

@@ -17,7 +17,7 @@ export interface NodeOptions
   /** The data directories, that with the metadata log first. */
   readonly dirs: readonly [string, ...string[]];
   readonly logger: Logger;
-  /** Rejects when the node need not join its cluster any more; the start then fails with that error. */
+  /** Rejects to cancel joining the cluster; startup then fails with that error. */
   readonly cancelled?: Promise<never>;
   /** For a single node whose store this process may have open already. */
   readonly openStore?: () => Promise<Store>;
@@ -45,7 +45,7 @@ export interface ZnodeRole {
   readonly fault: Error | null;
 }
 
-/** Moments of a start or a stop, for logs and for the simulation's checks. */
+/** Startup and shutdown hooks, for logging and the simulation's checks. */
 export interface NodeEvents {
   /** The controller has read its directory, and has not talked to another node yet. */
   controllerOpened?(controller: ControllerNode): void;
@@ -69,15 +69,15 @@ export interface Node {
   readonly broker: Broker | null;
   readonly controller: ControllerNode | null;
   readonly znodes: ZnodeRole | null;
-  /** Of a broker among others. */
+  /** Null unless the node is a broker in a cluster. */
   readonly member: ClusterMember | null;
   /** Resolves when the cluster has taken the node into service. Rejects if it is excluded before. */
   readonly ready: Promise<void>;
   /** Resolves when the node cannot go on; its owner then calls `stop`. */
   readonly ended: Promise<NodeEnd>;
   /**
-   * Gives other brokers up to `handOverMsMax` to take over its leaderships, drains the connections, and
-   * closes the data directories. Resolves to false if the disk did not take all that a clean stop writes.
+   * Gives other brokers up to `handOverMsMax` to take over its leaderships, drains the connections, and closes the data
+   * directories. Resolves to false if a write needed for a clean shutdown failed.
    */
   stop(handOverMsMax?: number): Promise<boolean>;
 }

@@ -5,14 +5,13 @@ import type { MetadataSource } from "../cluster/quorum/metadata_source.ts";
 import type { QuorumLeader } from "../cluster/quorum/quorum_leader.ts";
 import type { ControllerNode } from "./controller_node.ts";
 
-/** For people. */
 const NOBODY_LEADS = "a majority of the controllers must run to elect the active one";
 
 type CommitListener = (image: MetadataImage, delta: ImageDelta) => void;
 
 /**
- * OwnSource: the metadata for a broker in whose process one of the controllers is: they share the log. What
- * the broker asks of the active controller goes over the network all the same, be it this very process.
+ * OwnSource: the metadata source of a broker that shares its process and metadata log with a controller. Requests to
+ * the active controller still use the network, even if it is in this process.
  *
  * Owner: the connection to the cluster (join_cluster.ts), which starts and closes the controller with it.
  */
@@ -31,7 +30,7 @@ export class OwnSource implements MetadataSource {
       else leader.confirm(address);
     };
     node.quorum.onLeader(tell);
-    // A node that comes back knows who led when it went, and may hear of no other.
+    // A restarted node remembers the last leader, and gets no event unless that changes.
     tell(node.quorum.leaderId, node.quorum.epoch);
   }
 

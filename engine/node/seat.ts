@@ -1,4 +1,4 @@
-/** The properties of a node of a cluster, worked out from those that it has when it is alone. */
+/** Derives a cluster member's properties from those of a single node. */
 import { NetError, SYSTEM_BUFFERS, isAnyHost } from "../io/net.ts";
 import type { Net } from "../io/net.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
@@ -9,13 +9,13 @@ import type { Listener } from "../core/config/listener.ts";
 import { quorumPlace } from "../core/config/member_config.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 
-/** What a node of a cluster that grows by `--join` has to remember from one start to the next. */
+/** The membership state that a node persists across restarts in a cluster that grows by `--join`. */
 export interface Seat {
   /** Where other brokers reach it. */
   readonly address: HostAndPort;
   /** Null: it is a broker only. */
   readonly controllerPort: number | null;
-  /** Controllers that it may ask; none for the node with which the cluster began. */
+  /** The bootstrap controllers; empty for the cluster's first node. */
   readonly servers: readonly HostAndPort[];
 }
 
@@ -27,7 +27,7 @@ export const OPENED: Properties = new Map([["controller.listener.enable", "true"
 const CONTROLLER = "CONTROLLER";
 const PORTS_TRIED = 100;
 
-/** The listener by which other nodes come. */
+/** The listener that other nodes connect to. */
 export function nodeListener(config: BrokerConfig): Listener {
   const { listeners } = config.listeners;
   const isChosen = config.isSet("inter.broker.listener.name") ||
@@ -36,14 +36,14 @@ export function nodeListener(config: BrokerConfig): Listener {
   return listeners.find(({ name }) => name === chosen) ?? listeners[0]!;
 }
 
-/** The host by which others know this node, if its properties say it. */
+/** The advertised host, or null if the properties give only a wildcard address. */
 export function namedHost(config: BrokerConfig): string | null {
   const listener = nodeListener(config);
   const { host } = config.listeners.advertised.get(listener.name) ?? listener;
   return isAnyHost(host) ? null : host;
 }
 
-/** The default, this machine alone, gives way to the address that others know. */
+/** Replaces the default loopback host with the address that other nodes use. */
 export function listeningHost(config: BrokerConfig, address: HostAndPort): string {
   const { host, name } = nodeListener(config);
   return isLoopback(host) && !config.listeners.advertised.has(name) ? address.host : host;
@@ -84,7 +84,7 @@ export function bootstrapProperty(servers: readonly HostAndPort[]): [name: strin
   return ["controller.quorum.bootstrap.servers", [...texts].join(",")];
 }
 
-/** The controller's listener lets in exactly those whom the listener `like` does. */
+/** Copies the security settings of the listener `like` to the controller listener. */
 function* controllerSecurity(config: BrokerConfig, like: string): Generator<[string, string]> {
   const protocol = config.listeners.security.get(like)?.protocol;
   if (protocol === undefined) return;
@@ -99,7 +99,7 @@ function* controllerSecurity(config: BrokerConfig, like: string): Generator<[str
   }
 }
 
-/** The first free port above that for clients. */
+/** The first free port above the client port. */
 export function freeControllerPort(net: Net, { host, port }: HostAndPort, spared: readonly number[]): number {
   for (let next = port + 1; next <= Math.min(PORT_MAX, port + PORTS_TRIED); next++) {
     if (!spared.includes(next) && isFree(net, { host, port: next })) return next;

@@ -1,4 +1,4 @@
-/** The file in which a data directory remembers its node's place in a cluster. */
+/** The file that persists a node's cluster membership in its data directory. */
 import { SEAT_FILE } from "../storage/log/directory_names.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import { formatHostAndPort } from "../core/config/listener.ts";

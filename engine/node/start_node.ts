@@ -64,7 +64,7 @@ interface Expecting {
   stop(): void;
 }
 
-/** Most nodes stay alone, and load nothing for growth. */
+/** Loads the growth module lazily, because most nodes never get peers. */
 function expectOthers(platform: Platform, options: NodeOptions, broker: Broker): Expecting {
   const { promise: ended, resolve } = Promise.withResolvers<NodeEnd>();
   let growth: Growths.Growth | undefined;
@@ -108,7 +108,7 @@ function brokerNode(
   };
 }
 
-/** A single node starts without loading them. */
+/** Loads the cluster modules lazily, so that a single node starts without them. */
 function clusterRoles(): typeof ClusterRoles {
   return require("./cluster_roles.ts") as typeof ClusterRoles;
 }

@@ -38,7 +38,7 @@ export class ZnodeService {
     const { clock, random } = platform;
     const { state } = this;
     const { logger } = place;
-    // Of a silent leader. Followers fetch at least twice a second.
+    // The timeout for a silent leader. Followers fetch at least twice a second.
     const fetchMs = Math.max(1_000, Math.min(2_000, zoo.tickMs));
     const timing = { electionMs: 500, backoffMsMax: 500, fetchMs, retryMs: 20 };
     const voter = new ZnodeVoter({
@@ -64,7 +64,7 @@ export class ZnodeService {
     return addresses;
   }
 
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if some data could not be written. */
   async stop(): Promise<boolean> {
     await this.server.stop();
     return this.voter.close();

@@ -36,7 +36,7 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
   const { logger, zookeeper: zoo } = options;
   const [dir, peerPort] = [zooKeeperDirectory(zoo), peerPortOf(zoo)];
   const [disk, net] = [platform.diskOf(dir), platform.netOf("controller")];
-  // Before anything is imported: a port in use often means that ZooKeeper still runs.
+  // Check before importing data: a port in use often means that ZooKeeper is still running.
   for (const port of peerPort === null ? zoo.ports : [...zoo.ports, peerPort]) checkPort(net, port);
   const connect = peerConnector(platform, zoo);
   const found = findData(disk, zoo);

@@ -7,13 +7,13 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { RecoveryState, nextPartition, partitionChange } from "./partition_change.ts";
 
-/** A replica as its leader knows it; epoch -1: it does not. */
+/** A replica as its leader sees it. Epoch -1 means that the leader does not know the broker epoch. */
 export interface ReplicaOfIsr {
   readonly brokerId: number;
   readonly brokerEpoch: number;
 }
 
-/** What the leader of a partition wants its in-sync set to be. */
+/** The ISR that a partition's leader proposes. */
 export interface IsrProposal {
   readonly topicId: Uuid;
   readonly partitionIndex: number;
@@ -25,7 +25,7 @@ export interface IsrProposal {
 
 export interface IsrAnswer {
   readonly errorCode: ErrorCode;
-  /** As it is after the change; null when it was refused. */
+  /** The state after the change, or null if the proposal was rejected. */
   readonly partition: Pick<PartitionImage, "isr" | "leader" | "leaderEpoch" | "partitionEpoch"> | null;
 }
 
@@ -35,9 +35,8 @@ export interface IsrPlan {
 }
 
 /**
- * AlterPartition (56) for one partition, asked by `leaderId`, whose broker epoch was found right. The
- * change may complete a reassignment, and that may give the partition another leader: then the asker hears
- * NEW_LEADER_ELECTED, and the change counts all the same.
+ * Plans AlterPartition (56) for one partition. The caller has validated the broker epoch of `leaderId`. If the change
+ * completes a reassignment that moves leadership, it is applied and the response is NEW_LEADER_ELECTED.
  */
 export function planIsr(view: ClusterView, leaderId: number, proposal: IsrProposal): IsrPlan {
   const topic = view.image.topicById(proposal.topicId);
@@ -75,13 +74,13 @@ function hasCountedFurther(leaderId: number, partition: PartitionImage, proposal
 }
 
 /**
- * Why the proposal cannot be granted, the first reason that applies:
- *  A  it knows of epochs that are not here yet: another controller has taken over
- *  B  it is of an older leader epoch, or of somebody who does not lead
- *  C  it is of an older state of the partition
- *  D  the set has strangers or repetitions, or lacks the leader
- *  E  a leader that recovers is alone in sync, and one that has recovered does not begin again
- *  F  somebody in the set is not in service, or is another incarnation than the one that caught up (KIP-903)
+ * Returns the error code of the first check that fails:
+ *  A  the proposal has epochs that this controller has not seen: another controller has taken over
+ *  B  its leader epoch is stale, or the sender is not the leader
+ *  C  its partition epoch is stale
+ *  D  the ISR has non-replicas or duplicates, or lacks the leader
+ *  E  a recovering leader must be the only ISR member, and a recovered one cannot return to recovering
+ *  F  a member is out of service, or is not the incarnation that caught up (KIP-903)
  */
 function objection(
   view: ClusterView,

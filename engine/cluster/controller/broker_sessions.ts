@@ -13,7 +13,7 @@ export interface Heartbeat {
   readonly wantsShutdown: boolean;
   /** Log directories that have failed. Absent: none. */
   readonly failedDirectories?: readonly Uuid[];
-  /** Those that are to get no new partitions (KIP-1066). Absent, null: it does not say. */
+  /** Directories that must get no new partitions (KIP-1066). Absent or null: not reported. */
   readonly cordonedDirectories?: readonly Uuid[] | null;
   /** Absent: none. */
   readonly impairedReplicas?: readonly ImpairedReplica[];
@@ -21,23 +21,23 @@ export interface Heartbeat {
   readonly leaderlessLogs?: readonly LogReport[] | null;
 }
 
-/** What a heartbeat brings about. */
+/** The state transition that a heartbeat causes. */
 export type HeartbeatStep =
-  | "stay" // as it is
+  | "stay" // no change
   | "fence"
   | "unfence"
-  | "begin shutdown" // leaders move, then ask again
-  | "go" // nothing depends on it any more
+  | "begin shutdown" // leaderships move, and a later heartbeat checks again
+  | "go" // the broker may shut down
 
 interface HeartbeatFacts extends Readonly<Record<string, boolean>> {
   readonly isFenced: boolean;
   readonly isLeaving: boolean;
   readonly wantsFence: boolean;
   readonly wantsShutdown: boolean;
-  /** It has replayed its own registration: its picture of the cluster is of this life. */
+  /** The broker has replayed its own registration, so its metadata is no older than this incarnation. */
   readonly isCaughtUp: boolean;
   readonly isLeading: boolean;
-  /** All others know that it is leaving: none of them sends clients there. */
+  /** All other serving brokers have seen the shutdown, so none directs clients to this broker. */
   readonly isKnownToLeave: boolean;
 }
 
@@ -60,12 +60,12 @@ export const HEARTBEAT_TABLE: readonly Row<HeartbeatStep, HeartbeatFacts>[] = [
 ];
 
 interface Session {
-  /** Of the incarnation that lives; -1: none was heard of. */
+  /** The epoch of the live incarnation, or -1 if none is known. */
   epoch: number;
   isFenced: boolean;
   heardMs: MonotonicMs;
   metadataOffset: Offset;
-  /** The offset from which on the others know that it leaves; null: it does not. */
+  /** The metadata offset at which other brokers learn of the shutdown; null unless the broker is shutting down. */
   leavesAt: Offset | null;
 }
 
@@ -79,11 +79,10 @@ export interface HeartbeatContext {
 }
 
 /**
- * BrokerSessions: who is alive, as the active controller knows it: in its memory alone, so that a new
- * controller gives everybody a fresh session.
+ * BrokerSessions: the active controller's view of broker liveness. It is kept only in memory, so a new controller gives
+ * every broker a fresh session.
  *
- * Owner: one controller, while it is active. Concurrency: none. Errors: none; who is not registered has no
- * session.
+ * Owner: one controller, while it is active. Concurrency: none. Errors: none; an unregistered broker has no session.
  */
 export class BrokerSessions {
   readonly #timeoutMs: number;
@@ -93,7 +92,7 @@ export class BrokerSessions {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Registered, or found registered by a new controller. Epoch -1: another process may take its place. */
+  /** Starts a session at registration or controller failover. With epoch -1 another process may register at once. */
   begin(brokerId: number, epoch: number, isFenced: boolean, nowMs: MonotonicMs): void {
     const metadataOffset = -1 as Offset;
     this.#sessions.set(brokerId, { epoch, isFenced, heardMs: nowMs, metadataOffset, leavesAt: null });
@@ -113,7 +112,7 @@ export class BrokerSessions {
     return (this.#sessions.get(brokerId)?.metadataOffset ?? -1) >= 0;
   }
 
-  /** Its process has ended: another one need not wait. */
+  /** The broker's process has exited, so a new one need not wait for the session timeout. */
   died(brokerId: number): void {
     this.fenced(brokerId);
     const session = this.#sessions.get(brokerId);
@@ -133,12 +132,12 @@ export class BrokerSessions {
     return session?.epoch === epoch && nowMs - session.heardMs < this.#timeoutMs;
   }
 
-  /** This controller heard nobody for so long, because it stood still itself. */
+  /** Extends all sessions by the time for which this controller was stalled and could not read heartbeats. */
   excuse(ms: number): void {
     for (const session of this.#sessions.values()) session.heardMs = (session.heardMs + ms) as MonotonicMs;
   }
 
-  /** Those in service that were silent for too long, the longest first. */
+  /** Returns the unfenced brokers whose sessions have timed out, longest silent first. */
   expired(nowMs: MonotonicMs): number[] {
     return [...this.#sessions]
       .filter(([, { heardMs, isFenced }]) => !isFenced && nowMs - heardMs >= this.#timeoutMs)
@@ -146,7 +145,7 @@ export class BrokerSessions {
       .map(([id]) => id);
   }
 
-  /** Null: nobody expires. */
+  /** Returns null if no broker is unfenced. */
   nextExpiryMs(): MonotonicMs | null {
     let first: MonotonicMs | null = null;
     for (const { heardMs, isFenced } of this.#sessions.values()) {
@@ -156,7 +155,7 @@ export class BrokerSessions {
     return first;
   }
 
-  /** Its session ended, or it asked for that. */
+  /** Marks the broker as fenced, after a session timeout or at its own request. */
   fenced(brokerId: number): void {
     const session = this.#sessions.get(brokerId);
     if (session === undefined) return;
@@ -164,7 +163,7 @@ export class BrokerSessions {
     session.leavesAt = null;
   }
 
-  /** Takes note of the heartbeat of a broker that is registered with this epoch, and says what is due. */
+  /** Records a heartbeat and returns the resulting transition. The caller has validated the broker epoch. */
   hear(heartbeat: Heartbeat, context: HeartbeatContext): HeartbeatStep {
     const { brokerId, metadataOffset, wantsFence, wantsShutdown } = heartbeat;
     const session = this.#sessions.get(brokerId)!;
@@ -186,7 +185,7 @@ export class BrokerSessions {
     return step;
   }
 
-  /** Of the brokers that serve, this one left out. */
+  /** The lowest metadata offset among the other serving brokers. */
   #lowestOffset(exceptId: number): number {
     let lowest = Infinity;
     for (const [id, { isFenced, leavesAt, metadataOffset }] of this.#sessions) {

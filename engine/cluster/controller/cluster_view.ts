@@ -10,14 +10,14 @@ import { LOST_DIRECTORY, directoryFor, isUnsettledDirectory } from "./directorie
 import { NO_LOGS } from "../../core/model/log_report.ts";
 import type { LogsOf } from "../../core/model/log_report.ts";
 
-/** 3.6-IV0: from then on a smaller in-sync set leaves the leader epoch alone. */
+/** From 3.6-IV0 on, an ISR shrink does not bump the leader epoch. */
 const METADATA_VERSION_OF_QUIET_SHRINKS = 12;
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
 
 /**
- * ClusterView: the cluster as a decision sees it: the metadata, and the brokers as they will be once the
- * decision is carried out. So what follows from the death of a broker is planned with that broker dead.
+ * ClusterView: the metadata, with the brokers as they will be once a decision is applied. For example, the consequences
+ * of fencing a broker are planned with that broker already fenced.
  */
 export class ClusterView {
   readonly image: MetadataImage;
@@ -38,7 +38,7 @@ export class ClusterView {
     this.#brokers = brokers;
   }
 
-  /** The same cluster with this broker in the place of the one of its id. */
+  /** Returns a view in which `broker` replaces the broker with the same id. */
   with(broker: BrokerImage): ClusterView {
     const brokers = new Map(this.#brokers).set(broker.id, broker);
     return new ClusterView(this.image, this.#config, this.logsOf, brokers);
@@ -58,7 +58,7 @@ export class ClusterView {
     return this.#brokers.values();
   }
 
-  /** Registered, not fenced, not going down. */
+  /** Whether the broker is registered, unfenced and not in controlled shutdown. */
   isInService(id: number): boolean {
     const broker = this.#brokers.get(id);
     return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
@@ -81,7 +81,7 @@ export class ClusterView {
     };
   }
 
-  /** A broker of before Kafka 3.7 names no directories: then it ends when its disk fails. */
+  /** Brokers before Kafka 3.7 register no directories, so their replicas count as online. */
   #isOnline(id: number, partition: PartitionImage): boolean {
     const directory: Uuid | undefined = partition.directories[partition.replicas.indexOf(id)];
     const online = this.#brokers.get(id)!.logDirs;

@@ -42,9 +42,9 @@ import type { BrokerRegistration } from "./registration.ts";
 import { LogReports } from "./log_reports.ts";
 import type { ElectionKind } from "./election.ts";
 
-/** The metadata log as its leader has it. */
+/** The quorum leader's view of the metadata log. */
 export interface LedMetadata {
-  /** All operations so far, those on their way included: what the next one is planned on. */
+  /** The image including uncommitted records. The next operation is planned on it. */
   readonly latest: MetadataImage;
   readonly nextOffset: Offset;
   /** Resolves when the records are committed. */
@@ -60,20 +60,20 @@ export interface ControllerSettings {
   readonly balanceMs: number | null;
   /** unclean.leader.election.interval.ms */
   readonly uncleanMs: number;
-  /** metadata.max.idle.interval.ms: a record that says nothing is written so often. Absent, 0: never. */
+  /** metadata.max.idle.interval.ms: the interval between no-op records. Absent or 0: none are written. */
   readonly idleMs?: number;
 }
 
 export interface ControllerOptions {
   readonly metadata: LedMetadata;
   readonly clusterId: string;
-  /** With the dynamic values of an image. */
+  /** Returns the config with the image's dynamic values applied. */
   readonly configOf: (image: MetadataImage) => BrokerConfig;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly settings: ControllerSettings;
-  /** The broker in this process, if there is one: whoever was registered before it is dead. */
+  /** The broker in this process, if any. Its earlier incarnations are known to be dead. */
   readonly ownBrokerId?: number | null;
 }
 
@@ -85,24 +85,24 @@ export interface HeartbeatAnswer {
   readonly handsOver: boolean;
 }
 
-/** Sessions are looked at so often within their length. */
+/** The number of expiry checks per session timeout. */
 const LOOKS_A_SESSION = 8;
 /** Timers count whole milliseconds. */
 const TIMER_EARLY_MS_MAX = 2;
 const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
- * Controller: decides for the whole cluster, while it is the active one.
+ * Controller: makes the cluster's metadata decisions while it is the active controller.
  *
- *   request -> plan on the latest metadata (pure) -> one batch of the metadata log -> committed -> answer
+ *   request -> plan on the latest metadata (pure) -> one batch of the metadata log -> committed -> response
  *
  * Invariants:
- *  D1  whatever is answered is committed; what is planned next knows of it already
- *  D2  a broker is fenced once nothing was heard of it for a session, and not before a whole one of this
- *      controller's; half of one where its silence is known to have begun earlier
+ *  D1  responses reflect only committed state; later plans already see uncommitted records
+ *  D2  a broker is fenced after a session timeout without heartbeats, and only once this controller has been active
+ *      for a full timeout, or half of one if the silence is known to have begun earlier
  *
- * Owner: whoever leads the metadata log, from `start` to `stop`. Concurrency: plans are made in the order
- * of the calls, each in one turn. Errors: KafkaError and Refusal with the code for the asker.
+ * Owner: the leader of the metadata log, from `start` to `stop`. Concurrency: plans are made in call order, each in one
+ * turn. Errors: KafkaError and Refusal, with the error code for the response.
  */
 export class Controller {
   readonly #options: ControllerOptions;
@@ -111,7 +111,7 @@ export class Controller {
   readonly #logs: LogReports;
   readonly #timers: Cancel[] = [];
   #cancelExpiry: Cancel = () => {};
-  /** When sessions are looked at next. */
+  /** When the next expiry check is due. */
   #lookDueMs: MonotonicMs;
 
   constructor(options: ControllerOptions) {
@@ -146,8 +146,8 @@ export class Controller {
   }
 
   /**
-   * Right after `start`: this node, which may be a broker, fell silent before the election. D2: one that
-   * lives could not be heard while nobody was active, and needs time to find this controller.
+   * Called right after `start` for a node, possibly a broker, that fell silent before the election. D2: a live broker
+   * could not heartbeat while no controller was active, and needs time to find this one.
    */
   missedSince(nodeId: number, sinceMs: MonotonicMs): void {
     const { clock, settings } = this.#options;
@@ -159,7 +159,7 @@ export class Controller {
     for (const cancel of this.#timers.splice(0)) cancel();
   }
 
-  /** Carries out what an administrator wants. `offset`: of the last record that it took; -1 for none. */
+  /** Plans and commits an admin operation. `offset` is that of its last record, or -1 if it wrote none. */
   async change<Result extends Outcome>(
     plan: (context: PlanContext) => Plan<Result>,
   ): Promise<{ readonly results: readonly Result[]; readonly offset: Offset }> {
@@ -174,7 +174,7 @@ export class Controller {
       logsOf: this.#logs.at(image, this.#options.clock.monotonicMs()),
     });
     if (records.length === 0) {
-      await metadata.settled?.(); // D1: "it is so already" may rest on records that are on their way
+      await metadata.settled?.(); // D1: a no-op result may depend on uncommitted records
       return { results, offset: NO_OFFSET };
     }
     for (const record of records) {
@@ -249,8 +249,8 @@ export class Controller {
   }
 
   /**
-   * Whether a new process may take this broker's place before its session ends: log directories are held by
-   * one process at a time, so that who has all of them has outlived the last one.
+   * Whether a new process may replace this broker before its session expires. Log directories are locked exclusively,
+   * so a process that holds all of them proves that the previous one has exited.
    */
   givesWay(brokerId: number, logDirs: readonly Uuid[]): boolean {
     const before = this.#options.metadata.latest.brokers.get(brokerId)?.logDirs ?? [];
@@ -260,9 +260,9 @@ export class Controller {
   }
 
   /**
-   * Somebody has seen that the process of this broker is dead, having looked since `sinceMs`. Resolves to
-   * false when it was heard of meanwhile; and when it is the last in sync of a partition: for that one only
-   * a whole session of silence is proof enough, while the others go on without it now.
+   * Fences a broker that probes since `sinceMs` have found dead. Resolves to false if a heartbeat arrived meanwhile, or
+   * if the broker is a partition's last ISR member. It keeps such partitions until its session expires, but leaves the
+   * other ISRs at once.
    */
   async declareDead(brokerId: number, epoch: number, sinceMs: MonotonicMs): Promise<boolean> {
     const broker = this.#options.metadata.latest.brokers.get(brokerId);
@@ -280,7 +280,7 @@ export class Controller {
     return true;
   }
 
-  /** AlterPartition, asked by one leader for any number of its partitions. */
+  /** Handles one leader's AlterPartition request for any number of its partitions. */
   async alterPartitions(
     leaderId: number,
     brokerEpoch: number,
@@ -338,7 +338,7 @@ export class Controller {
     else await this.#options.metadata.settled?.(); // D1
   }
 
-  /** A process that stood still, or was starved, has not read the heartbeats that wait for it. */
+  /** A paused or CPU-starved controller has not read its queued heartbeats, so the stall must not expire sessions. */
   #excuseStall(lookMs: number): void {
     const nowMs = this.#options.clock.monotonicMs();
     const lateMs = nowMs - this.#lookDueMs;
@@ -346,19 +346,19 @@ export class Controller {
     this.#lookDueMs = (nowMs + lookMs) as MonotonicMs;
   }
 
-  /** Producers wait for a session that ends before the next look. */
+  /** Sets a timer for a session that expires before the next check, because producers are waiting for the failover. */
   #watchNextExpiry(): void {
     const { clock } = this.#options;
     const dueMs = this.#sessions.nextExpiryMs();
     this.#cancelExpiry();
     if (dueMs === null || dueMs >= this.#lookDueMs) return;
     this.#cancelExpiry = clock.after(dueMs - clock.monotonicMs() + TIMER_EARLY_MS_MAX, () => {
-      // Else this process has stood still, which the look has to excuse first.
+      // A late timer means that this process stalled, and the periodic check must extend the sessions first.
       if (clock.monotonicMs() < this.#lookDueMs) this.#fenceExpired();
     });
   }
 
-  /** One after the other: what the death of one brings about is known when the next is looked at. */
+  /** Fences brokers one at a time, so that each plan sees the effects of the previous one. */
   #fenceExpired(): void {
     const { clock, logger, metadata } = this.#options;
     for (const brokerId of this.#sessions.expired(clock.monotonicMs())) {
@@ -388,13 +388,13 @@ export class Controller {
     this.#tellFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
   }
 
-  /** Without `election`: also where a topic would rather lose records than stand still. */
+  /** Elects leaders for leaderless partitions. Without `election`, topics that allow it may get an unclean one. */
   #findLeaders(election: ElectionKind | null = null): void {
     const records = changes(this.#view(), ({ leader }) => leader === NO_LEADER, () => ({}), election);
     this.#tellFailure(this.#append(records));
   }
 
-  /** What nobody asked for is tried again when it is looked at next. */
+  /** Only logs a failed background change; a later check retries it. */
   #tellFailure(done: Promise<void>): void {
     done.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;

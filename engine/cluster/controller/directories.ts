@@ -4,10 +4,10 @@ import type { BrokerImage } from "../metadata/image.ts";
 /** Ids that stand for no directory in particular (KIP-858). */
 export const MIGRATING_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAA" as Uuid;
 export const UNASSIGNED_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
-/** The one that held the replica is gone. */
+/** The directory that held the replica is gone. */
 export const LOST_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAg" as Uuid;
 
-/** Nobody has said yet where the replica is. */
+/** Whether the replica's directory has not been reported yet. */
 export function isUnsettledDirectory(directory: Uuid): boolean {
   return directory === MIGRATING_DIRECTORY || directory === UNASSIGNED_DIRECTORY;
 }

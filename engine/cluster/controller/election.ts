@@ -3,12 +3,11 @@ import type { Row } from "../../core/base/decision_table.ts";
 import { NO_LOGS, extendsLog, isNewerLog } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 
-/** Nobody leads. */
 export const NO_LEADER = -1;
 
 /**
- * "online": somebody who has everything. "preferred": the same, and the first replica if it can be.
- * "unclean": rather somebody who lacks records than nobody.
+ * "online" elects a replica with all committed records. "preferred" does the same, but favors the first replica.
+ * "unclean" falls back to a replica that may lack records.
  */
 export type ElectionKind = "online" | "preferred" | "unclean";
 
@@ -17,26 +16,26 @@ export interface Candidates {
   /** In the order of preference. */
   readonly replicas: readonly number[];
   readonly isr: readonly number[];
-  /** Those that had everything when they left the in-sync set (KIP-966). */
+  /** Replicas that had all committed records when they left the ISR (KIP-966). */
   readonly eligible: readonly number[];
-  /** Who led last, where that is known and nobody leads now. */
+  /** The last leader of a leaderless partition, if known. */
   readonly lastLeader: number | null;
   readonly leader: number;
 }
 
 export interface Election {
-  /** NO_LEADER when there is nobody. */
+  /** NO_LEADER if no replica qualifies. */
   readonly leader: number;
   /** The leader may lack records that were acknowledged. */
   readonly losesRecords: boolean;
 }
 
 interface ElectionFacts extends Readonly<Record<string, boolean>> {
-  /** The first replica is wanted, and has everything. */
+  /** This is a preferred election, and the first replica can lead and has all committed records. */
   readonly preferredIsWhole: boolean;
   readonly leaderIsWhole: boolean;
   readonly someoneIsWhole: boolean;
-  /** Nobody in sync or eligible is left, and the last leader is back: it lacks least. */
+  /** The ISR and the ELR are empty, and the last leader, which should lack the fewest records, is back. */
   readonly lastLeaderIsBack: boolean;
   readonly someoneMayLose: boolean;
 }
@@ -62,7 +61,7 @@ export function elect(
   logs = NO_LOGS,
 ): Election {
   const { eligible, isr, lastLeader, leader, replicas } = candidates;
-  // Whoever is in sync has more than who was: the eligible count when nobody is.
+  // ISR members are at least as current as ELR members, so the ELR counts only when the ISR is empty.
   const haveAll = isr.length > 0 ? isr : eligible;
   const isWhole = (id: number) => haveAll.includes(id) && canLead(id);
   const firstWhole = replicas.find(isWhole);

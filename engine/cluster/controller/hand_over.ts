@@ -28,7 +28,7 @@ export class ImpairedReplicas {
   }
 }
 
-/** One partition that goes on with less of an impaired broker. */
+/** A change that takes one partition's leadership or ISR membership from an impaired broker. */
 export interface HandOver {
   readonly replica: ImpairedReplica;
   readonly record: MetadataRecord;

@@ -9,12 +9,11 @@ import { nextPartition, partitionChange } from "./partition_change.ts";
 import type { PartitionEdit } from "./partition_change.ts";
 
 /**
- * What a broker that comes or goes means for partitions. The records go into one batch with what happened
- * to the broker itself, or before it: a new controller that finds only a part of them does the rest when
- * the broker asks again.
+ * Plans the partition changes caused by a broker joining or leaving. They are written with or before the broker's own
+ * record, so a new controller that finds only some of them completes the rest when the broker retries.
  */
 
-/** The broker is dead, or says so: others lead what it led, and it leaves the in-sync sets. */
+/** Fences a broker: its leaderships move, and it leaves the ISRs. */
 export function fenceBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   const broker = view.broker(brokerId)!;
   const version = view.image.metadataVersion;
@@ -24,7 +23,7 @@ export function fenceBroker(view: ClusterView, brokerId: number): MetadataRecord
   ];
 }
 
-/** Whether a partition has nobody else in sync who could lead it. */
+/** Whether the broker leads a partition that no other ISR member could lead. */
 export function isLastInSync(view: ClusterView, brokerId: number): boolean {
   for (const topic of view.image.topics()) {
     const needsIt = (partition: PartitionImage) =>
@@ -35,9 +34,8 @@ export function isLastInSync(view: ClusterView, brokerId: number): boolean {
 }
 
 /**
- * The broker may be dead, and stays in service for the partitions that have nobody else: the others go on
- * without it. Their leaders begin a new epoch, and so forget how far it had fetched: else they would wait for
- * it, and ask to have it back.
+ * Removes a possibly dead broker from every ISR in which another member can lead; it keeps the other partitions. The
+ * epoch bump makes leaders forget its fetch position, or they would wait for it and propose to add it back.
  */
 export function relieveBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   return changes(
@@ -53,7 +51,7 @@ function hasOtherInSync(view: ClusterView, topic: TopicImage, partition: Partiti
   return partition.isr.some((id) => id !== brokerId && canLead(id));
 }
 
-/** It is in service: partitions and reassignments that waited for it as a leader go on. */
+/** Unfences a broker, and resumes the elections and reassignments that were waiting for it. */
 export function unfenceBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   const broker = view.broker(brokerId)!;
   const after = view.with({ ...broker, fenced: false });
@@ -65,7 +63,7 @@ export function unfenceBroker(view: ClusterView, brokerId: number): MetadataReco
   ];
 }
 
-/** It is about to stop: what it leads moves while it still serves. May be asked for again. */
+/** Starts a controlled shutdown: leaderships move while the broker still serves. Safe to repeat. */
 export function beginShutdown(view: ClusterView, brokerId: number): MetadataRecord[] {
   const broker = view.broker(brokerId)!;
   const records = leaveSets(view.with({ ...broker, inControlledShutdown: true }), brokerId);
@@ -75,8 +73,8 @@ export function beginShutdown(view: ClusterView, brokerId: number): MetadataReco
 }
 
 /**
- * A new process has taken the place of the one that was registered. `wasClean`: the last one had stored all
- * that it had acknowledged; without that it is no eligible leader any more.
+ * A new process replaces the registered one. `wasClean` means that the old one had persisted everything it
+ * acknowledged; otherwise the broker is no longer an eligible leader.
  *
  * After an outage of the whole cluster the other members of an ISR may be dead, though not fenced yet. A
  * clean broker stays in such an ISR, or the partition would be left to brokers that may never return.
@@ -101,7 +99,7 @@ export function replaceIncarnation(
   }));
 }
 
-/** It will not come back. */
+/** Removes a broker permanently. */
 export function unregisterBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   const { epoch } = view.broker(brokerId)!;
   return [
@@ -127,7 +125,7 @@ function isInSets({ eligibleLeaderReplicas, isr }: PartitionImage, brokerId: num
   return isr.includes(brokerId) || eligibleLeaderReplicas.includes(brokerId);
 }
 
-/** The edits of all partitions that are concerned, with what follows from each. */
+/** Applies `edit` to every matching partition, and returns the resulting records. */
 export function changes(
   view: ClusterView,
   isConcerned: (partition: PartitionImage, topic: TopicImage, index: number) => boolean,

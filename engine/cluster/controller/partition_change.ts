@@ -13,16 +13,16 @@ import { NO_LOGS } from "../../core/model/log_report.ts";
 /** PartitionImage.leaderRecoveryState */
 export const RecoveryState = { RECOVERED: 0, RECOVERING: 1 } as const;
 
-/** What somebody wants of a partition; what is left out stays as it is, unless that brings other changes. */
+/** A requested partition change. Omitted fields keep their values unless the change affects them. */
 export interface PartitionEdit {
   readonly isr?: readonly number[];
   readonly replicas?: readonly number[];
   readonly addingReplicas?: readonly number[];
   readonly removingReplicas?: readonly number[];
   readonly leaderRecoveryState?: number;
-  /** Came back without all that they had acknowledged. */
+  /** Replicas that restarted and may have lost acknowledged records. */
   readonly lostReplicas?: readonly number[];
-  /** Who may lead when nobody in sync or eligible is left. */
+  /** The leader candidates when the ISR and the ELR are empty. */
   readonly lastKnownElr?: readonly number[];
   /** The leader epoch rises, even when the leader stays. */
   readonly beginsEpoch?: boolean;
@@ -30,9 +30,9 @@ export interface PartitionEdit {
   readonly directories?: ReadonlyMap<number, Uuid>;
 }
 
-/** What decides about a partition, beside itself. */
+/** The cluster state and configuration that govern a partition change. */
 export interface PartitionRules {
-  /** In service, and the replica's directory with it. */
+  /** Whether the broker is in service and the replica's directory is online. */
   readonly canLead: (brokerId: number) => boolean;
   /** min.insync.replicas, capped at the number of replicas. */
   readonly minIsr: number;
@@ -41,13 +41,13 @@ export interface PartitionRules {
   readonly election: ElectionKind;
   /** Before Kafka 3.6 followers needed a new leader epoch when the in-sync set shrank. */
   readonly epochRisesOnShrink: boolean;
-  /** Where a replica's log is to be when nobody has said. */
+  /** The default directory for a new replica. */
   readonly directoryOf: (brokerId: number) => Uuid;
 }
 
 /**
- * The partition after `edit` and all that follows from it: a reassignment that is complete, who leads, who
- * stays eligible, the epochs. The same value when nothing changes.
+ * Returns the partition after `edit` and its consequences: reassignment completion, leader, ELR and epochs. Returns
+ * `before` itself if nothing changes.
  */
 export function nextPartition(
   before: PartitionImage,
@@ -57,7 +57,7 @@ export function nextPartition(
 ): PartitionImage {
   const moved = completedReassignment({ ...before, ...edit }, rules.canLead);
   const lost = edit.lostReplicas ?? [];
-  // Who left the partition has deleted its log, and has nothing of it when it comes back.
+  // A removed replica deletes its log, so it is empty if it is added again.
   const stays = (id: number) => before.replicas.includes(id) && moved.replicas.includes(id);
   const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, rules.minIsr).filter(stays) : [];
   const lastKnownElr = moved.lastKnownElr.filter((id) => logs.reports.get(id)?.isLost !== true);
@@ -110,7 +110,7 @@ function assertSafeChange(before: PartitionImage, after: PartitionImage, rules: 
   assert(!isUnclean || hadEverything || isr.length === 1, "an unclean leader shares its ISR", leader, isr);
 }
 
-/** The record that leads from one to the other; null when they are one. */
+/** Returns the record that turns `before` into `after`, or null if they are the same object. */
 export function partitionChange(
   topicId: Uuid,
   partitionId: number,
@@ -130,7 +130,7 @@ export function partitionChange(
       partitionId,
       topicId,
       isr: changed(before.isr, after.isr),
-      // To name a leader is what raises the epoch, even when it is the same.
+      // Setting the leader field bumps the epoch, even if the leader is unchanged.
       leader: after.leaderEpoch === before.leaderEpoch ? NO_LEADER_CHANGE : after.leader,
       replicas: changed(before.replicas, after.replicas),
       removingReplicas: changed(before.removingReplicas, after.removingReplicas),
@@ -145,7 +145,7 @@ export function partitionChange(
   };
 }
 
-/** Who left the in-sync set while it was too small to be written to has all that was ever acknowledged. */
+/** An ISR below its minimum commits nothing, so replicas that leave it have all committed records. */
 function eligibleAfter(
   before: PartitionImage,
   isr: readonly number[],
@@ -157,12 +157,12 @@ function eligibleAfter(
     .filter((id) => !isr.includes(id) && !lost.includes(id));
 }
 
-/** Where nobody remembers the eligible, the last one in sync stays in the set, be it there or not. */
+/** Without ELR, the last members stay in the ISR even when they are offline. */
 function isrAfter(before: PartitionImage, isr: readonly number[], hasElr: boolean): readonly number[] {
   return isr.length === 0 && !hasElr ? before.isr : isr;
 }
 
-/** Kept from the moment at which nobody leads until somebody does. */
+/** The last leader is recorded only while the partition is leaderless. */
 function lastLeaderAfter(
   before: Pick<PartitionImage, "lastKnownElr" | "leader">,
   leader: number,

@@ -6,8 +6,8 @@ import { nextPartition, partitionChange } from "./partition_change.ts";
 import type { PartitionEdit } from "./partition_change.ts";
 
 /**
- * PartitionDrafts: partitions as they will be after the wishes of one request so far: a request may name one
- * twice. Each makes one record, however often it was changed.
+ * PartitionDrafts: accumulates the changes of one request, which may name a partition twice. Each changed partition
+ * yields one record.
  */
 export class PartitionDrafts {
   readonly #image: MetadataImage;

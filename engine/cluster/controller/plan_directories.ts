@@ -11,7 +11,7 @@ import { NO_LEADER } from "./election.ts";
 import { changes, fenceBroker } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
 
-/** A replica, and the log directory of its broker in which it lies (KIP-858). */
+/** A replica and the log directory that holds it (KIP-858). */
 export interface PlacedReplica {
   readonly topicId: Uuid;
   readonly partitionIndex: number;
@@ -25,8 +25,8 @@ export interface PlannedPlaces {
 }
 
 /**
- * AssignReplicasToDirs (73). A replica that came to lie in a directory that has failed is not in sync. Throws
- * KafkaError where metadata.version cannot record directories.
+ * Plans AssignReplicasToDirs (73). A replica assigned to a failed directory leaves the ISR. Throws KafkaError if
+ * metadata.version cannot record directories.
  */
 export function planDirectories(
   view: ClusterView,
@@ -54,7 +54,7 @@ export function planDirectories(
       const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
       drafts.change(view, topic, partitionIndex, { isr });
     } else if (partition.leader === NO_LEADER || isReassigning(partition)) {
-      // The change above judged the replica by its old directory, which may be that of a replaced disk.
+      // The change above checked the replica's old directory, which may be that of a replaced disk.
       drafts.change(view, topic, partitionIndex, {});
     }
     return ErrorCode.NONE;
@@ -67,7 +67,7 @@ function hasLostDirectory(partition: PartitionImage, brokerId: number, online: r
   return online.length > 0 && !isUnsettledDirectory(directory) && !online.includes(directory);
 }
 
-/** The record in which a broker's cordoned directories stand. */
+/** The first record version with cordoned directories. */
 const CORDONS_SINCE = 3;
 
 /** KIP-1066. A broker repeats them in every heartbeat. */
@@ -82,7 +82,7 @@ export function cordonDirectories(
   return [{ kind: "brokerRegistrationChange", version, value: { ...same, cordonedLogDirs: [...cordoned] } }];
 }
 
-/** Directories of a broker have failed: it goes on with the others, and other brokers lead what lay there. */
+/** Drops a broker's failed directories, and moves leadership of their partitions to other brokers. */
 export function loseDirectories(
   view: ClusterView,
   broker: BrokerImage,

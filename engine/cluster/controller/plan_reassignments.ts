@@ -13,7 +13,7 @@ import { revertReassignment, startReassignment } from "./reassignment.ts";
 export interface Reassignment {
   readonly topic: string;
   readonly partitionIndex: number;
-  /** Null: back to the replicas of before. */
+  /** Null cancels the reassignment. */
   readonly replicas: readonly number[] | null;
 }
 
@@ -23,7 +23,7 @@ export interface WantedElection {
   readonly partitionIndex: number;
 }
 
-/** AlterPartitionReassignments (45). The answers are in the order of the wishes. */
+/** Plans AlterPartitionReassignments (45). Results are in request order. */
 export function planReassignments(
   context: PlanContext,
   wishes: readonly Reassignment[],
@@ -89,7 +89,7 @@ function cancelled(
   return before;
 }
 
-/** ElectLeaders (43). The answers are in the order of the wishes. */
+/** Plans ElectLeaders (43). Results are in request order. */
 export function planElections(
   context: PlanContext,
   wishes: readonly WantedElection[],

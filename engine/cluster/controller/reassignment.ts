@@ -1,16 +1,16 @@
 import { assert } from "../../core/base/assert.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 
-/** Of a partition, what a reassignment changes. */
+/** The partition fields that a reassignment changes. */
 export type Assignment = Pick<PartitionImage, "replicas" | "isr" | "addingReplicas" | "removingReplicas">;
 
 /**
- * A partition on its way to other replicas: it has the old ones and the new ones, the wanted ones first.
+ * During a reassignment a partition has both the old and the new replicas, with the target replicas first.
  *
  *   replicas   | wanted: some stay, some are adding | removing |
  *
- * New ones of a reassignment that is under way, and not wanted any more, are given up at once, so that to
- * name the old replicas is to go back. They stay only while nobody else has all records.
+ * Replicas that an ongoing reassignment is adding are dropped at once if the new target omits them, so naming the old
+ * replicas reverts it. They stay only if no other replica has all records.
  */
 export function startReassignment(before: PartitionImage, wanted: readonly number[]): Assignment {
   const isGivenUp = (id: number) => before.addingReplicas.includes(id) && !wanted.includes(id);
@@ -28,11 +28,10 @@ export function startReassignment(before: PartitionImage, wanted: readonly numbe
 }
 
 /**
- * The assignment when its reassignment is complete, else as it was. It is complete when
- *  - every new replica is in sync: it might be a broker that never gets there,
- *  - one that stays is, and can lead: else the partition would lose its leader, and the other copies,
- *  - and, when there are to be fewer than before, all that stay are: else it would cost copies that are
- *    there.
+ * Completes the reassignment if all of these hold, and otherwise returns `given`:
+ *  - every new replica is in the ISR, since its broker might never catch up
+ *  - a remaining replica is in the ISR and can lead, or the partition would lose its leader and the other copies
+ *  - if the replication factor shrinks, all remaining replicas are in the ISR, or good copies would be discarded
  */
 export function completedReassignment<Given extends Assignment>(
   given: Given,
@@ -48,7 +47,7 @@ export function completedReassignment<Given extends Assignment>(
   return { ...given, replicas: left, isr: inSync, addingReplicas: [], removingReplicas: [] };
 }
 
-/** Back to the replicas of before. */
+/** The assignment after a reassignment is cancelled. */
 export interface Reversal extends Assignment {
   /** Only new replicas are in sync: the first of the old ones would have to lead without all records. */
   readonly losesRecords: boolean;

@@ -10,7 +10,7 @@ import type { ClusterView } from "./cluster_view.ts";
 import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
 import { replaceIncarnation } from "./membership.ts";
 
-/** BrokerRegistration (62), in words of this house. */
+/** The internal form of a BrokerRegistration (62) request. */
 export interface BrokerRegistration {
   readonly brokerId: number;
   readonly clusterId: string;
@@ -26,7 +26,7 @@ export interface BrokerRegistration {
 
 export interface RegistrationContext {
   readonly clusterId: string;
-  /** Whether the incarnation that is registered now was heard of within its session. */
+  /** Whether the currently registered incarnation has an unexpired session. */
   readonly isAlive: boolean;
   /** Where the next record goes. */
   readonly nextOffset: number;
@@ -35,16 +35,15 @@ export interface RegistrationContext {
 }
 
 export interface PlannedRegistration {
-  /** The registration itself is the last one. None: it is in the log already. */
+  /** The registration record comes last. Empty if the log already has it. */
   readonly records: readonly MetadataRecord[];
   readonly brokerEpoch: number;
   readonly isNewIncarnation: boolean;
 }
 
 /**
- * Lets a broker into the cluster, fenced until it has caught up. Its epoch is the offset of the record,
- * which no other registration ever has. The same incarnation may register again with other endpoints, and
- * keeps its epoch. Throws Refusal.
+ * Registers a broker, fenced until it catches up. Its epoch is the record's offset and therefore unique. The same
+ * incarnation may register again with other endpoints, and keeps its epoch. Throws Refusal.
  */
 export function registerBroker(
   view: ClusterView,
@@ -67,7 +66,7 @@ export function registerBroker(
   if (hasDirectories) checkDirectories(view, registration);
   const logDirs = hasDirectories ? [...registration.logDirs] : [];
   checkFeatures(image, registration);
-  // A broker asks again when the quorum is slow, and a record for each try would make it slower still.
+  // A broker retries when the quorum is slow, and a record for each retry would slow it further.
   if (!isNewIncarnation && isAsKnown(known, { ...registration, logDirs })) {
     return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
   }
@@ -118,7 +117,7 @@ function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegist
   }
 }
 
-/** Whatever is in force in the cluster, the broker has to know: what it does not name, it does not know. */
+/** The broker must support every finalized feature level. A feature that it omits counts as unsupported. */
 function checkFeatures(image: MetadataImage, { brokerId, features }: BrokerRegistration): void {
   const ranges = new Map(features.map((range) => [range.name, range]));
   if (!ranges.has(METADATA_VERSION_FEATURE)) {

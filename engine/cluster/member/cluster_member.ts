@@ -28,7 +28,7 @@ import type { Joined, Joining } from "../store/store_parts.ts";
 import { leaderlessLogs } from "../store/leaderless_logs.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 
-/** The controller, as a broker reaches it. Everything rejects with KafkaError. */
+/** A broker's client for the active controller. Calls reject with KafkaError. */
 export interface ControllerLink {
   registerBroker(registration: BrokerRegistration): Promise<number>;
   heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer>;
@@ -45,8 +45,8 @@ export interface MemberSettings extends FetcherSettings {
   /** replica.lag.time.max.ms */
   readonly lagMsMax: number;
   /**
-   * broker.session.timeout.ms. Who was not heard for so long is fenced, or there is nobody to do so: it need
-   * not ask any more whether it may go. Absent: it asks on.
+   * broker.session.timeout.ms. After this long without a response the broker is fenced or no controller is active, so
+   * controlled shutdown stops waiting. Absent: it waits indefinitely.
    */
   readonly sessionMs?: number;
 }
@@ -62,25 +62,24 @@ export interface MemberOptions {
   readonly logger: Logger;
   readonly controller: ControllerLink;
   readonly settings: MemberSettings;
-  /** Begins to follow the metadata: resolves with what there is now, and goes on from there. */
+  /** Starts following the metadata log, and resolves with a view that stays up to date. */
   readonly followMetadata: () => Promise<FollowedMetadata>;
   readonly connect: (brokerId: number) => Promise<Client>;
 }
 
-/** A registration that is refused because the last process still counts as alive is tried again. */
+/** The retry delay for a registration, for example while the previous process still has a session. */
 const REGISTER_AGAIN_MS = 500;
 
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
 
 /**
- * ClusterMember: a broker among others, from its registration to its leave.
+ * ClusterMember: a broker's cluster membership, from registration to shutdown.
  *
  *   registered, fenced -- ready(): logs are open --> in service -- leave(): others lead --> gone
  *                      <-- its disk fails, or is full ---'
  *
- * Owner: whoever runs the broker. Errors: `join` rejects when the cluster refuses this broker; later a
- * controller that cannot be reached is asked again.
+ * Owner: the node. Errors: `join` rejects if the cluster refuses this broker; later controller requests are retried.
  */
 export class ClusterMember {
   readonly #options: MemberOptions;
@@ -89,9 +88,9 @@ export class ClusterMember {
   #registration: BrokerRegistration | null = null;
   #metadata: FollowedMetadata | null = null;
   #wantsFence = true;
-  /** The controller has not taken `#registration` yet. */
+  /** The controller has not accepted `#registration` yet. */
   #mustRegister = false;
-  /** Its disk takes nothing any more, and others can go on without it. */
+  /** Whether the broker must self-fence because its disk no longer accepts writes. */
   #mustStandBack = () => false;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
   #leaderlessLogs = (): readonly LogReport[] => [];
@@ -102,10 +101,10 @@ export class ClusterMember {
   #isFenced = true;
   #cancelBeat: Cancel = () => {};
   #isBeating = false;
-  /** Something has changed since the heartbeat that is on its way. */
+  /** State has changed since the in-flight heartbeat was sent. */
   #hasNews = false;
   readonly #lifetime: Lifetime;
-  /** When the controller last answered a heartbeat; before that, when the first was sent. */
+  /** The time of the last heartbeat response; until one arrives, that of the first request. */
   #heardMs: MonotonicMs | null = null;
   readonly #served = Promise.withResolvers<void>();
   readonly #left = Promise.withResolvers<void>();
@@ -142,7 +141,7 @@ export class ClusterMember {
     const metadata = await this.#options.followMetadata();
     this.#metadata = metadata;
     const selfFencing = new SelfFencing(nodeId);
-    // Otherwise the controller knows which partitions lay on a failed disk, and takes only those.
+    // In all other cases the controller knows which partitions were on the failed disk, and moves only those.
     const isCrippled = (failed: readonly Uuid[]): boolean => failed.includes(directoryId) ||
       failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion) ||
       directories.ids.every((id) => failed.includes(id));
@@ -189,21 +188,21 @@ export class ClusterMember {
     });
   }
 
-  /** The logs are open: the broker may serve. Resolves when the controller has taken it into service. */
+  /** Called once the logs are open. Resolves when the controller has unfenced the broker. */
   ready(): Promise<void> {
     this.#wantsFence = false;
     void this.#beat();
     return this.#served.promise;
   }
 
-  /** Others take over what this broker leads, and when all know of that it may stop. */
+  /** Requests a controlled shutdown. Resolves when the controller allows it, or has been unreachable for a session. */
   leave(): Promise<void> {
     this.#wantsShutdown = true;
     void this.#beat();
     return this.#left.promise;
   }
 
-  /** Says nothing more: the end, however it came. */
+  /** Stops the heartbeats, with or without a controlled shutdown. */
   stop(): void {
     this.#lifetime.stop();
     this.#cancelChecks();
@@ -222,8 +221,8 @@ export class ClusterMember {
   }
 
   /**
-   * The registration of a process that died can arrive after that of this one. Nobody else who lives has
-   * these directories and these addresses.
+   * A dead process's registration can arrive after this one's. No other live process has the same directories and
+   * endpoints.
    */
   #isDisplaced(): boolean {
     const { brokerId, endpoints, logDirs } = this.#registration!;
@@ -281,7 +280,7 @@ export class ClusterMember {
         this.#epoch = await controller.registerBroker(this.#registration!);
       }
     } catch (error) {
-      if (!(error instanceof KafkaError)) throw error; // the next one may get through
+      if (!(error instanceof KafkaError)) throw error; // the next heartbeat retries
       const unheardMs = clock.monotonicMs() - this.#heardMs;
       if (this.#wantsShutdown && unheardMs >= (settings.sessionMs ?? Infinity)) this.#left.resolve();
     } finally {

@@ -5,7 +5,7 @@ import { parseListener } from "../../core/config/listener.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
 import { quorumPlace } from "../../core/config/member_config.ts";
 
-/** Where this controller listens, as it is told to others. `hostName` stands for "every address". */
+/** The endpoints that this controller advertises. `hostName` replaces a wildcard address. */
 export function controllerEndpoints(config: BrokerConfig, hostName = "localhost"): EndpointImage[] {
   const fixed = quorumPlace(config).voters.get(config.nodeId);
   const advertised = config.list("advertised.listeners").map(parseListener);

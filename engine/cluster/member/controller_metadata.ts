@@ -18,7 +18,7 @@ const NOT_HERE = refused(ErrorCode.NOT_CONTROLLER, "This server is not the activ
 /**
  * ControllerMetadata: the cluster's metadata as the handlers on a controller listener see it.
  *
- * Errors: every part of a request that reaches another controller than the active one is NOT_CONTROLLER.
+ * Errors: on an inactive controller, every item of a request fails with NOT_CONTROLLER.
  */
 export class ControllerMetadata implements MetadataAccess {
   readonly controller = null;
@@ -58,7 +58,7 @@ export class ControllerMetadata implements MetadataAccess {
     };
     const { active } = this.#role;
     if (active === null) {
-      // Only to know which parts the answer has.
+      // The plan runs only to enumerate the items of the response.
       const context = { image: this.image, config: this.config, newId: () => ZERO_UUID, below: () => 0 };
       return plan(context).results.map((result) => ({ ...result, ...NOT_HERE }));
     }

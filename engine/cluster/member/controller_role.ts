@@ -25,9 +25,9 @@ export interface ControllerRoleOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly settings: ControllerSettings;
-  /** Null: this process is no broker. */
+  /** Null if this process has no broker role. */
   readonly ownBrokerId: number | null;
-  /** What a new cluster begins with. */
+  /** The bootstrap records of a new cluster. */
   readonly firstRecords: () => readonly MetadataRecord[];
   readonly rewound: RewoundMark;
   /** This node has become the active controller. */
@@ -35,7 +35,7 @@ export interface ControllerRoleOptions {
 }
 
 /**
- * ControllerRole: this node as one of the controllers: it decides for the cluster while it leads the quorum.
+ * ControllerRole: runs a Controller while this node leads the quorum.
  *
  * Owner: the controller's process. Errors: KafkaError NOT_CONTROLLER from `require`.
  */
@@ -47,7 +47,7 @@ export class ControllerRole implements LeadershipListener {
     this.#options = options;
   }
 
-  /** Null: another node decides, or nobody. */
+  /** Null unless this node is the active controller. */
   get active(): Controller | null {
     return this.#active;
   }
@@ -82,7 +82,7 @@ export class ControllerRole implements LeadershipListener {
     this.#active = null;
   }
 
-  /** A cluster that has no metadata yet. */
+  /** Bootstraps a cluster that has no metadata yet. */
   #found(log: LedLog): void {
     const { config, firstRecords } = this.#options;
     const records = [...firstRecords()];

@@ -25,22 +25,20 @@ interface Reached {
   readonly endpoints: readonly EndpointImage[];
 }
 
-/** So often in a row nobody listens where the broker did. */
+/** A broker counts as dead after this many consecutive refused probes. */
 const REFUSALS = 2;
 const PAUSE_MS = 20;
-/** Whoever takes longer to answer may live. */
+/** A probe that times out is inconclusive. */
 const ANSWER_MS_MAX = 1_000;
 
 /**
- * DeathWatch: tells a broker whose process has died from one that is silent, so that others lead at once, and
- * not after a session.
+ * DeathWatch: distinguishes a dead broker process from a silent one, so failover need not wait for the session timeout.
  *
  *   in service -> reached at its address -- its connection closes, or this controller has just taken over -->
- *   nobody listens there any more, twice: dead | anything else: only its silence counts
+ *   connection refused twice: dead | anything else: the session timeout decides
  *
- * The system of a machine that lives closes the sockets of a process that died, and refuses new ones. Who was
- * never reached at its address, because of a firewall perhaps, is not judged by that; and timeouts and resets
- * prove nothing.
+ * A live host's kernel closes a dead process's sockets and refuses new connections. Refusals count only if the broker
+ * was reached at that address before, since a firewall may cause them. Timeouts and resets prove nothing.
  *
  * Owner: a controller, active or not. Errors: none.
  */
@@ -53,7 +51,7 @@ export class DeathWatch {
     this.#options = options;
   }
 
-  /** To be told of every image: by all controllers, for any may take over. */
+  /** Every controller calls this for each image, because any of them may become active. */
   follow(image: MetadataImage): void {
     for (const broker of image.brokers.values()) {
       const isKnown = this.#reached.get(broker.id)?.epoch === broker.epoch || this.#underWay.has(broker.id);
@@ -61,7 +59,7 @@ export class DeathWatch {
     }
   }
 
-  /** This controller has just become the active one: the one before may have died together with a broker. */
+  /** Probes all unfenced brokers after a failover: the previous controller may have died together with one. */
   lookAtAll(): void {
     for (const { fenced, id } of this.#options.image().brokers.values()) if (!fenced) void this.suspect(id);
   }
@@ -81,7 +79,7 @@ export class DeathWatch {
       if (isDead && !broker.fenced) logger.warn("a broker is fenced: its process is dead", { brokerId });
       return isDead;
     } catch (error) {
-      if (!(error instanceof KafkaError)) throw error; // its session ends in any case
+      if (!(error instanceof KafkaError)) throw error; // the session expires anyway
       return false;
     }
   }

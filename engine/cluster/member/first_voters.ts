@@ -8,12 +8,12 @@ import { KRAFT_VERSIONS, voterControls, votersOf } from "../raft/voter_set.ts";
 import type { Voter } from "../raft/voter_set.ts";
 import { controllerEndpoints } from "./controller_endpoints.ts";
 
-/** Who has a vote in a new cluster (KIP-853), as the flags of `format` say it. */
+/** The initial voters of a new cluster (KIP-853), from the flags of `format`. */
 export interface VoterChoice {
   readonly standalone: boolean;
   readonly initialControllers: string | null;
   readonly noInitialControllers: boolean;
-  /** What others know this machine by, for a listener without a host. */
+  /** The host name to advertise for a listener without a host. */
   readonly hostName: string;
 }
 
@@ -21,13 +21,13 @@ export interface VoterChoice {
 const DIRECTORY_ID = /^[A-Za-z0-9_-]{22}$/;
 
 export interface FirstVoters {
-  /** Raft's records that name them. */
+  /** The Raft control records that list the voters. */
   readonly controls: readonly ControlRecord[];
-  /** Of this node's directory, as the voters name it. */
+  /** This node's directory id in the voter set. */
   readonly directoryId: Uuid;
 }
 
-/** Null: the voters stand in the properties, or are there already. `newId` makes the id of a directory. */
+/** Returns null if the voters are static or the quorum already exists. `newId` generates a directory id. */
 export function firstVoters(
   choice: VoterChoice,
   config: BrokerConfig,
@@ -85,7 +85,7 @@ function ownListener(flag: string, config: BrokerConfig, hostName: string) {
   return { name, host, port };
 }
 
-/** None where the voters stand in the properties. */
+/** Returns an empty list for a static quorum. */
 export function votersInLog(controls: readonly ControlRecord[]): readonly Voter[] {
   return votersOf(controls, { version: 0, voters: [] }).voters;
 }

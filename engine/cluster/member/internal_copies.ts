@@ -26,17 +26,15 @@ const REPLICAS = 3;
 const IN_SYNC_MIN = 2;
 
 /**
- * InternalCopies: groups and transactions of a node that was alone are on it alone. As brokers join, its
- * internal topics get replicas on them, three in all, and when these are in sync two have to be. Other topics
- * are for their users to copy.
+ * InternalCopies: replicates a former single node's internal topics as brokers join, up to three replicas. Once all
+ * three are in sync it raises min.insync.replicas to two. It leaves user topics alone.
  *
- * Owner: the ControllerNode of a cluster that grows by itself, from `start` to `stop`. Errors: none; what
- * fails is tried again.
+ * Owner: the ControllerNode of an auto-growing cluster, from `start` to `stop`. Errors: none; failures are retried.
  */
 export class InternalCopies {
   readonly #options: InternalCopiesOptions;
   #cancel: Cancel = () => {};
-  /** The brokers and topics for which all was done: replicas that somebody takes away then stay away. */
+  /** The brokers and topics for which the work is complete, so that replicas an operator removes are not re-added. */
   #settled = "";
   #seen: MetadataImage | null = null;
 
@@ -71,7 +69,7 @@ export class InternalCopies {
       await active.change((context) => planReassignments(context, wishes, true));
       logger.info("internal topics are copied to other brokers", { partitions: wishes.length });
     } catch (error) {
-      if (!(error instanceof KafkaError)) throw error; // looked at again soon
+      if (!(error instanceof KafkaError)) throw error; // the next check retries
     }
   }
 }
@@ -88,14 +86,14 @@ function isInSync({ partitions }: TopicImage, replicas: number): boolean {
   return partitions.every(({ isr }) => isr.length >= replicas);
 }
 
-/** For internal topics that are content with one replica, and have three in sync. */
+/** Raises min.insync.replicas for internal topics that require one replica and have three in sync. */
 function inSyncRecords(image: MetadataImage): MetadataRecord[] {
   return internalTopics(image)
     .filter((topic) => isInSync(topic, REPLICAS) && minIsrOf(image, topic) < IN_SYNC_MIN)
     .map(({ name }) => configRecord(ConfigResourceType.TOPIC, name, MIN_ISR_CONFIG, String(IN_SYNC_MIN)));
 }
 
-/** Partitions of internal topics that could have more replicas, with where these shall be. */
+/** Returns the target replicas for internal partitions that could have more. */
 export function missingCopies(image: MetadataImage): ReturnType<typeof planFactor> {
   const brokers = [...image.brokers.values()].filter(isActive);
   const factor = Math.min(REPLICAS, brokers.length);

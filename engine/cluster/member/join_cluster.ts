@@ -38,19 +38,19 @@ import { metadataLogSettings, registeredEndpoints } from "../store/store_setting
 
 export interface JoinOptions extends StoreOptions {
   readonly dialer: Dialer;
-  /** What others know this machine by, for listeners without a host. */
+  /** The host name to advertise for listeners without a host. */
   readonly hostName: string;
-  /** Rejects when the cluster need not be joined any more. */
+  /** Rejects to cancel the join. */
   readonly cancelled: Promise<never>;
   /** Absent: the controllers are other processes, and the metadata is fetched from them. */
   readonly ownSource?: (joining: Joining, clusterId: string, leader: QuorumLeader) => MetadataSource;
 }
 
-/** A store that is part of a cluster, and its broker's place in there. */
+/** A clustered broker's store and membership. */
 export interface MemberStore {
   readonly store: Store;
   readonly member: ClusterMember;
-  /** Rejects when the metadata cannot be followed any more: what is served then may be somebody else's. */
+  /** Rejects when the metadata can no longer be followed, so the broker's leaderships may be stale. */
   readonly failed: Promise<never>;
 }
 
@@ -58,15 +58,15 @@ export interface MemberStore {
 const ASSIGN_MS_MAX = 2_000;
 
 /**
- * Opens the data directory of a broker whose configuration names the controllers of a cluster, and registers
- * it there. Resolves when its metadata has caught up with that; it is in service after `member.ready()`.
- * Rejects with one line that says what to do: DataDirectoryError, KafkaError.
+ * Opens a broker's data directory and registers with the configured controllers. Resolves when the local metadata
+ * includes the registration; the broker is in service after `member.ready()`. Rejects with a DataDirectoryError or
+ * KafkaError whose one-line message says what to do.
  */
 export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
   const { config, dir, disk } = options;
   const clusterId = clusterIdOf(disk, dir, config);
   const connection = new ClusterConnection(options, clusterId);
-  const mayEnd = keepProcessAlive(); // also while nobody answers
+  const mayEnd = keepProcessAlive(); // even while no controller responds
   try {
     const store = await openMember({ ...options, clusterId }, (joining) => connection.join(joining));
     return { store, member: connection.member!, failed: connection.failed };
@@ -78,7 +78,7 @@ export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
   }
 }
 
-/** A new directory is not made here: in the place of a disk that is not mounted it would lose all data. */
+/** Never creates the directory: if a disk is not mounted, starting empty in its place would lose all data. */
 export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): string {
   const bytes = disk.readAll(`${dir}/${META_PROPERTIES_FILE}`);
   const meta = bytes === null ? null : parseMetaProperties(bytes);
@@ -89,7 +89,7 @@ export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): stri
   throw new DataDirectoryError("FOREIGN", `${dir} ${why} for node ${config.nodeId} of a cluster: ${advice}`);
 }
 
-/** All that connects one broker with the controllers of its cluster. */
+/** Owns a broker's connections to the controllers. */
 class ClusterConnection {
   member: ClusterMember | null = null;
   readonly #options: JoinOptions;
@@ -115,7 +115,7 @@ class ClusterConnection {
     return this.#source!.failed;
   }
 
-  /** For openMember, which lets the directory go when this rejects: nobody may write there then. */
+  /** openMember unlocks the directory if this rejects, so all writers must have stopped by then. */
   async join(joining: Joining): Promise<Joined> {
     try {
       return await this.#join(joining);
@@ -153,7 +153,7 @@ class ClusterConnection {
     return { ...joined, controller, replicaMoved };
   }
 
-  /** By default a broker listens for its own machine alone. */
+  /** By default a broker listens only on loopback. */
   #warnOfLoopback(endpoints: readonly EndpointImage[]): void {
     const { interBrokerListener, servers } = quorumPlace(this.#options.config);
     const own = endpoints.find(({ name }) => name === interBrokerListener);
@@ -162,7 +162,7 @@ class ClusterConnection {
     this.#options.logger.warn(text, { address: formatHostAndPort(own.host, own.port) });
   }
 
-  /** The end of a join that did not succeed. */
+  /** Cleans up after a failed join. */
   async abandon(): Promise<void> {
     this.member?.stop();
     this.#controller?.stop();

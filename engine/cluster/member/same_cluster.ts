@@ -13,7 +13,7 @@ export interface SameClusterOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly clusterId: string;
-  /** The other voters; where none are known yet, the controllers that may be asked. */
+  /** The other voters, or the bootstrap controllers if no voters are known yet. */
   readonly others: readonly HostAndPort[];
   /** Rejects with ConnectionLost. */
   readonly connect: (address: HostAndPort) => Promise<Client>;
@@ -23,8 +23,8 @@ const TRY_AGAIN_MS = 1_000;
 const CONTROLLERS = 2;
 
 /**
- * SameCluster: asks each of the other controllers once which cluster it is of. Nobody votes for a node of
- * another cluster, and without this both would only wait for each other.
+ * SameCluster: requests each other controller's cluster id once. Nodes of different clusters never vote for each other,
+ * so without this check they would wait forever.
  *
  * Owner: the ControllerNode, from `start` to `stop`. Errors: `failed`, once this node can have no majority.
  */
@@ -37,7 +37,7 @@ export class SameCluster {
   constructor(options: SameClusterOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
-    this.failed.catch(() => {}); // whether or not somebody waits
+    this.failed.catch(() => {}); // there may be no other handler
   }
 
   get failed(): Promise<never> {

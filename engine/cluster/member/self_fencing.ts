@@ -33,8 +33,8 @@ export class SelfFencing {
 }
 
 /**
- * Whether the cluster takes records as before without this broker. A full disk still serves reads and deletes
- * data, so it stays for a partition with one replica. A stalled disk does not hold the others hostage for it.
+ * Whether the cluster still accepts writes without this broker. A full disk still serves reads and deletes data, so the
+ * broker stays for a single-replica partition. With a stalled disk, such partitions are ignored.
  */
 function canDoWithout(image: MetadataImage, nodeId: number, isStalled: boolean): boolean {
   let hasShared = false;

@@ -15,25 +15,25 @@ export interface SelfRegistrationOptions {
   readonly clock: Clock;
   readonly quorum: MetadataQuorum;
   readonly role: ControllerRole;
-  /** This controller, as the others are to know it. */
+  /** The registration to publish. */
   readonly self: ControllerImage;
   /** An active controller has committed the registration. */
   readonly registered: () => void;
-  /** Rejects with ConnectionLost; also while nobody is known to lead. */
+  /** Rejects with ConnectionLost, including when no leader is known. */
   readonly connectLeader: () => Promise<Client>;
 }
 
 /**
- * Until the metadata says it; the active controller may have changed meanwhile. Soon: who leaves the cluster
- * finds back by the controllers that his metadata names.
+ * Registration is retried until the metadata has it, since the active controller may change. The delay is short because
+ * a node that disconnects finds the cluster again through the controllers in its metadata.
  */
 const TRY_AGAIN_MS = 100;
 
 /**
- * SelfRegistration: each controller tells the active one where it listens and which features it knows, once
- * in the life of its process (KIP-919): nobody may raise a feature that one of them does not know.
+ * SelfRegistration: registers this controller's endpoints and supported features once per process (KIP-919), so that no
+ * feature is raised to a level that a controller does not support.
  *
- * Owner: the ControllerNode, from `start` to `stop`. Errors: none; it is tried again.
+ * Owner: the ControllerNode, from `start` to `stop`. Errors: none; failures are retried.
  */
 export class SelfRegistration {
   readonly #options: SelfRegistrationOptions;

@@ -18,13 +18,13 @@ import { RewoundMark } from "../metadata/rewound.ts";
 
 export interface SoleVoter {
   readonly nodeId: number;
-  /** Those that have no vote any more. */
+  /** The removed voters. */
   readonly others: readonly number[];
 }
 
 /**
- * Takes away the votes of all other controllers, in the log of this one, which must not run: what it has of
- * the metadata is the truth from its next start on. For a cluster that has lost most of its controllers.
+ * Recovers from a lost controller majority by removing all other voters in this controller's log. The controller must
+ * be stopped; its metadata is authoritative from its next start.
  */
 export async function becomeSoleVoter(options: StoreOptions & { readonly disk: Disk }): Promise<SoleVoter> {
   const { clock, config, dir, disk, logger, random } = options;
@@ -53,7 +53,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     if (log.endOffset === 0) throw new UsageError(`${dir} has no metadata: do this on a controller that has`);
     new RewoundMark(disk, first.dir).set();
     const ballots = new BallotBox(disk, `${first.dir}/${METADATA_LOG_DIRECTORY}`);
-    // Above all that the others may have begun and told nobody here of.
+    // Skip any epochs that the other voters may have started without this node's knowledge.
     const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;
     const alone = { ...self, key: { id: nodeId, directoryId }, versions: KRAFT_VERSIONS };
     const { crc32c } = scans();

@@ -11,10 +11,10 @@ import type { ControllerRole } from "./controller_role.ts";
 import { planVotes } from "./vote_plan.ts";
 import type { VoteChange } from "./vote_plan.ts";
 
-/** Who may vote in one quorum. */
+/** The policy for one quorum's voter set. */
 export interface VotingRules {
   isLeading(): boolean;
-  /** Of a node that has caught up. */
+  /** Whether a caught-up observer may become a voter. */
   mayVote(key: ReplicaKey): boolean;
   /** A voter that has left the cluster loses its vote. */
   hasLeft(id: number): boolean;
@@ -31,12 +31,12 @@ export interface VoteGiverOptions {
 }
 
 const LOOK_MS = 500;
-/** Who follows fetches several times a second. */
+/** A healthy follower fetches several times a second. */
 const CAUGHT_UP_MS_MAX = 3_000;
 const CHANGE_MS_MAX = 30_000;
 const [DESCRIBE_VERSION, ADD_VERSION, REMOVE_VERSION] = [2, 1, 0];
 
-/** A process that had a vote gets no new one: somebody has taken it away on purpose. */
+/** A process that was a voter is not added again, because an operator removed it on purpose. */
 export function metadataVoting(quorum: MetadataQuorum, role: ControllerRole): VotingRules {
   /** By directory: the epoch of its broker when it was last seen with a vote. */
   const voted = new Map<string, number | undefined>();
@@ -45,24 +45,22 @@ export function metadataVoting(quorum: MetadataQuorum, role: ControllerRole): Vo
   });
   return {
     isLeading: () => role.active !== null,
-    // The registration of its broker says which directory is this node now.
+    // The broker's registration identifies the node's current directory.
     mayVote({ directoryId, id }) {
       const { brokers, controllers } = quorum.image;
       const broker = brokers.get(id);
       return controllers.has(id) && isActive(broker) && broker.logDirs.includes(directoryId) &&
         voted.get(directoryId) !== broker.epoch;
     },
-    hasLeft: () => false, // `cluster remove` takes the vote first
+    hasLeft: () => false, // `cluster remove` removes the voter first
     endpointsOf: (id) => quorum.image.controllers.get(id)?.endpoints ?? [],
   };
 }
 
 /**
- * VoteGiver: keeps three voters where there are three controllers (vote_plan.ts), one change after the other
- * (KIP-853).
+ * VoteGiver: maintains three voters once there are three controllers (vote_plan.ts), one change at a time (KIP-853).
  *
- * Owner: a voter of a quorum that grows by itself, from `start` to `stop`. Errors: none; what fails is tried
- * again.
+ * Owner: a voter of an auto-growing quorum, from `start` to `stop`. Errors: none; failures are retried.
  */
 export class VoteGiver {
   readonly #options: VoteGiverOptions;
@@ -103,7 +101,7 @@ export class VoteGiver {
     const { currentVoters, observers } = topics[0]!.partitions[0]!;
     const fetchedMs = (id: number) =>
       currentVoters.find(({ replicaId }) => replicaId === id)?.lastFetchTimestamp ?? -1;
-    // The silent ones first, and this node last: then a majority of those that are left runs after each step.
+    // Remove silent voters first and this node last, so that a majority is running after each step.
     const [gone] = quorum.voters.filter(({ id }) => rules.hasLeft(id)).toSorted((one, other) =>
       Number(one.id === nodeId) - Number(other.id === nodeId) || fetchedMs(one.id) - fetchedMs(other.id));
     if (gone !== undefined && quorum.voters.length > 1) return this.#carryOut({ kind: "remove", key: gone });

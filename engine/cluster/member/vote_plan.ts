@@ -1,7 +1,7 @@
 import { isSameReplica } from "../raft/election.ts";
 import type { ReplicaKey } from "../raft/election.ts";
 
-/** Any one of three may die; more would only be slower. */
+/** Three voters tolerate one failure; more would slow commits. */
 const VOTERS = 3;
 
 export interface VoteChange {
@@ -10,9 +10,8 @@ export interface VoteChange {
 }
 
 /**
- * The changes, in their order, that a cluster makes by itself. `ready`: controllers without a vote that have
- * caught up. One with the id of a voter has replaced that voter's disk. Others get votes only when there are
- * three in the end: with two the death of either would stop the cluster.
+ * Plans automatic voter changes, in order. `ready` lists caught-up observers; one with a voter's id has replaced that
+ * voter's disk. Others are added only if that makes three voters: with two, either failure would stop the cluster.
  */
 export function planVotes(voters: readonly ReplicaKey[], ready: readonly ReplicaKey[]): VoteChange[] {
   for (const key of ready) {

@@ -9,7 +9,7 @@ import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
 
 export const LOOK_MS = 250;
-/** Counted in looks, so that a process that was paused does not blame the disk. */
+/** Counted in checks, not time, so that a process pause is not mistaken for a disk stall. */
 const STALLED_LOOKS = 40;
 const REMOVAL_MS_MAX = 5_000;
 
@@ -29,7 +29,7 @@ export class CacheFolder {
   readonly #emptied: Promise<unknown>;
   readonly #waiting = new Set<(error: KafkaError) => void>();
   #made: Promise<void> | null = null;
-  /** Since the disk was asked for its free space. 0: it has answered. */
+  /** The number of checks since the pending free space query began; 0 if none is pending. */
   #looks = 0;
 
   /** `configured` may be shared with other nodes and programs. Null: the first data directory. */
@@ -54,7 +54,7 @@ export class CacheFolder {
     return this.unlessStalled(() => (this.#made ??= this.#make()));
   }
 
-  /** Somebody has removed it. */
+  /** The folder was removed externally, so `make` must create it again. */
   noteMissing(): void {
     this.#made = null;
   }
@@ -65,7 +65,7 @@ export class CacheFolder {
 
   removeFile(file: DiskFile): void {
     file.close();
-    if (this.#context.isStopped) return; // the whole folder goes
+    if (this.#context.isStopped) return; // shutdown removes the whole folder
     void this.#context.transfers.removeChunk(file.path, { disk: this.disk }).catch(onlyKafkaErrors);
   }
 
@@ -73,7 +73,7 @@ export class CacheFolder {
     return this.#context.transfers.freeBytes(this.path, { disk: this.disk });
   }
 
-  /** The question waits behind a write that hangs, but not behind a slow store. That tells the two apart. */
+  /** Detects a disk stall: the free space query queues behind a hung write, but not behind a slow object store. */
   look(onFreeBytes: (bytes: number) => void): void {
     const { isStopped } = this.#context;
     if (!isStopped && this.#looks++ === 0) {
@@ -85,7 +85,7 @@ export class CacheFolder {
     for (const reject of this.#waiting) reject(this.#stalled());
   }
 
-  /** The work goes on after a rejection for a stall. */
+  /** Rejects if the disk stalls, without cancelling `work`. */
   async unlessStalled<Result>(work: () => Promise<Result>): Promise<Result> {
     if (this.#looks > STALLED_LOOKS) throw this.#stalled();
     const { promise, reject, resolve } = Promise.withResolvers<Result>();

@@ -20,7 +20,7 @@ export function newChunkIndex(): ChunkIndex {
   return { offsets: [], positions: [], nextOffset: 0 as Offset, largest };
 }
 
-/** For each batch, in order. */
+/** Must be called for each batch, in order. */
 export function noteBatch(index: ChunkIndex, batch: VerifiedBatch): void {
   const { baseOffset, lastOffset, maxTimestamp, position } = batch;
   if (position === 0 || position - index.positions.at(-1)! >= MARK_BYTES) {
@@ -70,7 +70,7 @@ export class CachedChunk implements ReadableSegment {
     return this.#index.largest;
   }
 
-  /** They are in the segment's outline. */
+  /** The segment's outline holds the aborted transactions. */
   abortedTransactions(): Uint8Array {
     return new Uint8Array(0);
   }

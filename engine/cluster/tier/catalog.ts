@@ -30,8 +30,7 @@ interface Reading {
 const REPLICAS = 3;
 
 /**
- * Catalog: which segments are in remote storage, from `__remote_log_metadata`. It reads only the partitions
- * that are asked for, and only when they are.
+ * Catalog: the remote segments according to `__remote_log_metadata`, whose partitions it reads on demand.
  *
  * Invariant: when `refresh` resolves, the list has every record that was committed before the call.
  *
@@ -64,8 +63,8 @@ export class Catalog {
   }
 
   /**
-   * Whether an unfinished copy has been known for so long that its copier must have given up. A deposed
-   * leader that was paused would else write objects after their deletion.
+   * Whether an unfinished copy is so old that its uploader must have given up. Without this wait, a paused former
+   * leader could write objects after their deletion.
    */
   isStale(copying: RemoteSegment): boolean {
     const nowMs = this.#context.clock.monotonicMs();
@@ -79,7 +78,7 @@ export class Catalog {
     return (await this.#refresh(topic, index)).lists;
   }
 
-  /** Resolves to the list with these events in it. After a rejection they may be committed, or not. */
+  /** Resolves to the list with these events applied. After a rejection they may still be committed. */
   async publish(partition: PartitionId, events: readonly SegmentEvent[]): Promise<SegmentList> {
     const topic = await this.#topic();
     await this.#append(topic, metadataPartitionOf(partition, topic.partitions.length), partition, events);

@@ -18,24 +18,24 @@ interface Entry {
 /** Creates the file. */
 type Download = (path: string, disk: Disk) => Promise<ChunkIndex>;
 
-/** For a response that names the file to be sent. */
+/** The grace period for sending a response that references the file. */
 const SENT_MS = 250;
-/** For the reader of an unfinished chunk to come back. */
+/** The grace period for the reader of an unfinished chunk to fetch again. */
 const RETURN_MS = 5_000;
-/** A reader who has not come back by then has left. */
+/** A reader that is idle for this long counts as gone. */
 export const LEFT_MS = 60_000;
 const ROOM_LOOK_MS = 50;
 const ROOM_WAIT_MS_MAX = 30_000;
-/** What readers may use of a disk that has nothing to spare. */
+/** The space that readers may use even on a nearly full disk. */
 const WORKING_BYTES = 4 * 1024 * 1024;
-/** These say nothing about the directory. */
+/** File descriptor exhaustion does not indicate a faulty directory. */
 const DESCRIPTOR_CODES: readonly string[] = ["EMFILE", "ENFILE"];
 
 /**
- * ChunkCache: downloaded chunks as files. Those that were read to their end give way first. It starts empty.
+ * ChunkCache: stores downloaded chunks as files, and evicts fully read ones first. It starts empty.
  *
- * Invariant: room is reserved before a download, so the files never take more than the limit, unless a single
- * chunk is larger. The limit follows the disk's free space.
+ * Invariant: space is reserved before a download, so the files never exceed the limit, unless a single chunk is larger.
+ * The limit follows the disk's free space.
  */
 export class ChunkCache {
   /** Files and reservations. */
@@ -103,14 +103,14 @@ export class ChunkCache {
     entry.usedAtMs = this.#context.clock.monotonicMs();
   }
 
-  /** A chunk that cannot be read is downloaded again. True: to another disk. */
+  /** Drops an unreadable chunk so that it is downloaded again. Returns true if the cache has moved to another disk. */
   noteUnreadable(path: string): boolean {
     for (const entry of this.#byKey.values()) if (entry.chunk.file.path === path) this.#drop(entry);
     const configured = this.#configured;
     return configured !== null && configured !== this.#folder && path.startsWith(configured.path);
   }
 
-  /** For read-ahead, which takes nothing that a reader still needs. True: `fill` has to follow. */
+  /** Reserves space for read-ahead without evicting chunks in use. On success the caller must call `fill`. */
   tryReserve(bytes: number): boolean {
     const mostBytes = Math.min(this.limitBytes, this.#spareBytes ?? 0) - bytes;
     if (this.#waitingCount > 0 || mostBytes < 0 || !this.#shrink(mostBytes, LEFT_MS)) return false;
@@ -118,7 +118,7 @@ export class ChunkCache {
     return true;
   }
 
-  /** Readers get room in the order of their calls. `fill` has to follow. Rejects with KafkaError. */
+  /** Reserves space in FIFO order. The caller must then call `fill`. Rejects with KafkaError. */
   async reserve(bytes: number): Promise<void> {
     const { clock } = this.#context;
     const askedAtMs = clock.monotonicMs();
@@ -179,8 +179,8 @@ export class ChunkCache {
   }
 
   /**
-   * The cache takes half of what lies above the level at which producers are refused, and the other half
-   * absorbs their writes between two looks. A configured directory may be on a log's file system too.
+   * The cache takes half of the free space above the threshold at which producers are rejected; the other half absorbs
+   * their writes between two checks. A configured directory may share a log's file system too.
    */
   #noteSpace(availableBytes: number): void {
     this.#spareBytes = Math.max(0, availableBytes - this.#context.host.environment.gate.neededBytes) / 2;
@@ -189,7 +189,7 @@ export class ChunkCache {
     if (this.#unfinished.size > 1) this.#shrink(1.5 * this.limitBytes, SENT_MS);
   }
 
-  /** Unfinished chunks go only after `idleMs`. False: more than `mostBytes` remain. */
+  /** Evicts chunks, unfinished ones only after `idleMs`. Returns false if more than `mostBytes` remain. */
   #shrink(mostBytes: number, idleMs: number): boolean {
     const nowMs = this.#context.clock.monotonicMs();
     const evict = (entries: ReadonlyMap<DiskFile, Entry>, ageMs: number): void => {
@@ -234,7 +234,7 @@ export class ChunkCache {
     this.#folder = this.#inDataDirectory;
   }
 
-  /** A write that hangs keeps its room, for it may still create the file. */
+  /** A hung write keeps its reservation, because it may still create the file. */
   async #discard(
     folder: CacheFolder,
     file: DiskFile,

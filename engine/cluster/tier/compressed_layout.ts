@@ -1,6 +1,6 @@
 /**
- * A segment that Aiven's plugin has compressed. It is cut at a fixed size, regardless of batches, and each
- * part is one zstd frame. Its indexes are not compressed, and name positions of the original. Pure.
+ * A segment compressed by Aiven's plugin. It is split at a fixed size, regardless of batches, and each part is one zstd
+ * frame. Its indexes are not compressed, and hold uncompressed positions. Pure.
  *
  * The manifest has the frames' sizes as base64 of zstd of these big-endian fields:
  *
@@ -13,7 +13,7 @@ import type { ByteRange } from "../../io/object_store.ts";
 import { damaged, jsonOf } from "./object_layout.ts";
 
 export interface FrameTable {
-  /** Of the original, and of its part in each frame but the last. */
+  /** The uncompressed sizes of the segment and of each frame but the last. */
   readonly segmentBytes: number;
   readonly frameBytes: number;
   /** Where each frame starts in the object, and where the last one ends. */

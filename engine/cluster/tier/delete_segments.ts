@@ -10,10 +10,7 @@ import type { TierContext } from "./tier_context.ts";
 
 const DELETED_AT_ONCE = 100;
 
-/**
- * DELETE_STARTED -> the objects -> DELETE_FINISHED. Whoever finds a deletion unfinished repeats it. Rejects
- * with KafkaError.
- */
+/** DELETE_STARTED -> the objects -> DELETE_FINISHED. Unfinished deletions are retried. Rejects with KafkaError. */
 export async function deleteSegments(
   context: TierContext,
   catalog: Catalog,
@@ -34,7 +31,7 @@ export async function deleteSegments(
     const failures: KafkaError[] = [];
     await inGroups(group, async (segment) => {
       const { indexes, log, manifest } = keysOf(settings.keyPrefix, partition, segment);
-      // A store that refuses every request is not asked for each segment.
+      // Skip the remaining segments if every request so far has failed.
       if (failures.length > 0 && gone.length === 0) return;
       try {
         for (const key of [manifest, indexes, log]) await transfers.remove(key);

@@ -33,7 +33,7 @@ export class DeletedTopics {
   readonly #catalog: Catalog;
   readonly #ownership: Ownership;
   readonly #absent = new Map<Uuid, Absent>();
-  /** Topics with remote segments that are not tiered, and not set to delete them, since when. */
+  /** Maps untiered topics that have remote segments, and are not set to delete them, to when they were noticed. */
   #untiered = new Map<string, number>();
 
   constructor(context: TierContext, catalog: Catalog, ownership: Ownership) {
@@ -46,7 +46,7 @@ export class DeletedTopics {
     this.#absent.set(id, { name, state: "deleted", sinceMs: this.#context.clock.monotonicMs() });
   }
 
-  /** A younger one may be a change that this node has not heard of yet. */
+  /** Reports only lasting mismatches: a recent one may be a change that this node has not replayed yet. */
   *problems(): Generator<Problem> {
     for (const [id, { name = id, sinceMs, state }] of this.#absent) {
       if (state !== "unexplained" || !this.#context.isStale(sinceMs)) continue;
@@ -91,7 +91,7 @@ export class DeletedTopics {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Those with segments, in the partitions of the catalog that this node leads. */
+  /** Returns the non-empty lists in the catalog partitions that this node leads. */
   async #ledLists(fail: (error: unknown) => void): Promise<SegmentList[]> {
     const { host } = this.#context;
     const topic = host.image.topic(REMOTE_METADATA_TOPIC);
@@ -101,7 +101,7 @@ export class DeletedTopics {
       const lists =
         (await this.#catalog.refreshAll(topic!, index).catch(fail)) ?? new Map<string, SegmentList>();
       for (const [key, list] of lists) {
-        // Added partitions leave records where nobody looks for them.
+        // Adding catalog partitions changes the mapping and orphans earlier records.
         if (metadataPartitionOf(list.partition, topic!.partitions.length) !== index) continue;
         if (list.all.length > 0) found.push(list);
         else if (host.image.topicById(list.partition.topicId) === undefined) lists.delete(key);
@@ -130,7 +130,7 @@ export class DeletedTopics {
       logger.info("remote segments of a deleted topic were deleted", fields);
     }
     if (lists.length > 0 || !context.isStale(absent.sinceMs)) return;
-    // What the catalog did not list. The note goes last, so that an interrupted sweep is repeated.
+    // Remove the objects that the catalog did not list. The note goes last, so an interrupted sweep is repeated.
     await removeCopies(notes, await listCopies(notes, { topic, topicId }));
     await inGroups(await notes.objects.list(notes.partitionsFolder(topicId)), ({ key }) =>
       notes.objects.remove(key),

@@ -20,22 +20,22 @@ export interface ReadFailure {
 
 export interface FoundChunk {
   readonly chunk: CachedChunk;
-  /** The slice behind it. */
+  /** The index of the first slice after the chunk. */
   readonly end: number;
 }
 
 const OUTLINES_MAX = 4096;
-/** Readers ask again at once, so a download that has failed ends only after this. */
+/** Readers retry immediately, so a failed download rejects only after this delay. */
 const FAILED_MS = 1_000;
 
-/** Downloads: brings outlines and chunks here. A download is shared, and outlives its fetch. */
+/** Downloads: loads outlines and chunks from the store. A download is shared, and outlives its fetch. */
 export class Downloads {
   readonly cache: ChunkCache;
-  /** By what failed, until it succeeds or the owner has told of it for long enough. */
+  /** By download key. An entry stays until the download succeeds or the Tier expires it. */
   readonly failures = new Map<string, ReadFailure>();
   readonly #context: TierContext;
   readonly #chunkPermits: Semaphore;
-  /** For what needs no disk, and so must not wait behind chunks. */
+  /** Limits in-memory downloads, which must not queue behind chunks. */
   #smallPermits: Semaphore | null = null;
   /** The least recently used first. */
   readonly #outlines = new Map<string, SegmentOutline>();
@@ -99,7 +99,7 @@ export class Downloads {
     return Math.min(this.#context.settings.readAheadBytes, this.#shareBytes / 3);
   }
 
-  /** False: the cache has no room to spare. */
+  /** Returns false if the cache has no spare space. */
   readAhead(partition: PartitionId, outline: SegmentOutline, at: number): boolean {
     if (this.#isCovered(outline, at)) return true;
     const end = this.#endOfNewChunk(outline, at);
@@ -177,7 +177,7 @@ export class Downloads {
     if (this.#outlines.size > OUTLINES_MAX) this.#outlines.delete(this.#outlines.keys().next().value!);
   }
 
-  /** Downloads the slices [first, end) as one chunk, once `room` is reserved for it. */
+  /** Downloads the slices [first, end) as one chunk, once its cache space is reserved. */
   #begin(
     partition: PartitionId,
     outline: SegmentOutline,
@@ -210,7 +210,7 @@ export class Downloads {
     });
   }
 
-  /** Keeps to the limits on concurrent downloads and on their rate. */
+  /** Enforces the download concurrency and rate limits. */
   #inTurn<Result>(permits: Semaphore, bytes: number, download: () => Promise<Result>): Promise<Result> {
     return permits.run(async () => {
       await this.#context.pace("download", bytes);

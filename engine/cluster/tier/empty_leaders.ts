@@ -34,10 +34,10 @@ interface Held {
 }
 
 /**
- * EmptyLeaders: holds back a tiered partition whose leader has no log, after a lost directory or a recovery,
- * until the log continues behind the records in the store. Otherwise their offsets would be used again.
+ * EmptyLeaders: keeps a tiered partition offline if its leader has no log, after a lost directory or a recovery, until
+ * the log continues after the records in the store. Otherwise their offsets would be reused.
  *
- * Owner: the Tier. Errors: none; what fails is tried again, and shows in `problems`.
+ * Owner: the Tier. Errors: none; failures are retried and reported in `problems`.
  */
 export class EmptyLeaders {
   readonly #parts: EmptyLeaderParts;
@@ -51,7 +51,7 @@ export class EmptyLeaders {
     this.#parts = parts;
   }
 
-  /** Nobody else may open the log meanwhile. */
+  /** While this is true, no other code may open the log. */
   isRewriting(topicId: Uuid, index: number): boolean {
     return this.#rewriting.has(keyOf(topicId, index));
   }
@@ -123,7 +123,7 @@ export class EmptyLeaders {
     }
   }
 
-  /** A partition that nothing shows to have had records stays available while the store is away. */
+  /** A partition with no evidence of earlier records stays available during a store outage. */
   async #findStart({ leaderEpoch, log }: Held): Promise<RemoteStart | null> {
     const { catalog, context, directory, downloads } = this.#parts;
     const id = { topic: log.topic, topicId: log.topicId, index: log.partition };
@@ -164,7 +164,7 @@ export class EmptyLeaders {
   }
 }
 
-/** Their markers were never uploaded, and no coordinator will write them again. Resolves to their number. */
+/** The markers of open transactions were never uploaded, and no coordinator resends them. Resolves to the count. */
 async function abortOpenTransactions(log: Log, leaderEpoch: LeaderEpoch): Promise<number> {
   const open = [...log.producers.activeProducers()].filter(
     ({ currentTxnStartOffset }) => currentTxnStartOffset >= 0,

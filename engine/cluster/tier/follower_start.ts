@@ -1,4 +1,4 @@
-/** Where a follower begins whose leader has the records that it lacks only in remote storage. */
+/** Finds a follower's start when the records that it lacks exist only in remote storage. */
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
@@ -41,7 +41,7 @@ export async function findRemoteStart(
   };
 }
 
-/** The end of a segment of the leader's lineage, from which on the leader has all records itself. */
+/** Chooses a segment of the leader's lineage after which the leader has all records locally. */
 async function chooseSegment(
   list: SegmentList,
   leader: TieredLeader,

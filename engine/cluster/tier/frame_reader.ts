@@ -52,7 +52,7 @@ export class FrameReader {
     return { bytes, downloadedBytes };
   }
 
-  /** After a failure, which a kept frame would repeat. */
+  /** Drops an object's cached frames after a failure, so that the retry downloads them again. */
   forget(key: string): void {
     for (const name of this.#kept.keys()) if (name.startsWith(key)) this.#drop(name);
   }

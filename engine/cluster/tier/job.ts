@@ -7,7 +7,7 @@ export interface JobPlace {
   readonly partition?: number;
 }
 
-/** Shorter failures are those of leader elections. */
+/** Shorter failures are expected during leader elections, and are not reported. */
 const FAILING_MS = 5_000;
 
 /** Job: recurring work of tiered storage, with a backoff after a KafkaError. */

@@ -11,13 +11,13 @@ import type { TopicImage } from "../metadata/image.ts";
 import { fileSource } from "./file_source.ts";
 import type { OtherBrokers, TierContext } from "./tier_context.ts";
 
-/** One partition of `__remote_log_metadata`, at its leader of the moment. Promises reject with KafkaError. */
+/** One partition of `__remote_log_metadata`, at its current leader. Promises reject with KafkaError. */
 export interface MetadataLog {
-  /** The end is behind all that was ever committed. */
+  /** The end offset is past every record that was ever committed. */
   offset(which: "start" | "end"): Promise<Offset>;
   /** Committed batches; the last may be incomplete. */
   read(from: Offset): Promise<Uint8Array>;
-  /** Resolves when the batch is committed. After a rejection it may be, or not. */
+  /** Resolves when the batch is committed. After a rejection the outcome is unknown. */
   append(batch: Uint8Array): Promise<void>;
 }
 
@@ -48,7 +48,7 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
       if (partition.leadership?.hasReachedEpoch === false)
         throw failure(index, ErrorCode.OFFSET_NOT_AVAILABLE);
       const { highWatermark, log } = partition;
-      // Local segments are deleted on the word of these records, whatever flush.mode is.
+      // These records allow local segments to be deleted, so they are fsynced regardless of flush.mode.
       if (log.syncedOffset < highWatermark) await log.flush();
       return highWatermark;
     },
@@ -61,7 +61,7 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
     },
     async append(batch) {
       if (partition.lacksReplicas) throw failure(index, ErrorCode.NOT_ENOUGH_REPLICAS);
-      // Not as a client, whom a nearly full disk refuses: copying is what frees it.
+      // A nearly full disk rejects client appends, but this one must pass, because uploads free the disk.
       const appended = partition.append([batch], "coordinator");
       if (!appended.ok) throw new KafkaError(appended.errorCode, appended.message);
       await within(clock, COMMIT_MS_MAX, partition.committed(appended), () => {

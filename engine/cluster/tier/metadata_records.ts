@@ -62,7 +62,7 @@ function framed(type: number, body: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(FRAME_VERSION, type, 0), body]);
 }
 
-/** Null: it says nothing of a segment. Throws WireError. */
+/** Returns null for a record that is not about a segment. Throws WireError. */
 export function decodeEvent(bytes: Uint8Array): MetadataEvent | null {
   const [frame, type, version] = [bytes[0], bytes[1], bytes[2]];
   if (frame === FRAME_VERSION && version === 0) {

@@ -19,7 +19,7 @@ export interface OwnerFile {
   readonly storeId: Uuid | null;
   /** The latest claims of this cluster. They prove ownership after the catalog was lost. */
   readonly claims: readonly Uuid[];
-  /** As the store had it then. */
+  /** The store's marker when the file was written. */
   readonly marker?: OwnerMarker | undefined;
   readonly location: StoreLocation | null;
 }
@@ -27,7 +27,7 @@ export interface OwnerFile {
 /** Matches no directory. */
 export const RESTORED_OWNER: OwnerFile = { directory: "restored", storeId: null, claims: [], location: null };
 
-/** The path tells a snapshot that is mounted elsewhere, which has the same inodes. */
+/** The path distinguishes a snapshot that is mounted elsewhere, which has the same inodes. */
 export function directoryIdentity(disk: Disk, dir: string): string {
   return `${disk.identityOf(`${dir}/${META_PROPERTIES_FILE}`)} ${disk.realPath(dir)}`;
 }

@@ -33,9 +33,9 @@ const REMEMBERED_CLAIMS = 16;
  * Owner: the Tier. Errors: promises reject with KafkaError, and leave the last verdict as it is.
  */
 export class Ownership {
-  /** Why this node only reads; null for an owner, and before the first check. */
+  /** Why this node is read-only; null for an owner, and before the first check. */
   refusal: string | null = null;
-  /** Asks the store now. */
+  /** Checks ownership against the store now. */
   readonly check = sharedRun(() => this.#check());
   readonly #context: TierContext;
   readonly #catalog: Catalog;
@@ -45,7 +45,7 @@ export class Ownership {
   #isFileStale = false;
   #isOwner = false;
   #takesOver: boolean;
-  /** The last one that this process has appended. */
+  /** The last claim that this process appended. */
   #ownClaim: Uuid | null = null;
   #marked: { readonly claim: Uuid; readonly sinceMs: number } | null = null;
   #checkedAtMs = -Infinity;
@@ -73,7 +73,7 @@ export class Ownership {
     return this.#file?.storeId ?? null;
   }
 
-  /** Asks the store only once per task interval, unless a node waits to be confirmed. */
+  /** An owner checks the store only once per task interval, unless another node awaits confirmation. */
   async poll(): Promise<void> {
     const { clock, intervalMs } = this.#context;
     const { ids } = await this.#catalog.claims();
@@ -81,7 +81,7 @@ export class Ownership {
     if (!this.#isOwner || !isFresh || ids.at(-1) !== this.#marked?.claim) await this.check();
   }
 
-  /** Before a deletion, and before a copy counts. */
+  /** Rejects unless this node is an owner. Required before a deletion, and before a copy counts as finished. */
   async confirm(): Promise<void> {
     await this.check();
     if (!this.#isOwner) throw new ObjectStoreError(this.refusal!);
@@ -105,7 +105,7 @@ export class Ownership {
     const storeId = (await this.#catalog.claims()).storeId ?? this.storeId ?? (await this.#storeIdOfTopics());
     const marker = storeId && (await notes.owner(storeId).read());
     if (storeId === null || marker === null) return this.#createMarker(storeId);
-    // After the marker: its writer has appended the claim before.
+    // Read the claims after the marker, because its writer appends the claim first.
     const { ids, storeId: recorded } = await this.#catalog.claims();
     const isKnown = ids.includes(marker.claim) || this.#file?.claims.includes(marker.claim) === true;
     if (!isKnown && !this.#takesOver) {
@@ -159,7 +159,7 @@ export class Ownership {
     return null;
   }
 
-  /** Of nodes that do this at once, perhaps in different stores, the first to reach the catalog wins. */
+  /** If nodes race here, possibly in different stores, the first to reach the catalog wins. */
   async #createMarker(known: Uuid | null): Promise<string | null> {
     const { host, notes, settings } = this.#context;
     if (known !== null && !this.#takesOver) {

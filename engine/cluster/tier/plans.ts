@@ -67,7 +67,7 @@ export function remoteBytes(list: SegmentList, log: TieredLog): number {
   return bytes;
 }
 
-/** An estimate where it is not the whole segment. */
+/** The result is an estimate for a partial segment. */
 function bytesWithin({ baseOffset, nextOffset, sizeBytes }: Extent, from: Offset, upTo: Offset): number {
   return Math.ceil((sizeBytes * (upTo - Math.max(from, baseOffset))) / (nextOffset - baseOffset));
 }
@@ -101,7 +101,7 @@ export function uncovered(ranges: Iterable<Gap>, wanted: Gap): Gap[] {
   return reached < wanted.upTo ? [...gaps, { from: reached, upTo: wanted.upTo }] : gaps;
 }
 
-/** Where a log starts whose first records exist nowhere: no later than a leader is known to have deleted. */
+/** Moves the log start past a leading gap, but only as far as a leader is known to have deleted. */
 export function startBehindGap(log: TieredLog, [first]: readonly Gap[], deletedUpTo: number): Offset {
   return first?.from === log.logStartOffset
     ? (Math.min(first.upTo, deletedUpTo) as Offset)

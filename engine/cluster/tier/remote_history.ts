@@ -25,9 +25,9 @@ interface OwnSurvey extends Survey {
   readonly isOfOwner: boolean;
 }
 
-/** A leader lists its partition in the store once in so many task intervals. */
+/** The number of task intervals between a leader's listings of its partition in the store. */
 const SURVEY_INTERVALS = 120;
-/** One that only reads learns of the owner's deletions in no other way. */
+/** A read-only leader lists more often, because it cannot otherwise learn of the owner's deletions. */
 const READER_SURVEY_INTERVALS = 4;
 
 /**
@@ -85,7 +85,7 @@ export class RemoteHistory {
     return isCurrent && survey.list === this.#catalog.listOf(this.id) ? survey : null;
   }
 
-  /** Until this log has records of its own at their offsets. */
+  /** Whether the store has records beyond this log's end. */
   get hasLaterRecords(): boolean {
     const { log, survey } = this;
     if (survey === null || log.config.uncleanLeaderElectionEnable) return false;
@@ -95,7 +95,7 @@ export class RemoteHistory {
     );
   }
 
-  /** Below the log start, although nobody has deleted records since the first note. */
+  /** Whether the copy starts below a log start that has not advanced since the first note. */
   isBeforeFirstNote({ baseOffset }: StoredCopy): boolean {
     const { logStartOffset } = this.log;
     return baseOffset < logStartOffset && logStartOffset <= (this.#firstOffset ?? logStartOffset);
@@ -164,7 +164,7 @@ export class RemoteHistory {
   async verifyCopies(list: SegmentList): Promise<void> {
     const [context, verdicts, { id, log }] = [this.#context, this.#verdicts, this];
     const isVerified = (segment: RemoteSegment): boolean => verdicts.get(segment) === true;
-    // A follower asks again in its next pass; a leader copies the records anew.
+    // For a missing copy, a follower retries in its next pass, and a leader uploads the records again.
     const lacking = new Set(this.survey?.absent);
     for (let from = log.localStartOffset; log === this.log && this.isTiered && this.#owner().isOwner;) {
       from = list.copiedUpTo(from, this.view, isVerified);
@@ -180,7 +180,7 @@ export class RemoteHistory {
     }
   }
 
-  /** The next `saveNote` writes in any case. */
+  /** Forces the next `saveNote` to write. */
   doubtNote(): void {
     this.#note = null;
   }

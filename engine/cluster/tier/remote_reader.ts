@@ -35,13 +35,13 @@ const NO_POSITION = { offset: -1 as Offset, file: null, position: 0 };
  *
  *   offset -> segment of this lineage -> outline -> chunk in the cache -> file ranges
  *
- * Each step that is not at hand throws PendingRead, and the read begins anew after the download.
+ * A cache miss at any step throws PendingRead, and the read restarts after the download.
  */
 export class RemoteReader implements RemotePart {
   readonly #context: TierContext;
   readonly #downloads: Downloads;
   readonly #replica: TieredReplica;
-  /** A fetch of many partitions asks each again whenever one of them has records. */
+  /** Caches the pending read, because a fetch polls all its partitions whenever one of them has records. */
   #waiting: { readonly read: RemoteRead; readonly pending: PendingRead } | null = null;
 
   constructor(context: TierContext, downloads: Downloads, replica: TieredReplica) {

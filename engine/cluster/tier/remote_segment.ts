@@ -26,7 +26,7 @@ export interface RemoteSegment {
   readonly nextOffset: Offset;
   readonly maxTimestamp: TimestampMs;
   readonly sizeBytes: number;
-  /** Who copied it. */
+  /** The broker that uploaded the segment. */
   readonly brokerId: number;
   /** When the copy began, by that broker's clock. */
   readonly copiedAtMs: number;
@@ -60,7 +60,7 @@ export function lastEpochOf({ epochs }: RemoteSegment): LeaderEpoch {
   return epochs.at(-1)?.epoch ?? NO_EPOCH;
 }
 
-/** Those that cover [from, upTo). */
+/** Returns the epochs that cover [from, upTo). */
 export function epochsWithin(epochs: readonly EpochEntry[], from: Offset, upTo: Offset): EpochEntry[] {
   const first = Math.max(0, countWhile(epochs, ({ startOffset }) => startOffset <= from) - 1);
   return epochs
@@ -72,9 +72,9 @@ export function epochsWithin(epochs: readonly EpochEntry[], from: Offset, upTo: 
 }
 
 /**
- * Up to where the segment holds this replica's records; its base offset if it holds none. Logs with the same
- * epoch at an offset are the same up to there, so what agrees is a prefix. The rest is of a leader whose
- * records an unclean election or a power cut has dropped.
+ * The offset up to which the segment matches this replica's log; its base offset if nothing matches. Logs with the same
+ * epoch at an offset are identical up to there, so the match is a prefix. The rest came from a leader whose records
+ * were lost in an unclean election or a power failure.
  */
 export function agreedEnd(segment: RemoteSegment, { epochs, logEndOffset }: Lineage): Offset {
   const end = Math.min(segment.nextOffset, logEndOffset) as Offset;

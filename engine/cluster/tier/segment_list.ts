@@ -4,7 +4,7 @@ import type { SegmentEvent } from "./metadata_records.ts";
 import { SegmentState, agreedEnd, countWhile } from "./remote_segment.ts";
 import type { Lineage, PartitionId, RemoteSegment } from "./remote_segment.ts";
 
-/** A segment with the offset up to which it is of a lineage. */
+/** A segment and the offset up to which it matches a lineage. */
 export interface AgreedSegment {
   readonly segment: RemoteSegment;
   readonly end: Offset;
@@ -24,7 +24,7 @@ export class SegmentList {
   readonly deleting = new Map<Uuid, RemoteSegment>();
   /** The highest end of a finished segment that a leader has deleted. */
   deletedUpTo = 0;
-  /** For each of `finished`: neither it nor one before it ends later. */
+  /** For each index of `finished`, an upper bound on the end offsets up to that index. */
   readonly #reach: number[] = [];
 
   constructor(partition: PartitionId) {
@@ -70,7 +70,7 @@ export class SegmentList {
     for (let next = at; reach[next] < segment.nextOffset; next++) reach[next] = segment.nextOffset;
   }
 
-  /** Mostly it is the oldest. */
+  /** The linear search is cheap, because the segment is usually the oldest. */
   #takeFinished(id: Uuid): RemoteSegment | undefined {
     const at = this.finished.findIndex((segment) => segment.id === id);
     if (at < 0) return undefined;
@@ -83,14 +83,14 @@ export class SegmentList {
     return countWhile(this.finished, ({ baseOffset }) => baseOffset <= offset);
   }
 
-  /** Finished ones, of any lineage. */
+  /** Returns the finished segments of any lineage that contain `offset`. */
   covering(offset: number): RemoteSegment[] {
     const first = countWhile(this.#reach, (reach) => reach <= offset);
     const near = this.finished.slice(first, this.#countUpTo(offset));
     return near.filter(({ nextOffset }) => nextOffset > offset);
   }
 
-  /** Of those that have this replica's record at `offset`, the latest: it may replace a lost or wrong one. */
+  /** Returns the latest copy of this replica's record at `offset`, since it may replace a lost or wrong one. */
   find(offset: number, lineage: Lineage): AgreedSegment | null {
     let best: AgreedSegment | null = null;
     for (const segment of this.covering(offset)) {
@@ -101,20 +101,20 @@ export class SegmentList {
     return best;
   }
 
-  /** One after the other from `offset` on, up to the first gap. */
+  /** Yields consecutive segments from `offset` up to the first gap. */
   *from(offset: number, lineage: Lineage): Generator<AgreedSegment> {
     for (let next = this.find(offset, lineage); next !== null; next = this.find(next.end, lineage))
       yield next;
   }
 
-  /** Those with `offset` that agree with the lineage up to their end. */
+  /** Returns the segments that contain `offset` and match the lineage up to their end. */
   wholeAt(offset: Offset, lineage: Lineage): RemoteSegment[] {
     return this.covering(offset).filter((each) => agreedEnd(each, lineage) === each.nextOffset);
   }
 
   /**
-   * The first offset from `offset` on that still has to be copied. A segment that agrees only in part does
-   * not count: no follower could start behind it.
+   * The first offset from `offset` on that still has to be copied. A partly matching segment does not count, because no
+   * follower could start after it.
    */
   copiedUpTo(offset: Offset, lineage: Lineage, counts: (segment: RemoteSegment) => boolean): Offset {
     for (let reached = offset; ;) {

@@ -3,7 +3,7 @@ import type { ByteRange } from "../../io/object_store.ts";
 import { OFFSET_ENTRY_BYTES, entryOffset, entryPosition } from "../../storage/segment/offset_index.ts";
 import type { RemoteSegment } from "./remote_segment.ts";
 
-/** It starts and ends between batches, so it can be verified by itself. */
+/** A chunk starts and ends at batch boundaries, so it can be verified on its own. */
 export interface ChunkPlace extends ByteRange {
   /** All its offsets lie in [from, upTo). */
   readonly from: Offset;
@@ -16,11 +16,11 @@ const POSITION = 0;
 const FROM = 1;
 /** No earlier slice has this offset, or a later one. */
 const INDEXED = 2;
-/** The same, as far as downloads have lowered it. Verification does not rely on them. */
+/** Like INDEXED, but lowered to the exact boundary by downloads. Verification does not use it. */
 const BOUNDARY = 3;
 const COLUMNS = 4;
 
-/** SegmentSlices: a segment cut at entries of its offset index. A chunk is a run of slices. */
+/** SegmentSlices: a segment split at entries of its offset index. A chunk is a run of slices. */
 export class SegmentSlices {
   readonly count: number;
   readonly #segment: RemoteSegment;
@@ -49,7 +49,7 @@ export class SegmentSlices {
     return new SegmentSlices(segment, rows);
   }
 
-  /** That slice has the offset, or the first batch of the next one has. */
+  /** The offset is in the returned slice, or in the first batch of the next one. */
   firstFor(offset: number): number {
     let [low, high] = [0, this.count];
     while (high - low > 1) {
@@ -60,7 +60,7 @@ export class SegmentSlices {
     return low;
   }
 
-  /** Of the slices [first, end). */
+  /** The byte and offset range of the slices [first, end). */
   place(first: number, end: number): ChunkPlace {
     const position = this.#rows[first * COLUMNS + POSITION]!;
     const length = (this.#rows[end * COLUMNS + POSITION] ?? this.#segment.sizeBytes) - position;

@@ -19,7 +19,7 @@ export interface OwnerMarker {
 /** All that a recovery needs to create the topic again. */
 export interface TopicNote {
   readonly name: string;
-  /** Of the owner; null while the topic waits for its `heir`. */
+  /** The owner's store ID; null while the topic waits for its `heir`. */
   readonly storeId: Uuid | null;
   /** The ID of the cluster that `recover-topics` has given the topic to. */
   readonly heir?: string;
@@ -58,7 +58,7 @@ class Note<Content extends object> {
     this.#types = types;
   }
 
-  /** Null: the store works, and has none. */
+  /** Resolves to null if the store reports that the object does not exist. */
   async read(): Promise<Content | null> {
     const bytes = await this.#objects.get(this.key).catch(nullIfMissing);
     if (bytes === null) return null;

@@ -1,4 +1,4 @@
-/** Where a leader without a log continues: behind the last record that the store has. */
+/** Finds where a leader without a log continues: after the last record in the store. */
 import type { Offset } from "../../core/model/offsets.ts";
 import { ObjectStoreError } from "../../io/object_store.ts";
 import { scans } from "../../io/scans.ts";
@@ -13,7 +13,7 @@ import type { PartitionNote } from "./store_notes.ts";
 import { describeCopies, listCopies } from "./stored_segments.ts";
 import type { TierContext } from "./tier_context.ts";
 
-/** Of the latest leader epoch, and of those the one that ends last. */
+/** Returns the segment with the latest leader epoch, breaking ties by the highest end offset. */
 export function lastSegment(
   segments: readonly RemoteSegment[],
   note: PartitionNote | null,
@@ -58,7 +58,7 @@ export async function findStoredEnd(
   return { ...start, producers: start.producers && openTransactionsOf(start.producers) };
 }
 
-/** The other producers have written on, and their old sequence numbers would get their next batch refused. */
+/** Drops the other producers: they have written since, and stale sequence numbers would reject their next batch. */
 function openTransactionsOf(snapshot: Uint8Array): Uint8Array | null {
   const { crc32c } = scans();
   const parsed = parseProducerSnapshot(snapshot, crc32c);

@@ -11,7 +11,7 @@ import type { StoredCopy } from "./stored_segments.ts";
 
 export interface StoredTopic {
   readonly topicId: Uuid;
-  /** Made up from the segments if `isGuessed`. */
+  /** Inferred from the segments if `isGuessed`. */
   readonly note: TopicNote;
   /** Kafka's plugin and earlier releases leave no note. */
   readonly isGuessed: boolean;
@@ -21,7 +21,7 @@ export interface StoredTopic {
 
 const KEEP_ALL = { "retention.ms": "-1", "retention.bytes": "-1" };
 
-/** By name. Leaves out topics that were deleted, or are no longer tiered. */
+/** Sorted by name. Omits topics that were deleted or are no longer tiered. */
 export async function storedTopics(notes: StoreNotes): Promise<StoredTopic[]> {
   const copies = Map.groupBy(
     (await listCopies(notes)).filter(isComplete),
@@ -73,7 +73,7 @@ export function recoveryRequest(
   };
 }
 
-/** For each partition that has any, the segment behind which a recovery continues. */
+/** For each partition with segments, the one after which a recovery continues. */
 export async function lastSegments(
   notes: StoreNotes,
   { copies }: StoredTopic,

@@ -23,9 +23,9 @@ export interface Survey {
   readonly absent: ReadonlySet<Uuid>;
   /** In the store, but not in the catalog. `segment` is undefined where the manifest is missing. */
   readonly unlisted: Map<Uuid, { readonly copy: StoredCopy; readonly segment: RemoteSegment | undefined }>;
-  /** Those of them whose offsets the log has from other segments. */
+  /** Unlisted segments whose offsets the log has from other segments. */
   readonly replaced: readonly RemoteSegment[];
-  /** Those with records beyond the log's copies, as after the restore of an earlier backup. */
+  /** Unlisted segments with records beyond the log's copies, as after restoring an earlier backup. */
   readonly later: readonly RemoteSegment[];
 }
 
@@ -42,7 +42,7 @@ export const LATER_RECORDS =
 
 const ADDED_AT_ONCE = 200;
 
-/** Writes only to the catalog, so a node that only reads does this too. Rejects with KafkaError. */
+/** Writes only to the catalog, so a read-only node does this too. Rejects with KafkaError. */
 export async function surveyPartition(
   context: TierContext,
   catalog: Catalog,

@@ -33,12 +33,12 @@ import { DirectTransfers } from "./transfers.ts";
 
 export interface TierFigures extends TierCounts {
   readonly cacheBytes: number;
-  /** Of the partitions that this node leads. */
+  /** Covers only the partitions that this node leads. */
   readonly topics: ReadonlyMap<string, { lagBytes: number; remoteBytes: number }>;
 }
 
 export interface TierParts extends Pick<EmptyLeaderParts, "directory" | "released"> {
-  /** It has no metadata and no partitions yet. */
+  /** The host has no metadata or partitions yet when the Tier is constructed. */
   readonly host: TierHost;
   readonly config: BrokerConfig;
   readonly logger: Logger;
@@ -65,8 +65,8 @@ const READ_FAILURE_MS = 60_000;
  * Tier: one node's tiered storage (KIP-405). It runs each replica's jobs at intervals, and copies as soon as
  * a leader has a sealed segment.
  *
- * Owner: the Store, from `start` to `stop`. Errors: the constructor throws UsageError and DiskFault; what
- * fails later is tried again, and shows in `problems`.
+ * Owner: the Store, from `start` to `stop`. Errors: the constructor throws UsageError and DiskFault; later failures are
+ * retried and reported in `problems`.
  */
 export class Tier {
   readonly emptyLeaders: EmptyLeaders;
@@ -92,7 +92,7 @@ export class Tier {
     const { clock, random } = host.environment;
     const setup = storeSetup(settings.address);
     const direct = new DirectTransfers(objects ?? openObjects(setup, clock, random), clock);
-    // No other thread can reach a store that the platform has given.
+    // An object store injected by the platform is not accessible from other threads.
     const transfers = objects ? direct : new TransferThread({ setup, logger, fallback: direct });
     const context = (this.#context = new TierContext(host, settings, transfers, logger));
     const catalog = (this.#catalog = new Catalog(context));
@@ -110,7 +110,7 @@ export class Tier {
     };
   }
 
-  /** For each partition, once: any topic may become tiered. */
+  /** Called once for every partition, because any topic may become tiered. */
   remotePartOf(partition: Partition): RemotePart {
     const context = this.#context;
     const replica = new TieredReplica(context, this.#catalog, partition, () =>
@@ -137,7 +137,7 @@ export class Tier {
     this.#cancelTicks = clock.every(Math.min(TICK_MS_MAX, intervalMs), () => this.#tick());
   }
 
-  /** Its owner must end what it waits for: partitions and connections to other brokers. */
+  /** The owner must also close the partitions and broker connections that running jobs wait for. */
   async stop(): Promise<void> {
     this.#cancelTicks();
     await this.#context.stop();
@@ -184,7 +184,7 @@ export class Tier {
     return owner;
   }
 
-  /** Also those without a replica here. */
+  /** Includes topics without a replica on this node. */
   async #takeOverTopics(): Promise<void> {
     await inGroups(this.#topics(), ({ id }) => this.#ownerOf(id).takeOver());
     const advice = `leave out --take-over (${TAKE_OVER}) from now on, or a copy would take over too`;
@@ -214,7 +214,7 @@ export class Tier {
     return (this.#scanned = { image, topics: topicsWithCopies(image) }).topics;
   }
 
-  /** It opens them, if nobody else has. */
+  /** Opens the partitions that are not open yet. */
   *#replicas(): Generator<ReplicaJobs> {
     for (const topic of this.#topics()) {
       for (const index of topic.partitions.keys()) {

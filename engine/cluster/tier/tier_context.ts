@@ -28,7 +28,7 @@ export interface TierHost {
   readonly image: MetadataImage;
   readonly config: BrokerConfig;
   readonly partitions: { find(topic: string, index: number): Partition | undefined };
-  /** Null: this node is alone. */
+  /** Null on a single node. */
   readonly peers: OtherBrokers | null;
   createTopics(
     requests: readonly TopicRequest[],
@@ -47,7 +47,7 @@ export interface OtherBrokers {
   ): Promise<ValueOfFields<S>>;
 }
 
-/** Since the start. */
+/** Totals since startup. */
 export interface TierCounts {
   copiedBytes: number;
   downloadedBytes: number;
@@ -57,7 +57,7 @@ export interface TierCounts {
 
 const STALE_INTERVALS = 20;
 
-/** TierContext: what all parts of one node's tiered storage share, and the waits that its stop ends. */
+/** TierContext: the shared state of a node's tiered storage, and the waits that shutdown cancels. */
 export class TierContext {
   readonly host: TierHost;
   readonly settings: RemoteSettings;
@@ -110,13 +110,13 @@ export class TierContext {
     if (this.#lifetime.isStopped) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker is stopping");
   }
 
-  /** Rejects with KafkaError at a stop. */
+  /** Rejects with KafkaError on shutdown. */
   async sleep(ms: number): Promise<void> {
     await this.#lifetime.sleep(ms);
     this.requireRunning();
   }
 
-  /** Resolves when so many more bytes are within the configured rate. */
+  /** Throttles a transfer of `bytes` to the configured rate. */
   async pace(way: "upload" | "download", bytes: number): Promise<void> {
     const rate =
       way === "upload"
@@ -131,7 +131,7 @@ export class TierContext {
     if (waitMs >= 1) await this.sleep(waitMs);
   }
 
-  /** `stop` waits for it. A KafkaError is for whoever awaits the task; any other ends the process. */
+  /** Makes `stop` wait for the task. The caller handles a KafkaError; any other error ends the process. */
   track<Result>(task: Promise<Result>): Promise<Result> {
     this.#lifetime.track(task.catch(onlyKafkaErrors));
     return task;

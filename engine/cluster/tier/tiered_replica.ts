@@ -67,7 +67,7 @@ export class TieredReplica {
     return this.history.view;
   }
 
-  /** Of sealed segments, on the leader. */
+  /** The bytes of sealed segments that await upload; 0 on a follower. */
   get lagBytes(): number {
     if (!this.partition.isLed || !isOffloaded(this.log.config)) return 0;
     return uncopiedOf(this.log).reduce((sum, { local }) => sum + local.readableBytes, 0);
@@ -174,7 +174,7 @@ export class TieredReplica {
     const copiedUpTo = gap?.from ?? (Math.max(this.log.tiering.copiedUpTo, view.logStartOffset) as Offset);
     const isStale = (segment: RemoteSegment): boolean => this.#catalog.isStale(segment);
     const leader = { ...view, ...this.#retention, leaderEpoch: survey.leaderEpoch, copiedUpTo, isStale };
-    // What an interrupted upload or deletion has left says nothing about where its records end.
+    // The remains of an interrupted upload or deletion do not show where their records end.
     const isLeftOver = (copy: StoredCopy): boolean =>
       gap === undefined &&
       !isComplete(copy) &&
@@ -239,7 +239,10 @@ export class TieredReplica {
     }
   }
 
-  /** Otherwise a restart would look for these records in the store. A full disk is freed all the same. */
+  /**
+   * Checkpoints the log start, or a restart would look for deleted records in the store. Errors are ignored so that a
+   * full disk is still freed.
+   */
   async #persistStart(): Promise<void> {
     const { log } = this;
     const { logStartOffset, sealedSegments } = log;

@@ -24,7 +24,7 @@ export class TopicOwner {
   readonly #topicId: Uuid;
   readonly #check = sharedRun(() => this.#update());
   #takesOver = false;
-  /** Null: not checked yet, or another cluster's. */
+  /** Null if the topic is unchecked or belongs to another cluster. */
   #checkedAtMs: number | null = null;
 
   constructor(context: TierContext, ownership: Ownership, topicId: Uuid) {
@@ -38,7 +38,7 @@ export class TopicOwner {
     return this.#ownership.isOwner && this.#checkedAtMs !== null;
   }
 
-  /** Resolves to false while the whole node only reads, which the Tier reports. */
+  /** Resolves to false while the whole node is read-only, which the Tier reports. */
   async poll(): Promise<boolean> {
     if (!this.#ownership.isOwner) return false;
     const { clock, intervalMs } = this.#context;
@@ -47,13 +47,13 @@ export class TopicOwner {
     return true;
   }
 
-  /** Asks the store now, for the node and for the topic. */
+  /** Checks ownership of both the store and the topic now. */
   async confirm(): Promise<void> {
     await this.#ownership.confirm();
     await this.#check();
   }
 
-  /** After an upload, which is too costly to discard for one failed request. */
+  /** Retries once, because a completed upload is too costly to discard for one failed request. */
   confirmStore(): Promise<void> {
     return this.#ownership.confirm().catch(() => this.#ownership.confirm());
   }

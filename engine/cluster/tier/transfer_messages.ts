@@ -20,7 +20,7 @@ export type SentError =
   | Pick<ObjectStoreError, "isMissing" | "message">
   | { readonly errorCode: ErrorCode; readonly message: string };
 
-/** Throws any error but a KafkaError on. */
+/** Rethrows any error other than a KafkaError. */
 export function sentError(error: unknown): SentError {
   if (error instanceof DiskFault) {
     return { path: error.path, stage: error.stage, systemCode: error.systemCode };

@@ -9,7 +9,7 @@ import type { FromThread, SentError, ToThread } from "./transfer_messages.ts";
 import type { Local, Transfers } from "./transfers.ts";
 
 export interface WorkerParts {
-  /** The path of its program. Throws where there is none. */
+  /** Returns the path of the Worker's script, or throws if there is none. */
   readonly entry: () => string;
   readonly setup: StoreSetup;
   /** Does the work where no Worker starts, as in an application's own bundle. */
@@ -26,9 +26,9 @@ interface Call extends PromiseWithResolvers<unknown> {
 const CLOSE_MS_MAX = 5_000;
 
 /**
- * TransferWorker: one Worker, and the calls that it has not answered. The first call starts it.
+ * TransferWorker: one Worker and its pending calls. The first call starts it.
  *
- * Errors: what is no KafkaError is a bug on either thread, and ends the process.
+ * Errors: anything but a KafkaError, on either thread, is a bug and ends the process.
  */
 export class TransferWorker {
   readonly #parts: WorkerParts;
@@ -55,7 +55,7 @@ export class TransferWorker {
       for (const { reject } of this.#calls.values()) reject(new ObjectStoreError("the store is closed"));
     });
     await ended.finally(cancel);
-    // Nothing ends a thread that waits for a disk.
+    // A thread that is blocked on disk I/O cannot be terminated.
     if (this.#isAbandoned) worker.hold(false);
     else await worker.terminate();
   }

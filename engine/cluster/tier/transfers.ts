@@ -17,8 +17,8 @@ import type { RemoteSegment } from "./remote_segment.ts";
 import type { ChunkPlace } from "./segment_slices.ts";
 
 /**
- * Transfers: all that tiered storage does with the store, and with the bytes on their way. Apart from
- * Local, arguments and results are plain data, so another thread can do the work (transfer_thread.ts).
+ * Transfers: the object store I/O and data processing of tiered storage. Apart from Local, arguments and results are
+ * plain data, so another thread can do the work (transfer_thread.ts).
  *
  * Errors: calls reject with KafkaError.
  */
@@ -40,7 +40,7 @@ export interface Transfers extends Pick<ObjectStore, "get" | "remove" | "removeU
 
 /** What a call needs to use a local file. */
 export interface Local {
-  /** Of the directory that has the file. A fault latches there, and in no other. */
+  /** The disk of the file's directory. A fault latches only this disk. */
   readonly disk: Pick<Disk, "file" | "freeBytesSoon" | "makeDirectorySoon" | "report" | "statSoon">;
   /** Awaited before each read of an upload. Its rejection ends the upload. */
   readonly permit?: (bytes: number) => Promise<void>;
@@ -138,7 +138,7 @@ export class DirectTransfers implements Transfers {
 
   async makeCacheFolder(path: string, { disk }: Local): Promise<void> {
     if ((await disk.statSoon(path))?.isDirectory === true) return;
-    // A data directory does not open with a folder that it does not know.
+    // An unknown folder would prevent a data directory from opening.
     const marker = path.replace(/[^/]*\/*$/, META_PROPERTIES_FILE);
     if (!path.endsWith(`/${REMOTE_INDEX_DIRECTORY}`) && (await disk.statSoon(marker)) !== null) {
       throw new DiskFault("mkdir", path, "IN_DATA_DIRECTORY");

@@ -31,11 +31,11 @@ export interface Upload {
   /** Below that of `local` when the copy also stands for empty segments before it. */
   readonly baseOffset: Offset;
   readonly nextOffset: Offset;
-  /** Throws KafkaError once this node may not go on. */
+  /** Throws KafkaError once this node must abort the upload. */
   requireLeading(): void;
   /** Rejects unless the objects have gone to this cluster's store. */
   confirmStore(): Promise<void>;
-  /** Told of a copy that is certain never to be finished. */
+  /** Called for a copy that will never be finished. */
   abandon(segment: RemoteSegment): void;
 }
 
@@ -56,7 +56,7 @@ export async function uploadSegment(
     const permit = (bytes: number): Promise<void> => context.pace("upload", bytes).then(requireLeading);
     await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
     await transfers.put(keys.indexes, joinIndexes(indexes));
-    // A rebuilt catalog takes every copy with a manifest for a valid one, and the upload was a second read.
+    // Verify again: the upload reread the file, and a rebuilt catalog trusts every copy with a manifest.
     await verifiedFile(context, upload);
     requireLeading();
     await transfers.put(keys.manifest, manifest);
