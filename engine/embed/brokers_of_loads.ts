@@ -6,17 +6,14 @@ interface Started {
   readonly address: string;
   readonly options: string;
   readonly broker: Promise<EmbeddedBroker>;
-  /** The last one whose code asked for it. */
+  /** The latest load that requested this broker. */
   load: number;
 }
 
 /**
- * BrokersOfLoads: the brokers that a program has started, each with the load of the program that asked for
- * it. When `bun --hot` loads it anew, nobody has closed those of before, and their ports are taken: a call
- * with the same options is given the broker that runs; one with others for the same address closes it, and
- * starts its own.
- *
- * Brokers that one load starts know nothing of each other.
+ * Tracks each broker with the program load that started it. After a `bun --hot` reload, earlier brokers still hold
+ * their ports. A call with the same options reuses the running broker; a call with different options for the same
+ * address closes it and starts a new one. Brokers started by the same load are independent.
  */
 export class BrokersOfLoads {
   #loads = 0;

@@ -1,9 +1,9 @@
 import { UsageError } from "../core/model/errors.ts";
 
-/** Before it, memory that was lent to native functions could move: reads failed with EFAULT. */
+/** Older versions can move memory that native functions are using, so reads fail with EFAULT. */
 const BUN_MIN = "1.4.0";
 
-/** Throws UsageError, rather than have an older Bun fail somewhere on the way. Undefined: another runtime. */
+/** Throws UsageError so that an old Bun fails early. `version` is undefined on other runtimes. */
 export function requireBun(version: string | undefined): void {
   if (version === undefined || rankOf(version) >= rankOf(BUN_MIN)) return;
   const advice = "run `bun upgrade`, or start this program with `npx bun FILE`";

@@ -1,9 +1,9 @@
 /**
- * What `import "millrace"` gives: the API of index.ts, one for a process however often it is loaded.
+ * The entry point of `import "millrace"`: one instance of the index.ts API per process.
  *
- * `bun --hot` evaluates all modules anew and keeps `globalThis`. Code of before and after would each believe
- * itself to own the data directory, and not know each other's errors; so the engine that is there goes on,
- * with its open logs. Another version keeps to itself, and is told that the directory is taken.
+ * `bun --hot` re-evaluates all modules but keeps `globalThis`. Two instances would both claim the data directory and
+ * have distinct error classes, so a reload reuses the running engine and its open logs. A different version gets its
+ * own engine, which finds the directory locked.
  */
 import { version } from "../../package.json";
 import { BrokersOfLoads } from "./brokers_of_loads.ts";

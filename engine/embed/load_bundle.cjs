@@ -1,13 +1,13 @@
 // Loads the bundle for Node.js and Deno, or says in one line why not. Old runtimes must be able to parse this.
 
-// Node.js has zstd since these; Deno's node:fs gives the system's own descriptors since this one.
+// These are the first Node.js versions with zstd, and the first Deno whose node:fs returns OS file descriptors.
 const NODE_MIN = [22, 15];
 const NODE_23_MIN = [23, 8];
 const DENO_MIN = [2, 8];
 
 function refuse(message) {
   const error = new Error(message);
-  error.stack = `Error: ${message}`; // where this stands helps nobody
+  error.stack = `Error: ${message}`; // a stack trace would not help the user
   throw error;
 }
 

@@ -1,4 +1,4 @@
-// What `millrace` is under Node.js and Deno. An import is linked by these names before it is evaluated.
+// The `millrace` entry point for Node.js and Deno. Exports are explicit because imports link before evaluation.
 const engine = require("./load_bundle.cjs");
 
 exports.AppendAborted = engine.AppendAborted;

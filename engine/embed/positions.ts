@@ -21,20 +21,19 @@ export interface Position {
   save(next: number): Promise<void>;
 }
 
-/** Longer than any log lives. Without an expiry an offset goes when its group has been idle for a week. */
+/** Effectively forever. By default, an offset expires once its group has been idle for a week. */
 const RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
-/** Of requests that name topics by id, so that an offset is never taken for one of a topic of old. */
+/** This version identifies topics by id, so a recreated topic never inherits an old offset. */
 const API_VERSION = 10;
 
 /**
- * Positions: those of one open log, kept by the coordinator of groups that brokers of this process share.
- *
- * Owner: the log, which closes them before it lets the store go.
+ * The positions of one open log, stored by the group coordinator that this process's brokers share.
+ * Owner: the log, which closes them before it releases the store.
  */
 export class Positions {
   readonly #partition: Partition;
   readonly #coordinators: Coordinators;
-  /** Settled after all before it. */
+  /** Settles after all earlier saves. */
   #lastSave: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -44,10 +43,10 @@ export class Positions {
     this.#coordinators.start();
   }
 
-  /** After what is being saved. */
+  /** Waits for pending saves. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#lastSave.catch(() => {}); // whoever saved hears of it
+    await this.#lastSave.catch(() => {}); // the caller of `save` gets the error
     this.#coordinators.stop();
   }
 

@@ -2,16 +2,14 @@ import type { TakeField } from "../core/model/records.ts";
 import { BLOCK_BYTES } from "../io/small_arrays.ts";
 
 /**
- * Fields up to this size are copied out of what was read: the runtime keeps typed arrays of so many bytes in
- * its own heap, where one costs less than a view of other memory.
+ * Fields up to this size are copied out of the read buffer. The runtime allocates such small typed arrays on its own
+ * heap, which is cheaper than a view of external memory.
  */
 const COPIED_BYTES_MAX = 1000;
 
 /**
- * ReadMemory: where one read after the other puts its bytes.
- *
- * The same memory serves again for as long as nobody holds a view of it: memory that is new costs more than
- * to read into it (bench/micro/embed.bench.ts).
+ * The buffer for consecutive reads. It is reused unless a view of it was handed out, because allocating a buffer costs
+ * more than reading into it (bench/micro/embed.bench.ts).
  */
 export class ReadMemory {
   readonly #copy: TakeField;
@@ -27,7 +25,7 @@ export class ReadMemory {
     this.#copy = copy;
   }
 
-  /** What `room` gave before is over, but for the fields taken of it. */
+  /** Invalidates the previously returned buffer. Fields extracted from it stay valid. */
   room(byteCount: number): Uint8Array {
     this.#blockSource = null;
     if (this.#isHeld || this.#bytes.length < byteCount) {
@@ -37,7 +35,7 @@ export class ReadMemory {
     return this.#bytes.length === byteCount ? this.#bytes : this.#bytes.subarray(0, byteCount);
   }
 
-  /** A field for good. */
+  /** Extracts a field that stays valid after later reads. */
   readonly field: TakeField = (bytes, start, end) => {
     if (end - start <= COPIED_BYTES_MAX) {
       return BLOCK_BYTES === 0 ? this.#copy(bytes, start, end) : this.#inBlock(bytes, start, end);

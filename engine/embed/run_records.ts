@@ -18,23 +18,22 @@ export interface RunReading {
   /** A batch may begin before the offset that was asked for. */
   readonly from: Offset;
   readonly codecs: Codecs;
-  /** For fields that lie in the run itself; what was unpacked has memory of its own, and gives views. */
+  /** Extracts fields of uncompressed batches. Decompressed batches own their memory, so their fields are views. */
   readonly takeField: TakeField;
-  /** Whether nobody wants any more records. */
+  /** Whether the reader has stopped. */
   readonly isOver: () => boolean;
-  /** The error for a batch, told with its offset. */
+  /** Creates the error for the corrupt batch at `offset`. */
   readonly damaged: (offset: Offset, reason: string, cause: unknown) => Error;
 }
 
 /**
- * Batches whose stored records are larger are unpacked off the loop, which the smaller ones hold for a
- * fifth of a millisecond at most; the way to a thread and back costs about half of that
- * (bench/micro/embed.bench.ts).
+ * Larger batches are decompressed off the event loop. Smaller ones block it for at most 0.2 ms, and a round trip to a
+ * thread costs about half of that (bench/micro/embed.bench.ts).
  */
 const UNPACK_NOW_BYTES_MAX = 32 * 1024;
 
 /**
- * RunRecords: the records of a run, one after the other.
+ * Iterates over the records of a run.
  *
  *   next() ... next() null | unpackOffLoop() | next() ... next() null, isAtEnd
  */
@@ -54,7 +53,7 @@ export class RunRecords implements RecordSource {
     return this.#records === null && this.#at === this.#run.spans.length;
   }
 
-  /** Null: the run is at its end, or at a batch that is to be unpacked off the loop. */
+  /** Returns null at the end of the run, or at a batch that must be decompressed off the event loop. */
   next(): StoredRecord | null {
     const { from, isOver } = this.#reading;
     try {
@@ -104,7 +103,7 @@ export class RunRecords implements RecordSource {
     this.#records = new RecordCursor(this.#run.bytes, start, unpacked, takeField);
   }
 
-  /** What is wrong inside a batch is told with its offset; the batch is the one before #at. */
+  /** Adds the batch's offset to a decoding error. The failing batch is the one before #at. */
   #blamed(error: unknown): unknown {
     if (!(error instanceof RecordsError || error instanceof CompressionError)) return error;
     const { start } = this.#run.spans[this.#at - 1]!;

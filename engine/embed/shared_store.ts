@@ -5,10 +5,10 @@ import { openAlone } from "../cluster/store/store_opening.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import { systemDisk } from "../io/system/disk_system.ts";
 
-/** By the real path of their directory. */
+/** Keyed by the real path of the data directory. */
 const STORES = new SharedInstances<Store>();
 
-/** Opens a directory of this machine as `openAlone` does. All who open it in this process share one Store. */
+/** Opens a local directory like `openAlone`. All callers in this process share one Store per directory. */
 export function openSharedStore(options: Omit<StoreOptions, "disk">): Promise<Store> {
   const disk = systemDisk({ readOnly: false, isEmbedded: true });
   makeDirectories(disk, options.dir);

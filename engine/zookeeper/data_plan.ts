@@ -1,4 +1,4 @@
-/** What a ZooKeeper server does with the data that it finds at a start. No I/O. */
+/** Decides what a ZooKeeper server does with the data that it finds at startup. Performs no I/O. */
 import { DataDirectoryError } from "../core/model/errors.ts";
 import type { ZooConfig } from "./zoo_cfg.ts";
 
@@ -28,7 +28,7 @@ export interface FoundData {
   readonly hasInitializeFile: boolean;
 }
 
-/** "copy": start empty, and found nothing. */
+/** "copy": start empty and replicate from a leader, without bootstrapping a quorum. */
 export type DataPlan = "open" | "import" | "copy";
 
 type Place = Pick<ZooConfig, "autocreates" | "dataDir" | "logDir" | "servers">;

@@ -26,7 +26,7 @@ export interface StoredZnodes {
   readonly loss: string | null;
 }
 
-/** Reads the whole log, committed or not, as far as it is intact. Also beside a running server. */
+/** Reads the whole log, committed or not, as far as it is intact. Safe while a server is running. */
 export function readZnodes(disk: Disk, folder: string): StoredZnodes {
   const state = new ZnodeState();
   const committedOffset = readCommitMark(disk, folder);
@@ -55,7 +55,7 @@ export function replay(state: ZnodeState, bytes: Uint8Array, untilMs = Infinity)
 /** Begins a new history with the tree of `state`: without its sessions and voters. It changes that tree. */
 export function writeFreshStart(disk: Disk, folder: string, state: ZnodeState, nowMs: TimestampMs): void {
   const { position, sessions, tree } = state;
-  // By the time, so that a second restore of one backup is ahead of the first.
+  // The offset is derived from the time, so that a second restore of a backup is ahead of the first.
   const endOffset = Math.max(state.zxid + ZXIDS_SKIPPED, Math.floor(nowMs) * 1000) as Offset;
   for (const session of sessions.keys()) tree.deleteEphemerals(session, endOffset);
   const id = { endOffset, epoch: (position.epoch + EPOCHS_SKIPPED) as LeaderEpoch };

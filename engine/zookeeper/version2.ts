@@ -1,6 +1,6 @@
 /**
- * Reads the `version-2` folders of an Apache ZooKeeper: its newest whole snapshot, and the log behind that. A
- * snapshot is fuzzy, so a transaction may find its work done already. Errors: DataDirectoryError.
+ * Reads the `version-2` folders of an Apache ZooKeeper: its newest complete snapshot and the log after it. A
+ * snapshot is fuzzy, so a transaction may already be reflected in it. Errors: DataDirectoryError.
  */
 import { readInt32, readUint32 } from "../core/base/int64.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
@@ -18,7 +18,7 @@ import { OPEN_ACL, Op } from "./wire/protocol.ts";
 export interface Imported {
   /** Without ephemeral znodes: sessions cannot be carried over. */
   readonly tree: Tree;
-  /** Later than all that ZooKeeper has given out. */
+  /** Higher than any zxid that ZooKeeper has issued. */
   readonly zxid: number;
 }
 
@@ -98,7 +98,7 @@ export function readVersion2(disk: Disk, place: Version2Place): Imported {
     if (node.owner === 0) tree.link(node);
     else parent!.pzxid = last + 1;
   }
-  // It names ZooKeeper's servers, and Curator would connect to those.
+  // This znode lists ZooKeeper's servers, and Curator would connect to those.
   const config = tree.get("/zookeeper/config");
   if (config?.data?.length) tree.setData(config, new Uint8Array(0), last + 1, config.mtime);
   return { tree, zxid: last + 1 };
@@ -141,7 +141,7 @@ function newestSnapshot(disk: Disk, files: readonly Numbered[], dir: string): Sn
   throw damaged(`${dir}/version-2`, "it has no whole snapshot");
 }
 
-/** Null: it is damaged. */
+/** Returns null if the snapshot is corrupt. */
 function readSnapshot(bytes: Uint8Array): Map<string, Znode> | null {
   if (new JuteReader(bytes).int() !== SNAPSHOT_MAGIC) return null;
   const reader = new JuteReader(bytes, FILE_HEADER_BYTES);
@@ -162,14 +162,14 @@ function readSnapshot(bytes: Uint8Array): Map<string, Znode> | null {
   return adler32(bytes.subarray(0, reader.at)) === reader.long() && nodes.has(ROOT) ? nodes : null;
 }
 
-/** From the halves of ZooKeeper's `ephemeralOwner`. */
+/** Decodes the two halves of ZooKeeper's `ephemeralOwner`. */
 function lifeOf(high: number, low: number): Pick<Znode, "owner" | "ttlMs"> {
   if (high === -(2 ** 31) && low === 0) return { owner: 0, ttlMs: CONTAINER };
   if (high >>> 8 === 0xff0000) return { owner: 0, ttlMs: (high & 0xff) * 2 ** 32 + low };
   return { owner: high === 0 && low === 0 ? 0 : EPHEMERAL, ttlMs: 0 };
 }
 
-/** A transaction that is cut off ends the file: ZooKeeper died before it had acknowledged that one. */
+/** A truncated transaction ends the file: ZooKeeper crashed before acknowledging it. */
 function* transactionsOf(bytes: Uint8Array, path: string): Generator<JuteReader> {
   if (bytes.length < FILE_HEADER_BYTES) return;
   if (new JuteReader(bytes).int() !== LOG_MAGIC) throw damaged(path, "it is no transaction log");

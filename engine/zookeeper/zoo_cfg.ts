@@ -1,4 +1,4 @@
-/** ZooKeeper's configuration file. Java's system properties may stand in it, too. */
+/** Parses ZooKeeper's configuration file, which may also contain Java system properties. */
 import type { HostAndPort } from "../core/config/member_config.ts";
 import type { ClientPort, ZooSettings } from "./server/zoo_server.ts";
 import { readLoginRules } from "./zoo_logins.ts";
@@ -11,7 +11,7 @@ import type { QuorumTls } from "./zoo_tls.ts";
 
 export type { QuorumTls };
 
-/** What holds wherever the znodes are served. */
+/** The settings common to `millrace zookeeper` and `serve`. */
 export interface ZooService extends ZooSettings, Findings {
   readonly tickMs: number;
   readonly reapMs: number;
@@ -24,7 +24,7 @@ export interface ZooConfig extends ZooService {
   /** Where the log is kept: `dataLogDir`, or else `dataDir`. */
   readonly logDir: string;
   readonly id: number;
-  /** Their addresses for each other. Empty: this server is alone. */
+  /** Peer addresses by server id. Empty for a standalone server. */
   readonly servers: ReadonlyMap<number, HostAndPort>;
   readonly listensEverywhere: boolean;
   /** TLS between the servers; null: plaintext. */
@@ -33,13 +33,13 @@ export interface ZooConfig extends ZooService {
   readonly autocreates: boolean;
   /** `snapshot.trust.empty`: whether ZooKeeper's transaction logs are complete without a snapshot. */
   readonly trustsEmptySnapshot: boolean;
-  /** Of ZooKeeper's Prometheus provider; null: it is not configured. */
+  /** The address of ZooKeeper's Prometheus provider; null: it is not configured. */
   readonly metrics: HostAndPort | null;
 }
 
 const REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Throws UsageError with all that is wrong. */
+/** Throws a UsageError that lists all problems. */
 export function readZooConfig(properties: ReadonlyMap<string, string>, readText: ReadText): ZooConfig {
   const file = new ZooProperties(properties, readText);
   const dataDir =
@@ -65,7 +65,7 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
   };
 }
 
-/** The same inside `serve`, whose data directory and cluster hold. Throws UsageError. */
+/** Reads the configuration for `serve`, which supplies the data directory and cluster. Throws UsageError. */
 export function readHostedConfig(properties: ReadonlyMap<string, string>, readText: ReadText): ZooService {
   const file = new ZooProperties(properties, readText);
   for (const name of [...file.names(OF_OWN_NODE), ...file.names(SERVER_NAME)]) {

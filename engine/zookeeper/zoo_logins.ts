@@ -1,4 +1,4 @@
-/** The settings of zoo.cfg about who may log in, and who must. */
+/** The authentication settings of zoo.cfg. */
 import { parseJaasFile } from "../core/config/jaas.ts";
 import { JAAS_FILE_PROPERTY, jaasFilePath } from "../core/config/jvm_options.ts";
 import { plainUsers } from "../core/config/listener_security.ts";

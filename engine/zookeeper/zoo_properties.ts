@@ -1,4 +1,4 @@
-/** Typed access to ZooKeeper's properties, and the verdict on those that nothing has read. */
+/** Typed access to ZooKeeper's properties, and validation of those that were never read. */
 import { UsageError } from "../core/model/errors.ts";
 
 /** The text of a file, or null. */
@@ -12,7 +12,7 @@ export interface Findings {
   readonly warnings: readonly string[];
 }
 
-/** They tune what Millrace does not have, or does by itself. */
+/** These settings tune features that Millrace lacks or manages automatically. */
 const WITHOUT_EFFECT = new RegExp(
   `^(${[
     "initLimit",
@@ -48,10 +48,7 @@ const WITHOUT_EFFECT = new RegExp(
 
 const OFF = /^(false|no|)$/i;
 
-/**
- * To go on without these would be less safe, or behave otherwise, than the file says. The advice must not
- * lead to an open server either.
- */
+/** Ignoring these would weaken security or change behaviour. The advice must not lead to an open server either. */
 const UNSUPPORTED: readonly (readonly [name: RegExp, advice: string, allowed?: RegExp])[] = [
   [/^(enforceQuota|skipACL|reconfigEnabled|observerMasterPort|oraclePath|(group|weight)\.\d+)$/, "remove it"],
   [/^sslQuorum$/, "inside `serve`, give the controller listener TLS instead"],
@@ -69,7 +66,7 @@ const UNSUPPORTED: readonly (readonly [name: RegExp, advice: string, allowed?: R
   [/^(letAnySaslUserDoX|security\.auth_to_local)$/, "give the users' full names in ACLs instead"],
 ];
 
-/** Settings whose loss would leave a server open or alone, so that a wrong case is more than a warning. */
+/** Ignoring these would leave a server unsecured or standalone, so wrong capitalization is an error. */
 const ESSENTIAL = [
   "sslQuorum",
   "secureClientPort",
@@ -83,7 +80,7 @@ export function withoutPrefix(properties: Iterable<readonly [string, string]>): 
   return new Map(Array.from(properties, ([name, value]) => [name.replace(/^zookeeper\./, ""), value.trim()]));
 }
 
-/** Remembers what was asked for, and what is wrong. */
+/** Tracks which properties were read, and collects problems. */
 export class ZooProperties {
   readonly problems: string[] = [];
   readonly warnings: string[] = [];

@@ -45,7 +45,7 @@ export function readServers(file: ZooProperties): Map<number, ServerLine> {
 
 const NO_OBSERVERS = "observers are not supported: make it a participant in every server's configuration";
 
-/** A text says what is wrong. */
+/** Returns an error message if the line is invalid. */
 function parseServer(text: string): ServerLine | string {
   const [, host, port, role, clientHost, clientPort] = SERVER.exec(text) ?? [];
   if (host === undefined || Math.max(Number(port), Number(clientPort ?? 0)) > PORT_MAX)
@@ -71,7 +71,7 @@ function serverTexts(file: ZooProperties): Map<string, string> {
   return dynamic;
 }
 
-/** A text says what is wrong. */
+/** Returns an error message if the file is invalid. */
 function parseDynamicConfig(text: string | null): Map<string, string> | string {
   if (text === null) return "it cannot be read: correct the path, or copy its server.N lines to zoo.cfg";
   if (/\\u(?![\da-fA-F]{4})/.test(text)) return "it has a broken \\u escape: remove the backslash";

@@ -3,7 +3,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, RecordsOptions } from "./api.ts";
 import type { TestBroker, TestRecord, TestTopics } from "./api.ts";
 
-/** Gets the JSON body, or the query of a GET, as it came: the broker's methods judge the values. */
+/** Receives the unchecked JSON body or GET query. The broker's methods validate the values. */
 type Route = (input: never) => unknown;
 
 /** A TestBroker over HTTP, for tests in other languages. */

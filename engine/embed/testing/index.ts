@@ -1,4 +1,4 @@
-/** What `import "millrace/testing"` gives. */
+/** The entry point of `import "millrace/testing"`. */
 export type {
   ErrorName,
   FaultOptions,

@@ -1,4 +1,4 @@
-/** Topics and records as tests write them, in the engine's terms. Everything here throws UsageError. */
+/** Converts the topic and record literals of tests to engine types. Invalid input throws UsageError. */
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
 import { configTexts, requireKnown } from "../options.ts";
 import { toRecordInput } from "../record.ts";

@@ -5,10 +5,10 @@ import type { TimestampMs } from "../../core/model/offsets.ts";
 
 /** Turns of the event loop without any work, after which the brokers count as done. */
 const QUIET_TURNS = 10;
-/** Clients may keep them busy for ever. */
+/** Bounds the wait, because clients can keep the brokers busy forever. */
 const TURNS_MAX = 500;
 
-/** The clock of a test's brokers. Their work in slices goes through it, so it knows when that ends. */
+/** The test brokers' clock. It schedules their sliced work, so it can detect when they are idle. */
 export class MovedClock extends LeapingClock {
   readonly #shiftMs: number;
   #slices = 0;
@@ -32,7 +32,7 @@ export class MovedClock extends LeapingClock {
     super.atEndOfTick(action);
   }
 
-  /** `isBusy` tells of work that does not go through the clock. */
+  /** `isBusy` reports work that the clock does not schedule. */
   async settled(isBusy: () => boolean): Promise<void> {
     for (let [turn, quiet] = [0, 0]; turn < TURNS_MAX && quiet < QUIET_TURNS; turn++) {
       const before = this.#slices;

@@ -1,2 +1,2 @@
-// What `millrace/testing` is under Node.js and Deno.
+// The `millrace/testing` entry point for Node.js and Deno.
 exports.testBroker = require("../load_bundle.cjs").testBroker;

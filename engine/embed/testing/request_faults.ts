@@ -20,16 +20,16 @@ const ERROR_CODE_MAX = 32767;
 
 interface Fault extends FaultOptions {
   readonly api: string;
-  /** Null: the answer is lost. */
+  /** Null drops the response. */
   readonly errorCode: number | null;
   left: number;
 }
 
 type Produce = ValueOf<typeof produceRequest>;
 
-/** Faults that wait for a request, the oldest first. They stand before the handlers, which know of none. */
+/** Pending faults, oldest first. They intercept requests, so the handlers need no fault injection code. */
 export class RequestFaults {
-  /** For a broker, in place of its own. */
+  /** Replaces a broker's default API table. */
   readonly apis = SERVED_APIS.map((served): ServedApi => !FAULTY_APIS.includes(served.api.name)
     ? served
     : { ...served, serve: (call, frame, bodyAt) => this.#serve(served, call, frame, bodyAt) });
@@ -100,7 +100,7 @@ function produceIn(call: Call, frame: Frame, bodyAt: number): Produce {
   return decode(produceRequest, call.version, bytes, start + bodyAt - frame.start, end);
 }
 
-/** The part of the request that the fault meets, or the rest. */
+/** Returns the partitions that match the fault if `isMet`, otherwise the remaining ones. */
 function topicsOf(call: Call, request: Produce, fault: Fault, isMet: boolean): Produce["topicData"] {
   return request.topicData.flatMap((topic) => {
     const name = call.services.store.image.topicById(topic.topicId)?.name ?? topic.name;
@@ -110,7 +110,7 @@ function topicsOf(call: Call, request: Produce, fault: Fault, isMet: boolean): P
   });
 }
 
-/** The handler gets the rest of the request, and the errors are added to its answer. */
+/** The handler gets the rest of the request, and the errors are added to its response. */
 function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): void {
   const met = topicsOf(call, request, fault, true);
   const relay: Relay = new Relay(call, (reply) => {

@@ -3,7 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import { endOfTick } from "../../io/async/turn.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 
-/** Decides how long the syncs of a test's brokers take. */
+/** Controls the fsync latency of test brokers. */
 export class SlowSyncs {
   readonly #clock: Clock;
   readonly #delays: Lifetime;
@@ -23,7 +23,7 @@ export class SlowSyncs {
     if (ms === 0) this.#delays.wake();
   }
 
-  /** The metadata stays fast: a test has to make topics and move leaders meanwhile. */
+  /** The metadata log is exempt, so that a test can still create topics and move leaders. */
   sync(path: string): Promise<void> {
     if (this.#delayMs === 0 || path.includes(`/${METADATA_LOG_DIRECTORY}/`)) return endOfTick(this.#clock);
     return this.#delays.sleep(this.#delayMs);

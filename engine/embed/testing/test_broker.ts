@@ -28,7 +28,7 @@ const OPTIONS = { topics: null, brokers: null, port: null, now: null, properties
 const BROKERS_MAX = 9;
 /** The end of the year 9999. */
 const TIME_MS_MAX = 253_402_300_799_999;
-/** A millisecond or more apart. Only against hanging. */
+/** Polls are at least 1 ms apart. The limit only prevents a hang. */
 const LOOKS_MAX = 60_000;
 
 /**
@@ -109,7 +109,7 @@ class Kit implements TestBroker {
     const { encoding = "utf8", isolation = "committed" } = options;
     requireOneOf("isolation", isolation, ["committed", "uncommitted"]);
     requireOneOf("encoding", encoding, ["utf8", "base64", "hex"]);
-    await this.#settled(); // a commit is answered before its markers are written
+    await this.#settled(); // a commit is acknowledged before its markers are written
     const { codecs } = this.#nodes.brokers[0]!;
     return this.#topic(topic).partitions.flatMap((_, index) =>
       [...recordsIn(this.#led(topic, index), codecs, { encoding, isolation })]);
@@ -162,7 +162,7 @@ class Kit implements TestBroker {
 
   async #advance(ms: number): Promise<void> {
     requireWhole("ms", ms, 0, TIME_MS_MAX - this.#clock.wallMs());
-    await this.#settled(); // a pass of upkeep that is under way would not begin again
+    await this.#settled(); // a running maintenance pass would not restart
     this.#clock.leap(ms);
     await this.#settled();
   }

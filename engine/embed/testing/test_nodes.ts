@@ -23,7 +23,7 @@ import { Undo } from "./undo.ts";
 export const HOST = "127.0.0.1";
 const CONTROLLER_ID = 100;
 
-/** Nothing waits longer than it has to, and a leap of the clock costs no client its connection. */
+/** These defaults minimize delays and keep clients connected when the clock jumps. */
 const DEFAULTS: ConfigValues = {
   "group.initial.rebalance.delay.ms": 0,
   "offsets.topic.num.partitions": 1,
@@ -36,7 +36,7 @@ const DEFAULTS: ConfigValues = {
   "log.message.timestamp.after.max.ms": Number.MAX_SAFE_INTEGER,
 };
 
-/** Leaders move when the test says so, and not when a debugger holds the process. */
+/** Leaders move only when the test requests it, even if a debugger pauses the process. */
 function clusterDefaults(count: number): ConfigValues {
   return {
     "default.replication.factor": count,
@@ -103,7 +103,7 @@ export class TestNodes {
     return this.#stops.run();
   }
 
-  /** `clusterId` for a node of a cluster; null makes a new one. */
+  /** `clusterId` is undefined for a single node. Null generates a new cluster id. */
   async #start(nodeId: number, held: Listener, own: ConfigValues, clusterId?: string | null): Promise<Node> {
     const { apis, machine, properties, syncs } = this.#options;
     const scratch = scratchDirectory();
@@ -114,7 +114,7 @@ export class TestNodes {
     if (clusterId !== undefined) formatDirectory({ ...machine, disk, dir, nodeId, clusterId });
     const platform: Platform = {
       ...machine,
-      // After a leap, the controller would take all brokers for dead.
+      // After a clock jump, the controller would expire all broker sessions.
       clock: nodeId === CONTROLLER_ID ? new SystemClock() : machine.clock,
       hostName: HOST,
       diskOf: () => disk,
@@ -134,7 +134,7 @@ export class TestNodes {
     return node;
   }
 
-  /** A node has to know its port before it listens. Meanwhile no other test may take it. */
+  /** Reserves a port against other tests, because a node must know its port before it listens. */
   #hold(port: number): Listener {
     try {
       const held = newNet().listen({ host: HOST, port, buffers: SYSTEM_BUFFERS, accept: () => null });

@@ -1,4 +1,4 @@
-/** Steps that run from the last to the first, all of them even if one fails. Node.js 22 has no such stack. */
+/** Runs all cleanup steps in reverse order, even if one fails. Node.js 22 lacks AsyncDisposableStack. */
 export class Undo {
   readonly #steps: (() => void | Promise<void>)[] = [];
 

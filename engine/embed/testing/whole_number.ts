@@ -1,6 +1,6 @@
 import { UsageError } from "../../core/model/errors.ts";
 
-/** For callers whose types nobody checks. Throws UsageError. */
+/** Validates an argument from untyped callers. Throws UsageError. */
 export function requireWhole(name: string, value: number, min: number, max = Infinity): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
   const range = max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`;

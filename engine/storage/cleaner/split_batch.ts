@@ -9,21 +9,20 @@ import { joined } from "../segment/pieces.ts";
 import { EXACT_TIMESTAMP_MAX, finish } from "./clean_batch.ts";
 import { RecordHeads, recordTooLarge } from "../log/record_heads.ts";
 
-/** Unpacked records of one part, or a single larger one: packed on the loop, in a few milliseconds. */
+/** Target uncompressed size of a part; one record may exceed it. Compressing it blocks the event loop a few ms. */
 export const PART_BYTES = 1024 * 1024;
-/** Sequences go from 0 to 2^31 - 1, and around. */
+/** Sequence numbers wrap to 0 after 2^31 - 1. */
 const SEQUENCES = 2 ** 31;
 
 /**
- * One compressed batch as several, as if its producer had sent smaller ones: a batch of a megabyte may unpack
- * to more than there is memory for. Of what it unpacks to, a part at a time is in memory.
+ * Splits a compressed batch as if its producer had sent smaller ones. A 1 MB batch may decompress to more than fits in
+ * memory, so only one decompressed part is held at a time.
  *
- *   stored    | head | records ............................ |
- *   parts     | head | records | head | records | head | records |
+ *   stored    | header | records ................................... |
+ *   parts     | header | records | header | records | header | records |
  *
- * Offsets, sequences and times stay as they were.
- *
- * Throws RecordsError, and CompressionError: TOO_LARGE for a record of more than `recordBytesMax`.
+ * Offsets, sequence numbers and timestamps are preserved.
+ * Throws RecordsError or CompressionError (TOO_LARGE for a record above `recordBytesMax`).
  */
 export async function splitBatch(
   stored: Uint8Array,
@@ -34,7 +33,7 @@ export async function splitBatch(
   const heads = new RecordHeads();
   const splitting = new Splitting(stored, codecs, crc32c);
   const codec = (batch.attributesOf(stored, 0) & batch.CODEC_MASK) as Codec;
-  // An exception thrown while a piece is taken would be nobody's.
+  // Nothing would catch an exception thrown inside the callback.
   let failure: unknown = null;
   await codecs.decompressInPieces(codec, stored.subarray(batch.RECORDS_AT), (piece) => {
     try {
@@ -58,10 +57,10 @@ class Splitting {
   readonly #crc32c: Crc32c;
   readonly #parts: Uint8Array[] = [];
   #partsBytes = 0;
-  /** Unpacked, and in no part yet; it begins with a record. */
+  /** Decompressed bytes that belong to no part yet. They start at a record boundary. */
   #pieces: Uint8Array[] = [];
   #pieceBytes = 0;
-  /** Bytes with which the next part can be made. */
+  /** The number of buffered bytes needed to emit the next part. */
   #wanted = PART_BYTES;
   #recordCount = 0;
 
@@ -85,7 +84,7 @@ class Splitting {
     return joined(this.#parts, this.#partsBytes);
   }
 
-  /** Makes a part of the whole records at hand. */
+  /** Emits the complete buffered records as one part. */
   #cut(): void {
     const bytes = joined(this.#pieces, this.#pieceBytes);
     const part = new Part(bytes);
@@ -106,7 +105,7 @@ class Splitting {
 
   #sealed(part: Part, isLast: boolean): Uint8Array {
     const stored = this.#stored;
-    // Together the parts cover what the batch did: a compaction may have taken its first and last records.
+    // The parts must span the batch's offset range, even if compaction removed its first or last records.
     const first = this.#parts.length === 0 ? 0 : part.firstDelta;
     const last = isLast ? batch.lastOffsetDeltaOf(stored, 0) : part.lastDelta;
     const attributes = batch.attributesOf(stored, 0);
@@ -139,9 +138,9 @@ class Part {
   readonly #cursor: VarintCursor;
   readonly #records: number[] = [];
   maxTimestampDelta = -Infinity;
-  /** Of the last whole record. */
+  /** The end of the last complete record. */
   end = 0;
-  /** Bytes of the record behind it, which is cut off; 0: not even its length is there. */
+  /** The size of the incomplete record that follows; 0 if its length prefix is incomplete too. */
   nextBytes = 0;
 
   constructor(bytes: Uint8Array) {
@@ -186,7 +185,7 @@ class Part {
     return true;
   }
 
-  /** The records with offsets that count from `first` on, which makes none of them longer. */
+  /** Re-encodes the records with offset deltas relative to `first`, which never makes one longer. */
   rebased(first: number): Uint8Array {
     const bytes = this.#bytes;
     const rebased = new Uint8Array(this.end);

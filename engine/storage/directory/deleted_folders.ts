@@ -18,7 +18,7 @@ export interface DeletedFoldersOptions {
   readonly dir: string;
   /** log.segment.delete.delay.ms, for a folder whose log is not open. */
   readonly delayMs: number;
-  /** It still has its `-delete` name. */
+  /** Called when removal fails. The folder keeps its `-delete` name. */
   readonly onLeft: (path: string) => void;
 }
 
@@ -30,9 +30,9 @@ export interface DeletedFoldersOptions {
  */
 export class DeletedFolders {
   readonly #options: DeletedFoldersOptions;
-  /** By their new paths. A log has the files open for those who were promised a part of them. */
+  /** Keyed by new path. The log keeps its files open for reads in flight. */
   readonly #renamed = new Map<string, Log | null>();
-  /** With their topics. */
+  /** Maps each pending rename to its topic. */
   readonly #renaming = new Map<Promise<void>, string>();
   readonly #lifetime: Lifetime;
 
@@ -41,7 +41,7 @@ export class DeletedFolders {
     this.#options = options;
   }
 
-  /** Renames them on I/O threads. `then` hears which are still there, once the others are gone durably. */
+  /** Renames on I/O threads. Once the renames are durable, `then` receives the folders that failed. */
   rename(topic: string, folders: readonly DoomedFolder[], then: (left: DoomedFolder[]) => void): void {
     const renaming = this.#rename(topic, folders).then(then).finally(() => this.#renaming.delete(renaming));
     this.#renaming.set(renaming, topic);
@@ -77,12 +77,12 @@ export class DeletedFolders {
     return this.#renaming.values().some((name) => name === topic);
   }
 
-  /** Resolves when the renames that were asked for so far are over. */
+  /** Resolves when all renames requested so far have finished. */
   renamed(): Promise<unknown> {
     return Promise.all(this.#renaming.keys());
   }
 
-  /** A folder that has its `-delete` name. */
+  /** Schedules the removal of a folder that already has its `-delete` name. */
   add(path: string, log: Log | null): void {
     log?.movedTo(path);
     this.#renamed.set(path, log);
@@ -102,7 +102,7 @@ export class DeletedFolders {
     }
   }
 
-  /** No delay ends from here on. */
+  /** Cancels the removal timers. */
   stop(): void {
     this.#lifetime.stop();
   }

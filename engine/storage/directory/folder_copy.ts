@@ -8,7 +8,7 @@ export interface FolderPlace {
   readonly path: string;
 }
 
-/** What a file was when it was copied. */
+/** The state of the source file when it was copied. */
 interface CopiedFile {
   readonly size: number;
   readonly modifiedMs: number;
@@ -16,15 +16,15 @@ interface CopiedFile {
 
 const PIECE_BYTES = 1 << 20;
 
-/** Files that a log has no use for any more, or that are not in place yet. */
+/** Obsolete and temporary files are not copied. */
 const PASSING_SUFFIXES = [DELETED_SUFFIX, CLEANED_SUFFIX, ".tmp"];
 
 /**
- * FolderCopy: the folder of a log as it is copied to another directory: first the files of sealed segments,
- * while the log is in use, and when it is closed whatever else there is or has changed.
+ * Copies a log's folder to another directory: sealed segments while the log is in use, then all remaining or changed
+ * files once it is closed. Without compaction, a sealed segment is immutable, except that its preallocated tail may be
+ * truncated.
  *
- * The bytes of a sealed segment stay, while nobody compacts the log: only room behind them may still be cut
- * off. Owner: one move. Errors: DiskFault of either disk.
+ * Owner: one move. Errors: DiskFault from either disk.
  */
 export class FolderCopy {
   readonly #from: FolderPlace;
@@ -34,7 +34,7 @@ export class FolderCopy {
   readonly #copied = new Map<string, CopiedFile>();
   #bytesCopied = 0;
 
-  /** `checkWanted` is called between pieces, and throws when the copy is not wanted any more. */
+  /** `checkWanted` runs between chunks and throws to cancel the copy. */
   constructor(from: FolderPlace, to: FolderPlace, clock: Clock, checkWanted: () => void) {
     this.#from = from;
     this.#to = to;
@@ -55,7 +55,7 @@ export class FolderCopy {
     this.#to.disk.makeDirectory(this.#to.path);
   }
 
-  /** Nothing where the file is gone meanwhile. On the device when this resolves. */
+  /** Copies and fsyncs one file. Does nothing if the source no longer exists. */
   async copy(name: string): Promise<void> {
     const [from, to] = [`${this.#from.path}/${name}`, `${this.#to.path}/${name}`];
     const size = this.#from.disk.fileSize(from);
@@ -71,7 +71,7 @@ export class FolderCopy {
       source.close();
       target.close();
     }
-    // Retention goes by it where records have no time.
+    // Retention uses the modification time when records have no timestamp.
     this.#to.disk.setModifiedMs(to, modifiedMs);
     this.#copied.set(name, { size, modifiedMs });
   }
@@ -83,7 +83,7 @@ export class FolderCopy {
       const wanted = Math.min(piece.length, size - position);
       if (!source.isResident(position, wanted)) await source.warm(position, wanted);
       const count = source.read(piece, 0, wanted, position);
-      if (count === 0) break; // cut off meanwhile
+      if (count === 0) break; // truncated concurrently
       target.write([piece.subarray(0, count)], position);
       position += count;
       this.#bytesCopied += count;
@@ -91,7 +91,7 @@ export class FolderCopy {
     }
   }
 
-  /** The log is closed: after this the copy is equal, and on the device but for the name of its folder. */
+  /** Requires a closed log. Afterwards the copy is identical and fsynced, except for the folder's own name. */
   async finish(): Promise<void> {
     const { disk, path } = this.#from;
     const names = disk.list(path).filter((name) => !PASSING_SUFFIXES.some((suffix) => name.endsWith(suffix)));

@@ -19,7 +19,7 @@ import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { LOG_SUFFIX } from "../segment/segment_names.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
 
-/** Each directory has a disk of its own: a fault there stops this one alone. */
+/** Each directory has its own Disk, so that a fault takes only that directory offline. */
 export interface MemberDirectory {
   readonly directory: LogDirectory;
   readonly disk: Disk;
@@ -44,39 +44,39 @@ export interface AssignedReplica {
 interface Member extends MemberDirectory {
   /** Null until `identify`. */
   id: Uuid | null;
-  /** Partitions that are to lie here and have neither a folder nor an open log yet. */
+  /** Partitions assigned here that have neither a folder nor an open log yet. */
   readonly expected: Set<string>;
 }
 
 /**
  * LogDirectories: the data directories of one node, one or more. Each is locked, recovered and closed by its
- * LogDirectory; this class decides which of them a partition lies in.
+ * LogDirectory; this class decides which of them holds a partition.
  *
  * Invariants:
- *  1  a partition lies in one directory: where its folder is, else where the metadata says, else where the
- *     fewest are
- *  2  nothing is opened anew for a partition whose directory is missing: its records may come back
+ *  1  a partition is in one directory: the one with its folder, else the one in the metadata, else the one with
+ *     the fewest partitions
+ *  2  no new log is created for a partition whose directory is missing: its records may come back
  *
  * Owner: the Store. The first directory also has the metadata log. Errors: as LogDirectory.
  */
 export class LogDirectories {
   readonly cleaner = { configure: (settings: CleanerSettings) => this.#configureCleaners(settings) };
-  /** The first holds only the metadata log. */
+  /** The first directory holds only the metadata log. */
   readonly isFirstApart: boolean;
-  /** One of them had no partition at the start, so it may replace a lost disk. */
+  /** A directory had no partitions at startup, so it may be the replacement for a lost disk. */
   readonly hasNewDirectory: boolean;
   readonly #members: readonly Member[];
-  /** Those that may hold partitions. */
+  /** The directories that may hold partitions. */
   readonly #holders: readonly Member[];
   readonly #first: LogDirectory;
   readonly #leftOut: readonly LeftOut[];
   /** Partition directories that had records when the last run ended, and are in no data directory. */
   readonly #lost: Set<string>;
   #missing: readonly Uuid[] = [];
-  /** A crash came between the last steps of a move: they have an equal folder elsewhere. */
+  /** Partitions with an identical folder in another directory, left by a crash in the last steps of a move. */
   readonly #twins: (PartitionName & { readonly directory: LogDirectory })[] = [];
 
-  /** Throws DataDirectoryError when a partition lies in two of them, or in the first although it is apart. */
+  /** Throws DataDirectoryError if a partition is in two directories, or in a metadata-only directory. */
   constructor(members: readonly MemberDirectory[], leftOut: readonly LeftOut[] = [], isFirstApart = false) {
     assert(members.length > 0, "no directories");
     this.isFirstApart = isFirstApart;
@@ -118,7 +118,7 @@ export class LogDirectories {
     }
   }
 
-  /** The ids of the directories, in their order, and of those that the metadata knows and nobody named. */
+  /** `ids` follow the directories' order. `missing` are known to the metadata but not configured. */
   identify(ids: readonly Uuid[], missing: readonly Uuid[]): void {
     assert(ids.length === this.#members.length, "an id for each directory", ids.length);
     this.#members.forEach((member, at) => (member.id = ids[at]!));
@@ -137,7 +137,7 @@ export class LogDirectories {
     return member.id!;
   }
 
-  /** A partition that is not here yet goes there. */
+  /** Sets the directory for a partition that this node does not have yet. */
   prefer(topic: string, partition: number, dir: string): void {
     const name = partitionDirectoryName(topic, partition);
     for (const { directory, expected } of this.#members) {
@@ -146,7 +146,7 @@ export class LogDirectories {
     }
   }
 
-  /** What was being moved when the last run ended, and where to; the unfinished copies go. */
+  /** Deletes the copies of moves that the last run left unfinished. Returns their partitions and destinations. */
   async clearArrivals(): Promise<(PartitionName & { readonly dir: string })[]> {
     const cleared = await Promise.all(this.#working().map(async (directory) => {
       const { dir } = directory;
@@ -155,7 +155,7 @@ export class LogDirectories {
     return cleared.flat();
   }
 
-  /** Where a partition lies, or is to lie from now on; `named` itself when that directory is missing. */
+  /** Returns the partition's directory, assigning one if needed. Returns `named` if that directory is missing. */
   settle(topic: string, partition: number, named: Uuid | undefined): Uuid {
     const home = this.#find(topic, partition);
     if (home !== null) return home.id!;
@@ -170,14 +170,14 @@ export class LogDirectories {
     return member.id!;
   }
 
-  /** One that was left out may not have said which it is: it is the one that none of the others is. */
+  /** A directory that failed to open may have no known id, so any unknown id is attributed to it. */
   #isMissing(id: Uuid): boolean {
     if (this.#missing.includes(id)) return true;
     const isKnown = isReservedDirectoryId(id) || this.#members.some((one) => one.id === id);
     return this.#leftOut.length > 0 && !isKnown;
   }
 
-  /** Of those whose disk works. */
+  /** Prefers directories with a healthy disk. */
   #emptiest(): Member {
     const working = this.#holders.filter(({ disk }) => disk.fault === null);
     const size = ({ directory, expected }: Member) => directory.partitionCount + expected.size;
@@ -185,7 +185,7 @@ export class LogDirectories {
       (size(one) < size(best) ? one : best));
   }
 
-  /** The ids of directories that take nothing any more. */
+  /** The ids of directories whose disk has latched. */
   failedIds(): Uuid[] {
     return this.#members.filter(({ disk }) => disk.fault !== null).map(({ id }) => id!);
   }
@@ -198,7 +198,7 @@ export class LogDirectories {
     return this.lastStop === "clean" && this.#first.lastStop !== "unclean";
   }
 
-  /** One that is new among others says nothing; nor does metadata.log.dir, where Kafka leaves no marker. */
+  /** Ignores newly added directories, and metadata.log.dir, where Kafka writes no clean-shutdown marker. */
   get lastStop(): LastStop {
     const stops = this.#holders.map(({ directory }) => directory.lastStop);
     if (stops.includes("unclean")) return "unclean";
@@ -282,7 +282,7 @@ export class LogDirectories {
     }
   }
 
-  /** For the log of the start. */
+  /** Reported in the startup log. */
   get lostFolders(): readonly string[] {
     return [...this.#lost];
   }
@@ -313,7 +313,7 @@ export class LogDirectories {
     return log;
   }
 
-  /** The folder of a topic that was deleted does not keep its successor from where it is to lie. */
+  /** Sets aside a deleted topic's folder, so that it does not decide the placement of the recreated topic. */
   #clearReplaced(topic: string, partition: number, topicId: Uuid, named: Uuid | undefined): void {
     const home = this.#find(topic, partition);
     if (home === null || home.id === named || home.directory.findLog(topic, partition) !== null) return;
@@ -359,7 +359,7 @@ export class LogDirectories {
       try {
         directory.deleteLogs(topic, own);
       } catch (error) {
-        fault ??= error; // the other disks go on
+        fault ??= error; // continue with the other disks
       }
     }
     if (fault !== null) throw fault;
@@ -381,7 +381,7 @@ export class LogDirectories {
     await Promise.all(this.#working().map((directory) => directory.persistLogStarts()));
   }
 
-  /** The metadata log, which was closed elsewhere, is in the first. */
+  /** `othersClosed` applies only to the first directory, whose metadata log is closed separately. */
   async close(brokerEpoch = NO_BROKER_EPOCH, othersClosed = true): Promise<boolean> {
     const closed = await Promise.all(this.#directories().map((directory) =>
       directory.close(brokerEpoch, othersClosed || directory !== this.#first)));
@@ -396,13 +396,13 @@ export class LogDirectories {
     return this.#members.map(({ directory }) => directory);
   }
 
-  /** What a failed disk cannot write any more holds up nobody on the others. */
+  /** Skips failed disks, so that they do not block operations on healthy ones. */
   #working(): LogDirectory[] {
     const working = this.#members.filter(({ disk }) => disk.fault === null);
     return (working.length > 0 ? working : this.#members).map(({ directory }) => directory);
   }
 
-  /** A folder that a failed disk could not part with counts less than an open log. */
+  /** An open log takes precedence over a stale folder that a failed disk could not remove. */
   #find(topic: string, partition: number): Member | null {
     let found: Member | null = null;
     for (const member of this.#members) {
@@ -413,12 +413,12 @@ export class LogDirectories {
     return found;
   }
 
-  /** What is in none of them is asked of the first, which says so. */
+  /** Falls back to the first data directory, which reports the partition as absent. */
   #homeOf(topic: string, partition: number): LogDirectory {
     return (this.#find(topic, partition) ?? this.#holders[0]!).directory;
   }
 
-  /** Together they read and write no more than one alone may. */
+  /** The cleaners split the I/O rate limit evenly. */
   #configureCleaners(settings: CleanerSettings): void {
     const ioBytesPerSecond = settings.ioBytesPerSecond / this.#holders.length;
     const share = { ...settings, ioBytesPerSecond };
@@ -426,7 +426,7 @@ export class LogDirectories {
   }
 }
 
-/** Whether a partition's folder says the same in both: its topic, and how much of each segment there is. */
+/** Whether the partition's folder has the same topic id and segment sizes in both directories. */
 function areTwins(one: MemberDirectory, other: MemberDirectory, name: string): boolean {
   const contentOf = ({ directory, disk }: MemberDirectory) => {
     const path = `${directory.dir}/${name}`;
@@ -439,7 +439,7 @@ function areTwins(one: MemberDirectory, other: MemberDirectory, name: string): b
   return content !== null && content === contentOf(other);
 }
 
-/** Lets go of all of them, whatever one says; throws the first error. */
+/** Releases every directory, even if one throws, then rethrows the first error. */
 export function abandonAll(
   directories: readonly LogDirectory[],
   isUnchanged: boolean,
@@ -456,7 +456,7 @@ export function abandonAll(
   if (first !== null) throw first;
 }
 
-/** For whoever wants to cut a log that is changing places: it is asked for again. */
+/** The retriable error for truncating a log that is moving between directories. */
 function isMoving({ partition, topic }: Log): KafkaError {
   const text = `${topic}-${partition} is moving to another directory`;
   return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text);

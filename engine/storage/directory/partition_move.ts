@@ -21,31 +21,31 @@ export interface PartitionMoveOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly highWatermark: () => Offset;
-  /** Whoever uses the log goes on with this one: the old one is closed. */
+  /** Hands the reopened log to the users of the old one, which is closed. */
   readonly replace: (log: Log) => void;
 }
 
-/** What is copied while nobody can append: a fraction of a second. */
+/** Bounds the bytes copied while appends are paused, so that the pause lasts a fraction of a second. */
 const PAUSE_BYTES_MAX = 8 << 20;
 
 const SEGMENT_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, LOG_SUFFIX] as const;
 
-/** Not the fault of a disk: the log went away, or the move was called off. */
+/** The move was cancelled, or its log was deleted or truncated. This is not a disk fault. */
 export class MoveEnded extends Error {
   override readonly name = "MoveEnded";
 }
 
 /**
- * PartitionMove: takes a log from one data directory to another while it is in use.
+ * Moves a log from one data directory to another while it is in use.
  *
  *   1  sealed segments are copied into `<topic>-<partition>.<unique>-future`, until little is left
- *   2  the log is closed; what is left is copied; the checkpoint files over there tell of it
+ *   2  the log is closed; the rest is copied; the log is added to the destination's checkpoint files
  *   3  the copy gets the name of the partition
  *   4  the old folder is renamed, to be deleted
  *   5  the log is opened in its new place
  *
  * A crash up to 3 leaves the log where it was, and after 4 it is in the new place. Between them both folders
- * are there and equal, for nothing is appended before 5: either may be kept (LogDirectories).
+ * exist and are identical, because nothing is appended before 5: either may be kept (LogDirectories).
  */
 export class PartitionMove {
   readonly #options: PartitionMoveOptions;
@@ -66,12 +66,12 @@ export class PartitionMove {
     return this.#copy.bytesCopied;
   }
 
-  /** Takes effect unless the log is about to change places. */
+  /** Has no effect once the final switch is imminent. */
   cancel(): void {
     this.#isCancelled = true;
   }
 
-  /** Rejects with MoveEnded or DiskFault; the log is in use where it was then. */
+  /** Rejects with MoveEnded or DiskFault, in which case the log stays in use in the source directory. */
   async run(): Promise<void> {
     const { from, log } = this.#options;
     const { cleaner } = from.directory;
@@ -94,7 +94,7 @@ export class PartitionMove {
     if (!this.#isThere()) throw new MoveEnded("the partition was deleted or truncated");
   }
 
-  /** Nobody has deleted it or put another log in its place. */
+  /** Whether the log has been neither deleted nor replaced. */
   #isThere(): boolean {
     const { from: { directory }, log } = this.#options;
     return directory.findLog(log.topic, log.partition) === log;
@@ -145,7 +145,7 @@ export class PartitionMove {
     try {
       from.directory.dropLog(log);
     } catch (error) {
-      fault = error; // the disk that it comes from fails: all the better that it has left
+      fault = error; // a failing source disk must not stop the move
     }
     replace(to.directory.takeInLog(log));
     if (fault !== null && !(fault instanceof DiskFault)) throw fault;

@@ -6,10 +6,10 @@ interface RecoveredEntry {
   readonly needsRecovery: boolean;
 }
 
-/** Of the logs that were cut. */
+/** The summary names at most this many truncated logs. */
 const NAMED_MAX = 20;
 
-/** What the recovery of these logs came to, in figures for one line. */
+/** Sums up the recovery of these logs for one log line. */
 export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
   const sum = { logs: 0, left: 0, scannedBytes: 0, truncatedBytes: 0, deletedSegments: 0 };
   const cut: string[] = [];

@@ -30,21 +30,21 @@ export interface RepairerOptions {
   readonly bytesPerSecond: () => number;
   /** Verifies a segment again, and records what it finds. */
   readonly rescan: (place: LogPlace) => Promise<void>;
-  /** There are fewer findings. */
+  /** Called after a finding was repaired or dropped. */
   readonly changed: () => void;
 }
 
-/** While there is damage: how soon it is noticed that its log has changed. */
+/** While there is damage, the repairer checks at this interval whether the log has changed. */
 const CHECK_MS = 250;
 /** Doubled after each repair that failed. */
 const RETRY_MS_FIRST = 1_000;
 const RETRY_MS_MAX = 60_000;
 
 /**
- * Repairer: looks after the findings of one data directory, one at a time. It repairs them where other
+ * Processes the findings of one data directory, one at a time. It repairs them where other
  * replicas exist, and verifies them again when their log was opened, truncated or compacted.
  *
- * Owner: the Scrubber. Errors: none; a repair that fails is logged and tried again.
+ * Owner: the Scrubber. Errors: none; a repair that fails is logged and retried.
  */
 export class Repairer {
   readonly #options: RepairerOptions;
@@ -75,7 +75,7 @@ export class Repairer {
     }
   }
 
-  /** Has the segment verified soon. */
+  /** Queues the segment for verification. */
   suspect(place: LogPlace): void {
     if (!this.#suspects.some((each) => isSameData(each, place))) this.#suspects.push(place);
     this.wake();
@@ -93,7 +93,7 @@ export class Repairer {
     const { changed, environment: { clock }, find, findings, rescan } = this.#options;
     const { entry, log } = finding.target;
     const isThere = find(entry.topic, entry.partition) === entry;
-    // It is being truncated or moved, and is verified again when it is open.
+    // The log is being truncated or moved, and is rescanned once it is open.
     if (isThere && (entry.log?.isOpen === false || entry.needsRecovery)) return;
     if (!isThere || !isCurrent(finding.target)) {
       await rescan(placeOf(finding));

@@ -45,12 +45,12 @@ export interface ScrubFigures {
   readonly damage: readonly PartitionDamage[];
 }
 
-/** A start has more urgent reads. */
+/** The first pass is delayed so that it does not compete with reads at startup. */
 const START_DELAY_MS_MAX = 60_000;
 const BETWEEN_PASSES_MS_MIN = 1_000;
 /** How much of a pass a crash may repeat. */
 const NOTE_INTERVAL_MS = 60_000;
-/** Between slices of adding up the sizes of logs. */
+/** The pause between slices while the scrubber sums up log sizes. */
 const MEASURE_PAUSE_MS = 20;
 
 /** The scrub was stopped or turned off, or the segment is not part of its log any more. */
@@ -144,7 +144,7 @@ export class Scrubber {
     return true;
   }
 
-  /** Before the cleaner's stop, which aborts a repair. */
+  /** Must be called before the cleaner stops, which aborts a running repair. */
   async stop(): Promise<void> {
     this.#lifetime.stop();
     this.#slices.stop();
@@ -178,7 +178,7 @@ export class Scrubber {
     const { next, startedMs } = this.#note;
     const sinceMs = this.#options.environment.clock.wallMs() - startedMs;
     if (this.#isPaused) return Infinity;
-    // A pass that began in the future was noted by a wrong clock.
+    // A start time in the future was recorded by a wrong clock.
     return next !== null || startedMs === 0 || sinceMs < 0 ? 0 : intervalMs - sinceMs;
   }
 
@@ -226,7 +226,7 @@ export class Scrubber {
     this.#totalBytes = totalBytes;
   }
 
-  /** At the highest rate: until it is done, known damage may be served. */
+  /** Scans at the repair rate, because known damage may be served until the scan completes. */
   async #rescan({ offset, partition, topic }: LogPlace): Promise<void> {
     const entry = this.#options.find(topic, partition);
     const rate = (): number => repairRate(this.#settings);
@@ -236,7 +236,7 @@ export class Scrubber {
     }
   }
 
-  /** Verifies the segment that holds `offset`. Returns where to go on in the log; null: it is done. */
+  /** Verifies the segment that holds `offset`. Returns the next offset to scan, or null when the log is done. */
   async #scrubSegment(entry: ScrubEntry, offset: Offset, rate: () => number): Promise<Offset | null> {
     const { dir, environment: { disk }, find } = this.#options;
     if (find(entry.topic, entry.partition) !== entry) return null;

@@ -8,7 +8,7 @@ export const CHUNK_BYTES = 32 * 1024;
 /** What a tail needs of its WriteBehind. */
 export interface TailOwner {
   takeChunk(): Uint8Array;
-  /** The file has the bytes of these chunks. */
+  /** Called once these chunks are written to the file. */
   wrote(tail: HeldTail, chunks: readonly Uint8Array[]): void;
 }
 
@@ -24,9 +24,9 @@ export class HeldTail implements FileTail {
   readonly file: DiskFile;
   from: number;
   to: number;
-  /** Of the last write, if that failed. */
+  /** The error of the last write, if it failed. */
   fault: unknown = null;
-  /** Sweeps that have found it with a fault, in a row. */
+  /** The number of consecutive sweeps that found `fault` set. */
   failedSweeps = 0;
   readonly chunks: Uint8Array[] = [];
   readonly #owner: TailOwner;

@@ -32,7 +32,7 @@ export class JournalReader {
     if (this.#first === null && blockLength(header) === null) this.corruptBlocks++;
   }
 
-  /** -1: it is void. */
+  /** -1 if the file has no valid block. */
   get generation(): number {
     return this.#first?.generation ?? -1;
   }
@@ -86,7 +86,7 @@ export class JournalReader {
     return null;
   }
 
-  /** Reads the block at `position`, and moves behind it. Null: no whole block of this use begins there. */
+  /** Reads the block at `position`, and advances past it. Null: no whole block of this use begins there. */
   #load(position: number, use: Use): Block | null {
     const count = this.#file.read(this.#bytes, 0, PAGE_BYTES, position);
     const length = blockLength(this.#bytes.subarray(0, count));

@@ -21,7 +21,7 @@ const FAILED_SWEEPS_MAX = 30_000 / SWEEP_MS;
  *  W1  `file.tail` is set exactly while bytes of that file are held
  *  W2  held bytes are dropped unwritten only once the disk has latched or the journal has stopped: then the
  *      journal stays, and the next start replays it
- *  W3  a write ends where a batch does: recovery takes a part of one for damage
+ *  W3  a write ends at a batch boundary, because recovery treats a partial batch as corruption
  *
  * Owner: one Journal.
  */
@@ -48,9 +48,9 @@ export class WriteBehind implements TailHolder, TailOwner {
     if (tail.fault !== null) return false;
     assert(tail.to === from, "a write that does not follow the tail", from, tail.to);
     for (const piece of pieces) tail.add(piece);
-    // Many busy logs share the memory in smaller pieces.
+    // Under memory pressure, smaller writes let many busy logs share the budget.
     const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : PIECE_BYTES;
-    // Not the newest batches: the journal cannot complete them yet, should a kill tear the write.
+    // The newest batches are excluded: if a kill tore the write, the journal could not restore them yet.
     if (from - tail.from >= pieceBytes) this.#write(tail, from);
     return true;
   }

@@ -18,7 +18,7 @@ import { joined, totalBytes } from "../segment/pieces.ts";
 
 /**
  * Verifies one batch that a follower copies, in any message format, and describes it in `scan`. The topic's
- * limits do not apply: the leader accepted the batch under those of its time.
+ * limits do not apply: the leader accepted the batch under the limits in force at the time.
  */
 export function planCopy(
   native: Scans,

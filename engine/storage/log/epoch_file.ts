@@ -2,11 +2,11 @@ import type { Steps } from "../../io/file_steps.ts";
 import type { EpochEntry, EpochHistory } from "./epoch_history.ts";
 import type { PartitionFiles } from "./partition_files.ts";
 
-/** EpochFile: how far `leader-epoch-checkpoint` is behind the history in memory. Owner: one Log. */
+/** Tracks how far `leader-epoch-checkpoint` lags behind the in-memory history. Owner: one Log. */
 export class EpochFile {
-  /** It differs from the history: the log start moved past epochs that it still names, for one. */
+  /** The file differs from the history, for example by listing epochs below the log start. */
   lags = false;
-  /** It lacks the last epochs. A recovery finds them, until a snapshot lets it start later. */
+  /** The file lacks the latest epochs. Recovery rebuilds them unless a snapshot lets it skip their batches. */
   lacksEpochs = false;
   readonly #epochs: EpochHistory;
   readonly #files: PartitionFiles;

@@ -11,25 +11,25 @@ import type { LogEnvironment } from "../segment/log_environment.ts";
 
 export interface MenderOptions {
   readonly environment: LogEnvironment;
-  /** As the file has it: not the history that the scan adds to. */
+  /** The history from the checkpoint file, separate from the one that the scan extends. */
   readonly stored: EpochHistory;
-  /** There every epoch begins with a control batch, unless a snapshot stands for that. */
+  /** In the metadata log, every epoch starts with a control batch unless a snapshot has replaced it. */
   readonly isMetadata: boolean;
 }
 
 /**
- * EpochMender: puts right the leader epochs of the batches that a recovery scans. No checksum covers them,
- * and replicas find by them where their logs part.
+ * Repairs the leader epochs of the batches that recovery scans. No checksum covers the epoch, and replicas rely on it
+ * to find where their logs diverge.
  *
- * Owner: one recovery, which shows it batches in their order. Errors: DiskFault.
+ * Owner: one recovery, which passes batches in log order. Errors: DiskFault.
  */
 export class EpochMender {
-  /** One for each batch that was mended. */
+  /** One message per repaired batch. */
   readonly notes: string[] = [];
   readonly #options: MenderOptions;
-  /** The batch before. */
+  /** The epochs of the previous batch. */
   readonly #before = { own: NO_EPOCH, stored: NO_EPOCH };
-  /** Where that one ends; null: none was seen. */
+  /** The end offset of the previous batch; null before the first. */
   #nextOffset: number | null = null;
   #nextPath: string | null = null;
 
@@ -45,7 +45,7 @@ export class EpochMender {
     this.#nextPath = nextPath;
   }
 
-  /** The epoch of the batch at `position`, which the file has, too, when this returns. */
+  /** Returns the correct epoch of the batch at `position`, and repairs the header on disk if it differs. */
   mend(file: DiskFile, scan: RunScan, row: number, position: number): LeaderEpoch {
     const { environment: { hasPeers }, isMetadata } = this.#options;
     const before = this.#before;
@@ -84,7 +84,7 @@ export class EpochMender {
     }
   }
 
-  /** Null: no batch is there that follows `lastOffset`. */
+  /** Returns null unless a batch with offsets above `lastOffset` starts at `position`. */
   #claimsAt(file: DiskFile, position: number, lastOffset: Offset): EpochClaims | null {
     const { environment: { scanner }, stored } = this.#options;
     scanner.start(file, position, file.size());

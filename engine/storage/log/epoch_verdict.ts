@@ -2,9 +2,9 @@ import { NO_EPOCH } from "../../core/model/offsets.ts";
 
 /** The leader epoch of one batch. */
 export interface EpochClaims {
-  /** As its header has it. */
+  /** The epoch in the batch header. */
   readonly own: number;
-  /** As `leader-epoch-checkpoint` has it for that offset; NO_EPOCH: in no line. */
+  /** The epoch that `leader-epoch-checkpoint` gives for the offset; NO_EPOCH if no entry covers it. */
   readonly stored: number;
 }
 
@@ -19,13 +19,13 @@ export interface EpochWitnesses extends EpochClaims {
 const EPOCH_BITS = 32;
 
 /**
- * The epoch that a batch was written with. Neither its header nor the file has a checksum for it, and the
- * file may lag: so a batch is overruled only when it stands alone, never as one of a run.
+ * Infers the epoch that a batch was written with. No checksum covers it in the header or the checkpoint file, and the
+ * file may lag, so only an isolated outlier is corrected, never a run of batches.
  *
- *  A  it is in order, and the file agrees
- *  B  the file and its neighbours agree against it
- *  C  its neighbours tell nothing, being out of order themselves; or it fits between them
- *  D  else what fits, and is one flipped bit away if there is such a thing
+ *  A  keep it if it is in order and the file agrees
+ *  B  use the file's epoch if the file and the neighbouring batches agree against it
+ *  C  keep it if the neighbours are out of order themselves, or if it fits between them
+ *  D  otherwise use an epoch that fits, preferably one that is a single bit flip away
  */
 export function trueEpoch({ after, before, mayBeginEpoch, own, stored }: EpochWitnesses): number {
   if (own === stored && own >= before.own) return own; // A

@@ -22,8 +22,8 @@ interface RecoveryParts {
 }
 
 /**
- * What recovery kept must be on the device before anybody reads it in mode "commit". What lies below the
- * recovery point is: most logs of a large directory end there, and need no sync.
+ * In mode "commit", recovered data must be fsynced before it is read. Data below the recovery point already is, and
+ * most logs of a large directory end there, so they need no fsync.
  */
 export function finishRecovery(recovered: RecoveredLog, options: Opening, parts: RecoveryParts): void {
   const { config, dir, environment, recoveryPoint } = options;
@@ -33,7 +33,7 @@ export function finishRecovery(recovered: RecoveredLog, options: Opening, parts:
   for (const { file } of recovered.remembered) commit.touchFile(file);
   for (const file of recovered.indexFiles) commit.touchDerived(file);
   if (recovered.namesChanged) commit.touchDirectory(dir);
-  // Without a recovery point no sync is known. A journal is replayed only where the topic's id is found.
+  // Without a recovery point, nothing is known to be fsynced. Journal replay needs the topic id on disk.
   if (hasScanned && recoveryPoint === 0) runNow(files.touchFound());
   if (recovered.epochsChanged && environment.disk.isDirectory(dir)) {
     runNow(epochFile.store());
@@ -44,10 +44,10 @@ export function finishRecovery(recovered: RecoveredLog, options: Opening, parts:
       for (const file of recovered.scannedLogs) file.syncNow();
       files.syncNames();
     } else if (hasScanned && recovered.active !== null) {
-      // It may have been cut, of which no journal tells: a crash could bring back what followed. Or it was
-      // just made, and has no name on the device.
+      // The segment may have been truncated, which the journal does not record, so a crash could restore its tail. Or
+      // it is new, and its directory entry is not durable yet.
       commit.touchFile(recovered.active.file);
-      // Sealed by whoever was killed, and perhaps not cut on the device.
+      // The killed process may have sealed these segments without fsyncing their truncation.
       for (const file of recovered.scannedLogs) commit.touchFile(file);
       files.touchNames();
     }

@@ -6,13 +6,13 @@ const HEAD_BYTES_MAX = 5 + 1 + 10 + 5;
 
 export type OnRecord = (offsetDelta: number, timestampDelta: number) => void;
 
-/** RecordHeads: reads each record's head in a batch that is decompressed in pieces, and keeps no piece. */
+/** Parses the header of each record in a batch that is decompressed in chunks, without retaining the chunks. */
 export class RecordHeads {
   largestRecordBytes = 0;
   isDamaged = false;
-  /** Of the current record, in later pieces. */
+  /** The bytes of the current record that are in later chunks. */
   #skipBytes = 0;
-  /** A head that the last piece ended in. */
+  /** An incomplete header at the end of the previous chunk. */
   #partial: Uint8Array | null = null;
 
   /** The pieces so far consist of whole records. */

@@ -18,9 +18,9 @@ import { joined, totalBytes } from "../segment/pieces.ts";
 import { RecordHeads, recordTooLarge } from "./record_heads.ts";
 
 /**
- * What a compressed batch's records say, walked as they are unpacked: a refusal, or null once its head
- * tells the truth. `scan` is that of the batch's head, and knows afterwards what a scan of the uncompressed
- * batch would.
+ * The input for validating a compressed batch's records during decompression. Validation returns a refusal, or null
+ * once the header matches the records. `scan` starts as the header scan, and afterwards holds what a scan of the
+ * uncompressed batch would.
  */
 export interface Inspection {
   readonly batch: readonly Uint8Array[];
@@ -33,7 +33,7 @@ export interface Inspection {
 /** No block of LZ4 or snappy decompresses to more than this many times its size. */
 const BLOCK_RATIO_MAX = 255;
 
-/** Off the loop, in any size. One record may have at most `recordBytesMax`. */
+/** Validates a batch of any size off the event loop. Each record is limited to `recordBytesMax`. */
 export async function inspectRecords(
   inspection: Inspection,
   recordBytesMax: number,
@@ -59,7 +59,7 @@ export async function inspectRecords(
   return judge(inspection, walk) ?? (isTooLarge ? refuseDamage(recordTooLarge(recordBytesMax)) : null);
 }
 
-/** In one go on a native thread, where there are some and they know the codec; else UNPACKS_TO_MORE. */
+/** Decompresses in one job on a native thread. Returns UNPACKS_TO_MORE if no such thread supports the codec. */
 function unpackBeside({ batch, native, scan }: Inspection, walk: RecordWalk): Promise<number> {
   const codec = scan.codec as Codec;
   if (!native.capabilities.unpacks || !isOfBlocks(codec)) return Promise.resolve(UNPACKS_TO_MORE);
@@ -70,7 +70,7 @@ function unpackBeside({ batch, native, scan }: Inspection, walk: RecordWalk): Pr
   });
 }
 
-/** Within the call. "undecided": it unpacks to more than `unpackedBytesMax`. */
+/** Validates synchronously. Returns "undecided" if the batch decompresses to more than `unpackedBytesMax`. */
 export function inspectNow(
   inspection: Inspection,
   unpackedBytesMax: number,
@@ -97,7 +97,7 @@ export function inspectNow(
   return judge(inspection, walk);
 }
 
-/** Its streams are blocks within a framing. */
+/** Whether the codec's streams consist of framed blocks. */
 export function isOfBlocks(codec: Codec): boolean {
   return codec === Codec.snappy || codec === Codec.lz4;
 }
@@ -110,7 +110,7 @@ function startWalk(scan: BatchScan): RecordWalk {
   return walk;
 }
 
-/** Not CORRUPT_MESSAGE: a client would send the same bytes again and again. */
+/** Avoids CORRUPT_MESSAGE, because clients would keep retrying with the same bytes. */
 export function refuseDamage(error: unknown): AppendRefusal {
   if (!(error instanceof CompressionError)) throw error;
   const errorCode = error.code === "TOO_LARGE" ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD;
@@ -139,7 +139,7 @@ function refuseWalk(reason: number, batchIndex: number): AppendRefusal {
   return refusal(ErrorCode.INVALID_RECORD, said, batchIndex < 0 ? undefined : [{ batchIndex, message }]);
 }
 
-/** Older clients leave the largest timestamp out: no search would find the batch, nor would it expire. */
+/** Older clients omit the max timestamp, without which timestamp lookups and retention would miss the batch. */
 function correctHead({ batch, native, scan }: Inspection, maxTimestamp: number): void {
   if (scan.maxTimestamp === maxTimestamp) return;
   const head = batch[0]!;

@@ -11,7 +11,7 @@ import type { LogSegments } from "./log_segments.ts";
 import { unattended } from "./step_queue.ts";
 import type { StepQueue } from "./step_queue.ts";
 
-/** Of a log that is closed without a snapshot of its producers. */
+/** The largest log that may be closed without a producer snapshot. */
 const REPLAY_BYTES_MAX = 16 * 1024;
 
 export interface RecoveryAidParts {
@@ -26,11 +26,10 @@ export interface RecoveryAidParts {
 }
 
 /**
- * RecoveryAids: the files that let a start skip most of the active segment: indexes, producer snapshots,
- * epochs. Each method takes down the state of this moment, and returns steps to be run once all of that is
- * written.
+ * Writes the files that let startup skip most of the active segment: indexes, producer snapshots and epochs. Each
+ * method captures the current state and returns steps to run once the appends up to that state are written.
  *
- * Owner: one Log. Errors: the steps throw DiskFault, which costs a longer scan and nothing else.
+ * Owner: one Log. Errors: the steps throw DiskFault, which only costs a longer scan.
  */
 export class RecoveryAids {
   readonly #parts: RecoveryAidParts;
@@ -41,8 +40,8 @@ export class RecoveryAids {
   }
 
   /**
-   * Writes index entries, syncs them off the loop, and only then the producers: a snapshot within the
-   * active segment says that the entries below it are on the device.
+   * Writes index entries, fsyncs them off the event loop, and only then writes the producer snapshot. A snapshot within
+   * the active segment implies that the index entries below it are durable.
    */
   checkpoint(logStartOffset: Offset): Steps {
     const snapshot = this.#isSyncingIndexes ? null : this.#snapshotAbove(logStartOffset);
@@ -70,9 +69,9 @@ export class RecoveryAids {
   }
 
   /**
-   * The same without a sync, for a start after this process was killed. The steps run between a write and the
-   * sync of that write, which so covers the index entries, too: no recovery point passes the snapshot before
-   * they are on the device.
+   * Like `checkpoint` without the fsync, for recovery after a process kill. The steps run between a write and its
+   * fsync, which therefore covers the index entries: the recovery point cannot pass the snapshot before they are
+   * durable.
    */
   remember(): Steps {
     return this.#remember(this.#parts.epochFile.storeIfLacking(), this.#snapshotAbove(0 as Offset));
@@ -95,7 +94,7 @@ export class RecoveryAids {
     return isWithin ? snapshots.encode(producers, true) : null;
   }
 
-  /** Log and indexes as a stop leaves them; more may be appended all the same. Nothing may be unwritten. */
+  /** Trims the log and indexes as for a shutdown; appends may still follow. Requires that no write is pending. */
   *trim(): Steps {
     const { commit, dir, segments } = this.#parts;
     const active = segments.active!;
@@ -107,8 +106,8 @@ export class RecoveryAids {
   }
 
   /**
-   * The producers, once `trim` is on the device. Nothing may be unwritten. Unless it `isFinal`, the next
-   * snapshot within the segment takes the place of this one.
+   * Writes the producer snapshot once `trim` is durable. Requires that no write is pending. Unless `isFinal`, the next
+   * snapshot within the segment replaces this one.
    */
   *keepProducers(logStartOffset: Offset, isFinal: boolean): Steps {
     const { commit, dir, producers, snapshots } = this.#parts;
@@ -123,8 +122,8 @@ export class RecoveryAids {
   }
 
   /**
-   * Most logs of a large directory are short and know no producer: to read their batches again takes as
-   * long as to read that there is nobody. Kafka, too, takes a log without any snapshot for one.
+   * Most logs of a large directory are short and have no producer state, so replaying them is as fast as reading an
+   * empty snapshot. Kafka also treats a log without snapshots as having no producers.
    */
   get #isSoonReplayed(): boolean {
     const { producers, segments, snapshots } = this.#parts;

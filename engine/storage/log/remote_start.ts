@@ -6,7 +6,7 @@ import { EPOCH_CHECKPOINT_FILE, formatEpochCheckpoint } from "./epoch_checkpoint
 import type { EpochEntry } from "./epoch_history.ts";
 import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "./partition_metadata.ts";
 
-/** What a replica needs to go on behind records that are only in remote storage. */
+/** The state that a replica needs to continue after records that exist only in remote storage. */
 export interface RemoteStart {
   readonly logStartOffset: Offset;
   readonly localStartOffset: Offset;
@@ -16,7 +16,7 @@ export interface RemoteStart {
 }
 
 /**
- * Into the folder of a log without segments. The segment comes last: a crash before that leaves an empty log,
+ * Populates the folder of a log without segments. The segment comes last: a crash before that leaves an empty log,
  * whose recovery drops the epochs and the snapshot. Rejects with a DiskFault.
  */
 export async function writeRemoteStart(

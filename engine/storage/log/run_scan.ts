@@ -17,15 +17,15 @@ import * as batch from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
 
 /**
- * As Scans.scanRun, for a log that may hold messages of formats 0 and 1 as well. Stops where the format
- * changes: whoever asks goes on from there. A message is a row of one record, without producer and leader
- * epoch; of a wrapper the last offset stands for the first one, too.
+ * Like Scans.scanRun, but also accepts message formats 0 and 1. Stops at a format change, where the caller resumes. A
+ * legacy message yields a one-record row without producer or leader epoch. A wrapper's last offset also serves as its
+ * base offset.
  */
 export function scanStored(native: Scans, bytes: Uint8Array, end: number, scan: RunScan): number {
   if (legacyBytesOf(bytes, 0, end) > 0) return scanLegacy(bytes, end, scan);
   const result = native.scanRun(bytes, 0, end, scan);
   if (result === SCAN_OK || result === SCAN_FULL || scan.count === 0) return result;
-  // Perhaps a message of an earlier format follows: the next call tells.
+  // A legacy message may follow, which the next call will detect.
   const { stoppedAt } = scan;
   const mayBeLegacy = stoppedAt + batch.MAGIC_AT < end && bytes[stoppedAt + batch.MAGIC_AT]! < batch.MAGIC_V2;
   return mayBeLegacy ? SCAN_FULL : result;

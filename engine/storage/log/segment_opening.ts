@@ -3,7 +3,7 @@ import type { Row } from "../../core/base/decision_table.ts";
 export interface SegmentFacts extends Readonly<Record<string, boolean>> {
   /** Its offset index and its time index exist. */
   readonly hasIndexes: boolean;
-  /** It was fsynced: the stop was clean, or the segment ends before the one with the recovery point. */
+  /** It was fsynced: the shutdown was clean, or the segment ends before the one with the recovery point. */
   readonly isDurable: boolean;
   readonly isLast: boolean;
   /** Only the process died, and a whole producer snapshot was written after the segment's end. */

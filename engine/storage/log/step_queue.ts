@@ -8,10 +8,10 @@ interface Job extends PromiseWithResolvers<void> {
 }
 
 /**
- * StepQueue: the jobs that change the newest files of one log, one after the other. On a disk without I/O
- * threads each job is over when `run` returns.
+ * Serializes the jobs that change the newest files of one log. On a disk without I/O threads, each job completes before
+ * `run` returns.
  *
- * Owner: one Log. Errors: a job's own; the next one runs all the same, unless it is cancelled.
+ * Owner: one Log. Errors: a failure rejects only that job; the next one still runs unless it is cancelled.
  */
 export class StepQueue implements Stop {
   /** Why it has stopped. */
@@ -41,7 +41,7 @@ export class StepQueue implements Stop {
     }
   }
 
-  /** Resolves when the jobs that were given so far are over, however they ended. */
+  /** Resolves when all jobs queued so far have succeeded or failed. */
   drained(): Soon<void> {
     if (!this.#isBusy || this.reason !== null) return this.idle();
     const last = this.run(inOrder()) as Promise<void>;
@@ -58,7 +58,7 @@ export class StepQueue implements Stop {
     for (const { reject } of this.#waiting.splice(0)) reject(reason);
   }
 
-  /** The job that runs ends with the step that it is in. */
+  /** The running job ends after its current step. */
   stop(reason: Error): void {
     this.reason ??= reason;
     this.cancel(reason);
@@ -80,7 +80,7 @@ export class StepQueue implements Stop {
   };
 }
 
-/** For a job whose failure is told otherwise: by the appends that it rejects, or by the disk's latch. */
+/** For a job whose failure is reported elsewhere: by the appends that it rejects, or by the disk's latch. */
 export function unattended(job: Soon<void>): void {
   if (job instanceof Promise) job.catch(throwIfMistake);
 }

@@ -4,7 +4,7 @@ import { andThen } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "./log.ts";
 
-/** Log.retention.enforce, with a line for whoever will ask where the records went. True: more is due. */
+/** Runs Log.retention.enforce and logs why segments were deleted. Returns true if more are due. */
 export function enforceAndTell(
   log: Log,
   logger: Logger,

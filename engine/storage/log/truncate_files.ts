@@ -13,21 +13,19 @@ import {
   segmentPath,
 } from "../segment/segment_names.ts";
 
-/** With its log the other files of a segment mean nothing: it goes last. */
+/** The log file is removed last, because the other files of a segment are meaningless without it. */
 const SEGMENT_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, LOG_SUFFIX] as const;
 
 /**
- * Takes everything at and beyond `offset` off the files of a log that nobody has open. A batch goes as a
- * whole, so the log may end before `offset`.
+ * Truncates the files of a closed log at `offset`. Batches are removed whole, so the log may end before `offset`.
  *
  *   segments   | 0 | 40 | 90 | 130 |      truncateFiles(dir, 97)
- *   1  snapshots of producers beyond 97 go: they speak of batches that will not be there
- *   2  130 goes, later ones before earlier ones
- *   3  90 is cut where the batch that holds 97 begins
+ *   1  delete producer snapshots beyond 97, which refer to removed batches
+ *   2  delete segment 130, newest segments first
+ *   3  truncate segment 90 at the start of the batch that holds 97
  *
- * Each step is on the device before the next: whatever a crash leaves is a log without a hole, that ends
- * somewhere between the new end and the old one. Indexes are left as they are: the next opening, which has
- * to scan, puts them right. Rejects with a DiskFault; may be repeated then.
+ * Each step is durable before the next, so a crash leaves a contiguous log that ends between the new and the old end.
+ * Indexes are left for the next open, which must scan, to repair. Rejects with a DiskFault, and is safe to retry.
  */
 export async function truncateFiles(
   disk: Disk,
@@ -56,23 +54,23 @@ export async function truncateFiles(
   }
 }
 
-/** Leaves nothing of a log that nobody has open but its directory: later segments go before earlier ones. */
+/** Deletes the segments of a closed log, newest first, with its snapshots and epochs. The directory remains. */
 export async function removeSegments(disk: Disk, dir: string): Promise<void> {
   const { segments, snapshotOffsets } = settleFiles(disk, dir);
   for (const offset of snapshotOffsets) disk.remove(segmentPath(dir, offset, SNAPSHOT_SUFFIX));
   for (const { baseOffset } of segments.toReversed()) await removeSegment(disk, dir, baseOffset);
-  // Its last epoch would be taken for that of the offset at which the log goes on.
+  // A stale checkpoint would attribute its last epoch to the offset at which the log restarts.
   disk.remove(`${dir}/${EPOCH_CHECKPOINT_FILE}`);
   await disk.syncDirectoryLater(dir);
 }
 
-/** Durably. */
+/** The removal is durable when this resolves. */
 async function removeSegment(disk: Disk, dir: string, baseOffset: Offset): Promise<void> {
   for (const suffix of SEGMENT_SUFFIXES) disk.remove(segmentPath(dir, baseOffset, suffix));
   await disk.syncDirectoryLater(dir);
 }
 
-/** Where the segment is to end, and behind which offset. */
+/** The size and end offset of the segment after truncation. */
 interface CutPosition {
   readonly bytes: number;
   readonly endOffset: Offset;
@@ -95,7 +93,7 @@ function positionOf(
       if (scanner.lastOffset >= offset) return { bytes: scanner.position, endOffset };
       endOffset = (scanner.lastOffset + 1) as Offset;
     }
-    // What follows the last whole batch was reserved, or is torn: it goes, too.
+    // Bytes after the last complete batch are preallocated or torn, so they are truncated too.
     return { bytes: scanner.nextPosition, endOffset };
   } finally {
     file.close();

@@ -16,7 +16,7 @@ export interface VerifiedBatch {
 }
 
 export interface ExpectedBatches {
-  /** For the message. */
+  /** Names the source in error messages. */
   readonly name: string;
   /** All offsets lie in [from, upTo). */
   readonly from: number;
@@ -28,7 +28,7 @@ export interface ExpectedBatches {
 const STEP_BYTES = 512 * 1024;
 const TURN_MS = 0.5;
 
-/** Its rows are large, and are not used across an await. */
+/** Shared because its rows are large. No caller uses them across an await. */
 let sharedScan: RunScan | null = null;
 
 /** Rejects with CORRUPT_MESSAGE unless `source` is whole batches with right checksums and rising offsets. */

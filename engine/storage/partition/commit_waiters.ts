@@ -5,7 +5,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 
 /** Appends that are acknowledged together. */
 interface CommitGroup {
-  /** Of the log: appends of one write share it. */
+  /** The log's durability promise, shared by the appends of one write. */
   readonly settled: Promise<void>;
   endOffset: Offset;
   readonly promise: Promise<void>;
@@ -14,13 +14,13 @@ interface CommitGroup {
 }
 
 /**
- * Who waits until all in-sync replicas have what was appended, in the order of the offsets. Appends that
- * become durable together are committed together: a group of them has one promise.
+ * Appends that wait for replication to the whole ISR, in offset order. Appends that become durable together are
+ * committed together and share one promise.
  */
 export class CommitWaiters {
   #groups: CommitGroup[] = [];
 
-  /** `logEndOffset`: asked once the append was settled or has failed, which takes back what is behind. */
+  /** `logEndOffset` is read if the append fails, to reject the waiters whose records were rolled back. */
   wait({ lastOffset, settled }: Appended, logEndOffset: () => Offset): Promise<void> {
     const last = this.#groups.at(-1);
     const endOffset = (lastOffset + 1) as Offset;
@@ -29,7 +29,7 @@ export class CommitWaiters {
       return last.promise;
     }
     const group = { settled, endOffset, ...Promise.withResolvers<void>() };
-    group.promise.catch(ignore); // nobody may be waiting for an append that failed
+    group.promise.catch(ignore); // a failed append may have no waiter
     // A duplicate waits for the original, which may be far before the last one.
     const at = this.#groups.findLastIndex((each) => each.endOffset <= endOffset) + 1;
     this.#groups.splice(at, 0, group);
@@ -48,7 +48,7 @@ export class CommitWaiters {
     for (const { reject, resolve, settled } of this.#groups.splice(0)) settled.then(resolve, reject);
   }
 
-  /** Nobody will know here whether they are committed. */
+  /** Called when this replica can no longer learn whether the appends commit. */
   rejectAll(error: Error): void {
     const groups = this.#groups;
     this.#groups = [];

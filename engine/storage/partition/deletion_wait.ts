@@ -2,10 +2,10 @@ import type { Clock } from "../../io/clock.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Partition } from "./partition.ts";
 
-/** "late": some replica in service still has them. "gone": another one leads by now. */
+/** "late": a live replica still has the records. "gone": this node is no longer the leader. */
 export type Deletion = "done" | "late" | "gone";
 
-/** Whether no replica in service has records below `offset`, once that is so or the time is over. */
+/** Waits until no live replica has records below `offset`, leadership is lost, or the timeout expires. */
 export function whenDeleted(
   clock: Clock,
   partition: Partition,

@@ -3,37 +3,36 @@ import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 
 const NEVER = -Infinity as MonotonicMs;
 const STUCK_REPEATS_MIN = 5;
-/** The lag of a follower with a backlog is known to this part of replica.lag.time.max.ms. */
+/** A backlogged follower's lag is tracked with a resolution of replica.lag.time.max.ms / MARKS_MAX. */
 const MARKS_MAX = 16;
 
-/** A follower as its fetches tell of it. */
+/** A follower's state, derived from its fetches. */
 interface Follower {
-  /** One past the last record that it has: it asks for what follows. */
+  /** The fetch offset: one past the follower's last record. */
   offset: Offset;
   logStartOffset: Offset;
-  /** Of the broker that fetched; -1: it did not say. Null: none has. */
+  /** -1 if the fetch carried no broker epoch; null before the first fetch. */
   brokerEpoch: number | null;
-  /** When it last had all that there was at some moment: that moment. */
+  /** The latest time such that the follower has every record that the leader had then. */
   caughtUpMs: MonotonicMs;
   lastFetchMs: MonotonicMs;
-  /** Where this log ended when it fetched last. */
+  /** The leader's log end offset at the follower's last fetch. */
   endAtLastFetch: Offset;
   /** Earlier ends of this log that it has not reached, oldest first. Null: it has no backlog. */
   marks: { readonly offset: Offset; readonly atMs: MonotonicMs }[] | null;
-  /** Its last fetch asked for more than the one before, and it has not been proposed for removal since. */
+  /** Its last fetch had a higher offset than the one before, and it has not been proposed for removal since. */
   hasAdvanced: boolean;
-  /** Consecutive fetches that asked again for records which were there at the fetch before. */
+  /** The number of consecutive fetches that re-requested records available at the previous fetch. */
   repeats: number;
   source: FetchSource | null;
 }
 
 /** A partition in a follower's fetch session, whose requests do not name it again while it is idle. */
 export interface FetchSource {
-  /** Of the session's last request; -Infinity once the partition has left the session. */
+  /** The time of the session's last request; -Infinity once the partition has left the session. */
   readonly askedAtMs: MonotonicMs;
 }
 
-/** What a follower says with a fetch. */
 export interface FollowerFetch {
   readonly brokerId: number;
   readonly brokerEpoch: number;
@@ -51,10 +50,10 @@ export interface ReplicaState {
   readonly minIsr: number;
 }
 
-/** Where the log stands, and when. */
+/** The log's end offsets at `nowMs`. */
 export interface LogEnds {
   readonly nowMs: MonotonicMs;
-  /** All below is safe here. */
+  /** All records below this offset are durable on this replica. */
   readonly durable: Offset;
   readonly written: Offset;
 }
@@ -67,37 +66,34 @@ export interface LeadershipOptions extends ReplicaState {
   readonly nowMs: MonotonicMs;
   /** replica.lag.time.max.ms */
   readonly lagMsMax: number;
-  /**
-   * Whether this incarnation of a broker is in service: the controller would not take another one
-   * (KIP-903).
-   */
+  /** Whether this broker incarnation is live. The controller admits no other to the ISR (KIP-903). */
   readonly isEligible: (brokerId: number, brokerEpoch: number) => boolean;
 }
 
-/** A set that the controller is to grant. */
+/** An ISR change to request from the controller. */
 export interface ProposedIsr {
   readonly isr: readonly number[];
   readonly partitionEpoch: number;
-  /** Of the broker that caught up; -1 for those that it was never heard of. */
+  /** The broker epoch from the follower's last fetch; -1 if unknown. */
   readonly brokerEpochOf: (brokerId: number) => number;
 }
 
 /**
- * Leadership: what the leader of a partition knows of its replicas, in one leader epoch.
+ * A partition leader's view of its replicas, in one leader epoch.
  *
  *   this node    |======================|===|      durable, written
  *   follower 2   |==================|              in sync
  *   follower 3   |=========|                       catching up
- *     high watermark ^ the least of those in sync, of those proposed to be, and of those that will soon be
+ *     high watermark ^ the minimum over the ISR, proposed members, and followers about to join
  *
  * Invariants:
- *  E1  the high watermark never goes back, and stands while fewer than `minIsr` are in sync (KIP-966)
- *  E2  who was proposed for the set counts as in it, who was proposed to leave it does so, too, until the
+ *  E1  the high watermark never decreases, and does not advance while fewer than `minIsr` are in sync (KIP-966)
+ *  E2  a replica proposed to join or leave the ISR counts as a member until the
  *      controller refuses or the metadata has the change
- *  E3  nobody joins who has not reached the high watermark and the beginning of this epoch
- *  E4  nobody joins who has stopped fetching, or whose fetches get no further
+ *  E3  a follower joins only after reaching the high watermark and the beginning of this epoch
+ *  E4  a follower that has stopped fetching, or makes no progress, does not join
  *
- * Owner: one Partition while it leads. Concurrency: none; time is given. Errors: none.
+ * Owner: one Partition while it leads. Concurrency: none; callers pass the time. Errors: none.
  */
 export class Leadership {
   readonly #options: LeadershipOptions;
@@ -105,7 +101,7 @@ export class Leadership {
   #state: ReplicaState;
   #proposed: readonly number[] | null = null;
   #highWatermark: Offset;
-  /** Where the log ended when it was last looked at. */
+  /** The last observed log end offset. */
   #written: Offset;
 
   constructor(options: LeadershipOptions) {
@@ -129,12 +125,12 @@ export class Leadership {
     return this.#state.isr.length >= this.#state.minIsr;
   }
 
-  /** Until then nobody can tell where the log ends for readers: the leader before may have shown more. */
+  /** While false, the end offset for consumers is unknown: the previous leader may have exposed more. */
   get hasReachedEpoch(): boolean {
     return this.#highWatermark >= this.#options.epochStart;
   }
 
-  /** The metadata went on. An older state says nothing new. */
+  /** Applies a metadata update, unless its partition epoch is stale. */
   follow(state: ReplicaState, nowMs: MonotonicMs): void {
     if (state.partitionEpoch > this.#state.partitionEpoch) this.#proposed = null;
     if (state.partitionEpoch >= this.#state.partitionEpoch) this.#state = state;
@@ -146,8 +142,8 @@ export class Leadership {
   }
 
   /**
-   * A follower that asks for `offset` has all below it. One that was replaced says nothing any more. True:
-   * its log starts further on than before, or this fetch has overwritten what another session reported.
+   * A fetch at `offset` acknowledges all records below it. Fetches with a stale broker epoch are ignored. Returns true
+   * if the follower's log start advanced, or this fetch overwrote what another session reported.
    */
   fetched(fetch: FollowerFetch, { nowMs, written }: LogEnds): boolean {
     const { brokerEpoch, brokerId, logStartOffset, offset, source = null } = fetch;
@@ -164,7 +160,7 @@ export class Leadership {
     const hasBacklog = offset < Math.min(written, follower.endAtLastFetch);
     if (hasBacklog && this.#counts(brokerId)) this.#passMarks(follower, offset, written, nowMs);
     else follower.marks = null;
-    // A new process has a backlog: that the last one was near must not make the high watermark wait for it.
+    // The high watermark must not wait for a restarted, lagging follower because its last process was caught up.
     const isRestarted = follower.brokerEpoch !== null && brokerEpoch > follower.brokerEpoch;
     if (isRestarted && offset < written && !this.#counts(brokerId)) follower.caughtUpMs = NEVER;
     const hasDeleted = logStartOffset > follower.logStartOffset;
@@ -206,7 +202,7 @@ export class Leadership {
     return true;
   }
 
-  /** What the in-sync set should be; null when it is right, or a proposal is pending. */
+  /** Returns the desired ISR, or null if no change is needed or a proposal is pending. */
   propose(ends: LogEnds): ProposedIsr | null {
     if (this.#proposed !== null) return null;
     const { isr, partitionEpoch } = this.#state;
@@ -229,12 +225,12 @@ export class Leadership {
     };
   }
 
-  /** The controller has changed nothing. */
+  /** Called when the controller has rejected the proposal. */
   refused(): void {
     this.#proposed = null;
   }
 
-  /** Followers in sync that have what is at `from`, the one that is nearest to the log's end first. */
+  /** The ISR followers whose log covers `from`, most up to date first. */
   followersWith(from: Offset): readonly number[] {
     return [...this.#followers]
       .filter(([id, { brokerEpoch, logStartOffset, offset }]) =>
@@ -243,7 +239,7 @@ export class Leadership {
       .map(([id]) => id);
   }
 
-  /** Where the log starts everywhere: records below it are gone from every replica in service. */
+  /** The lowest log start offset among the live replicas. */
   lowWatermark(logStartOffset: Offset): Offset {
     let least = logStartOffset;
     for (const [id, { brokerEpoch, logStartOffset: start }] of this.#followers) {
@@ -265,7 +261,7 @@ export class Leadership {
     if (isDue && marks.length < MARKS_MAX) marks.push({ offset: written, atMs: nowMs });
   }
 
-  /** Who had everything until now was near until now, however long ago it asked. */
+  /** A follower that had the whole log counts as caught up until this write, however old its last fetch is. */
   #noteWrite({ nowMs, written }: LogEnds): void {
     if (written === this.#written) return;
     for (const follower of this.#followers.values()) {
@@ -301,7 +297,7 @@ export class Leadership {
     return brokerEpoch !== null && this.#options.isEligible(id, brokerEpoch);
   }
 
-  /** Who is new has the whole lag to come near, as everybody has when the leader is new. */
+  /** A newly tracked ISR member gets the full lag time to catch up, as all members do under a new leader. */
   #followReplicas(nowMs: MonotonicMs): void {
     const { replicas } = this.#state;
     for (const id of this.#followers.keys()) if (!replicas.includes(id)) this.#followers.delete(id);

@@ -10,7 +10,7 @@ export interface RemotePart {
   planRead(read: RemoteRead): RemotePlan | PendingRead;
   /** Searches the local records, too. */
   recordByTime(timestamp: TimestampMs | "largest", upTo: Offset): Promise<TimestampHit | null>;
-  /** The offset behind the last copied record, as of now. */
+  /** The current offset after the last record copied to remote storage. */
   copiedUpTo(): Promise<Offset>;
   /** For a follower that has asked for what its leader has only in remote storage. */
   startBehind(leader: TieredLeader): Promise<RemoteStart>;

@@ -1,12 +1,12 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 
-/** What was done with a topic on this node since its start. No number ever goes back. */
+/** Monotonic counters of a topic's traffic on this node since startup. */
 export class Traffic {
   /** Appended as the leader. */
   batchesIn = 0;
   messagesIn = 0;
   bytesIn = 0;
-  /** Partitions in answers to consumers, and their bytes. */
+  /** Partitions in responses to consumers, and their bytes. */
   fetches = 0;
   bytesOut = 0;
   failedProduces = 0;
@@ -30,7 +30,7 @@ export class Traffic {
 /** Traffic is kept by topic, because partitions come and go when replicas move. */
 export class TrafficTable {
   readonly #byTopic = new Map<Uuid, Traffic>();
-  /** Of topics that are deleted, or never were. */
+  /** Traffic of deleted or nonexistent topics. */
   readonly others = new Traffic();
 
   of(topicId: Uuid): Traffic {

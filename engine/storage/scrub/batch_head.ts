@@ -12,7 +12,7 @@ import type { EpochLine } from "../log/epoch_checkpoint.ts";
 
 /** What the header of a batch, or of a message of format 0 or 1, claims. */
 export interface BatchHead {
-  /** A compressed message tells only its last offset. */
+  /** A compressed message carries only its last offset. */
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
   readonly epoch: LeaderEpoch;

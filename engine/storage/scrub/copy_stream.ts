@@ -10,7 +10,7 @@ export type Copy = Uint8Array | "damaged" | "unavailable";
 /** One replica of a log. Never rejects. */
 export type CopySource = (offset: Offset, maxBytes: number) => Promise<Copy>;
 
-/** The other replicas of a log that can be asked now, the most up to date first. */
+/** The other replicas of a log that are available now, the most up to date first. */
 export type ReplicaCopies = (log: Log) => readonly CopySource[];
 
 export interface CopiedBatch {
@@ -25,10 +25,10 @@ export interface CopyRequest {
   readonly to: Offset;
   /** Compaction may have gone over this replica or another, so gaps between offsets are to be expected. */
   readonly isCompacted: boolean;
-  /** The caller knows how many bytes are due, and so notices missing batches by itself. */
+  /** The caller knows the expected byte count, so it detects missing batches itself. */
   readonly knowsLength: boolean;
   readonly primary: CopySource;
-  /** Asked only for offsets at which the primary is damaged too. */
+  /** Used only for offsets at which the primary is damaged too. */
   readonly fallbacks: readonly CopySource[];
 }
 
@@ -38,7 +38,7 @@ export class NoGoodCopy extends Error {
 }
 
 const PRIMARY_BYTES = 1024 * 1024;
-/** Little: replicas of a compacted topic differ, so as much as possible should come from one of them. */
+/** Kept small: replicas of a compacted topic differ, so as much as possible should come from one of them. */
 const FALLBACK_BYTES = 16 * 1024;
 
 /**
@@ -84,7 +84,7 @@ function verifiedRun(request: CopyRequest, offset: Offset, bytes: Uint8Array): C
 
 /**
  * No checksum covers the offset, and the other replica may have damage that it has not found yet. A batch
- * that continues the one before it is in its place. One behind a gap, or the first of a response, which may
+ * that continues the one before it is correctly placed. One after a gap, or the first of a response, which may
  * have been picked because of a wrong offset, must also fit the batch that follows.
  */
 function hasTrueOffset(
@@ -101,7 +101,7 @@ function hasTrueOffset(
   const followsGap = baseOffset > expected && !isLegacy;
   if (followsGap && !isCompacted && !knowsLength) return false;
   if (!followsGap && !isFirst) return true;
-  if (following === null) return isFirst; // else it comes again as the first
+  if (following === null) return isFirst; // otherwise the next response starts with it
   if (following.baseOffset <= lastOffset) return false;
   return isCompacted || following.isLegacy || [lastOffset + 1, to].includes(following.baseOffset);
 }

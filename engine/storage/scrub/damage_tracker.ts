@@ -6,7 +6,7 @@ import type { DamagedRange } from "../log/damage.ts";
 
 type OpenRange = Omit<DamagedRange, "endPosition" | "to">;
 
-/** The last batch that was believed. */
+/** The last batch that passed validation. */
 interface Accepted {
   readonly head: BatchHead;
   readonly position: number;
@@ -20,7 +20,7 @@ interface Accepted {
 const OUT_OF_ORDER = "an offset is out of order";
 
 /**
- * Turns what a scan meets in one segment, in the order of the bytes, into damaged ranges. It judges the two
+ * Turns the scan results of one segment, in file order, into damaged ranges. It validates the two
  * fields that no checksum covers:
  *
  *  - Offsets must ascend within the segment's span. Gaps are legal, because compaction makes them; so an
@@ -42,12 +42,12 @@ export class DamageTracker {
     this.#epochs = epochs;
   }
 
-  /** Whether the checksum of a batch is worth computing. Inside damage, most that looks like one is not. */
+  /** Whether the checksum is worth computing. Inside a damaged range, most apparent headers are false matches. */
   mayBeBatch(head: BatchHead): boolean {
     return this.#open === null || this.#fits(head);
   }
 
-  /** A batch with a valid checksum. */
+  /** Records a batch with a valid checksum. */
   batch(head: BatchHead, position: number): void {
     const isBelieved = head.baseOffset >= this.#next || this.#settleOverlap(head);
     if (!isBelieved || !this.#fits(head)) return this.damaged(position, OUT_OF_ORDER);
@@ -79,7 +79,7 @@ export class DamageTracker {
 
   /**
    * `head` begins below the end of the last batch. That one is suspect if it followed a gap and would have
-   * room before `head`. False: it cannot be told which of the two is wrong, so `head` is not believed either.
+   * room before `head`. Returns false if either of the two could be wrong, so that `head` is rejected too.
    */
   #settleOverlap(head: BatchHead): boolean {
     const last = this.#last;
@@ -95,7 +95,7 @@ export class DamageTracker {
     if (this.#last?.isEpochSuspect === true) this.#reject("a leader epoch contradicts the epoch history");
   }
 
-  /** Takes back the last batch. A range that it had ended goes on. */
+  /** Marks the last accepted batch as damaged, and reopens the range that it had closed, if any. */
   #reject(reason: string): void {
     const { expected, position } = this.#last!;
     const isAdjacent = this.#ranges.at(-1)?.endPosition === position;

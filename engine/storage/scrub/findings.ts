@@ -39,7 +39,7 @@ export class Findings {
     return this.#all;
   }
 
-  /** Those that hold records which were not deleted. */
+  /** The damaged ranges that extend beyond the log start offset. */
   liveRanges({ ranges, target }: Finding): DamagedRange[] {
     const logStart = this.#logStartOf(target.entry);
     return ranges.filter(({ to }) => to > logStart);

@@ -20,7 +20,7 @@ import type { CopiedBatch, Copy, CopySource } from "./copy_stream.ts";
 export interface RecopyTask {
   readonly environment: LogEnvironment;
   readonly log: Log;
-  /** Of the damaged segment. */
+  /** The damaged segment's log file. */
   readonly file: DiskFile;
   /** Compaction may have gone over this replica or another. */
   readonly isCompacted: boolean;

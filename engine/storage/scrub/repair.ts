@@ -83,7 +83,7 @@ function mayHaveGaps({ checkpoints, log }: RepairTask): boolean {
   return config.cleanupPolicy.includes("compact") || checkpoints.cleanedUpTo(topic, partition) !== null;
 }
 
-/** Within the scrub's rate. An abort does not wait for a replica that does not answer. */
+/** Throttles `source` to the repair rate. An abort does not wait for an unresponsive replica. */
 function paced(source: CopySource, pace: CleaningPace): CopySource {
   return async (offset: Offset, maxBytes: number): Promise<Copy> => {
     await pace.rest();

@@ -58,7 +58,7 @@ function closedTargetAt(disk: Disk, dir: string, entry: ScrubEntry, offset: Offs
   };
 }
 
-/** Of each segment. Throws DiskFault. */
+/** Throws DiskFault. */
 export function segmentSizes(disk: Disk, dir: string, entry: ScrubEntry): number[] {
   if (entry.log !== null) return entry.log.readableSegments.map(({ readableBytes }) => readableBytes);
   const folder = folderOf(dir, entry);

@@ -12,7 +12,7 @@ import { DamageTracker } from "./damage_tracker.ts";
 /** One segment, as far as it was written when its scan began. */
 export interface ScanTarget {
   readonly baseOffset: Offset;
-  /** All its offsets are below. */
+  /** Exclusive upper bound of the segment's offsets. */
   readonly endOffset: Offset;
   readonly sizeBytes: number;
   readonly epochs: readonly EpochLine[];
@@ -21,17 +21,17 @@ export interface ScanTarget {
 /** Bytes of the segment, valid until the next call; fewer where the file ends. Rejects with a DiskFault. */
 export type ReadBytes = (position: number, length: number) => Promise<Uint8Array>;
 
-/** Read at a time. Verifying it holds the event loop for some tens of microseconds. */
+/** The size of one read. Verifying it blocks the event loop for tens of microseconds. */
 export const SCAN_CHUNK_BYTES = 256 * 1024;
 
 /** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
 const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
 
-/** What a device, or a file system with checksums of its own, says of a bad block. */
+/** The errors that a device or a checksumming file system returns for a bad block. */
 const BAD_BLOCK_CODES: ReadonlySet<string> = new Set(["EIO", "EBADMSG", "ENODATA", "EUCLEAN"]);
 
 /**
- * Verifies every batch of a segment. Behind damage it searches byte by byte for the next valid batch, so a
+ * Verifies every batch of a segment. After damage, it searches byte by byte for the next valid batch, so a
  * range covers no more than what is lost. Rejects as `read` does, except for bad blocks, which are damage.
  */
 export function scanSegment(
@@ -49,7 +49,7 @@ class SegmentScan {
   readonly #tracker: DamageTracker;
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
-  /** A chunk could not be read. Up to its end, reads take no more than they need. */
+  /** The end of a chunk that failed to read. Below it, the scan uses minimal reads to isolate the bad block. */
   #carefulUntil = 0;
   #hasBadBlock = false;
 
@@ -94,7 +94,7 @@ class SegmentScan {
     return hasValidChecksum(this.#native, this.#window, position - this.#windowStart, head);
   }
 
-  /** In chunks: a damaged length may claim a gigabyte. */
+  /** Reads in chunks, because a corrupt length may claim a gigabyte. */
   async #loadAndVerify(head: BatchHead, position: number): Promise<boolean> {
     if (head.isLegacy) {
       if (head.sizeBytes > LEGACY_BYTES_MAX || !await this.#load(position, head.sizeBytes)) return false;

@@ -7,21 +7,21 @@ const SLOT_NUMBERS = 3;
 const SPREAD = 0x9e37_79b1;
 
 /**
- * Bookmarks: where reads ended. Most readers go on right there, and then need neither the index nor a walk
+ * Caches where reads ended. Most readers resume there, and then need neither the index nor a walk
  * over the batches before (bench/load, fetch-170b-100).
  *
- *   slots   | segment's number | offset | position |     found by a hash; a later one takes the place
+ *   slots   | segment's number | offset | position |     hashed; a collision overwrites the slot
  *
- * A bookmark belongs to a segment object, not to its file: a log that is cut or compacted has new objects.
+ * A bookmark belongs to a segment object, not to its file: a log that is truncated or compacted has new objects.
  *
- * Owner: one for all logs of a directory. It holds no segment alive.
+ * Owner: one for all logs of a directory. It keeps no segment alive.
  */
 export class Bookmarks {
   readonly #slots = new Float64Array(SLOT_NUMBERS << SLOT_BITS);
   readonly #numbers = new WeakMap<ReadableSegment, number>();
   #lastNumber = 0;
 
-  /** All batches before `position` end below `offset`, and there the next one starts, or will. */
+  /** All batches before `position` must end below `offset`, and `position` must be a batch boundary. */
   put(segment: ReadableSegment, offset: Offset, position: number): void {
     let number = this.#numbers.get(segment);
     if (number === undefined) {

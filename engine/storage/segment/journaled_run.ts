@@ -16,7 +16,7 @@ export class JournaledRun implements FileTail {
     return this.bytes.subarray(position - this.from, position - this.from + length);
   }
 
-  /** That is for the directory's owner. */
+  /** Only the process that owns the directory writes to it. */
   writeOut(): void {}
 
   /**

@@ -3,7 +3,7 @@ import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 
-/** Lets a restart go on with the scrub where it was. Kafka ignores a file of this name. */
+/** Lets a restart resume the scrub. Kafka ignores a file of this name. */
 export const SCRUB_NOTE_FILE = "millrace.scrub";
 
 /** The segment of a partition that holds an offset. */
@@ -17,7 +17,7 @@ export interface ScrubNote {
   /** By the wall clock, when the latest pass began and when the last complete one ended; 0: never. */
   readonly startedMs: number;
   readonly completedMs: number;
-  /** Where the latest pass goes on. Null: it is complete. */
+  /** Where the latest pass resumes. Null: it is complete. */
   readonly next: LogPlace | null;
   /** Verified first after a start. */
   readonly damaged: readonly LogPlace[];

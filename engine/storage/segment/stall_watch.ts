@@ -6,7 +6,7 @@ import type { Logger } from "../../io/logger.ts";
 const CHECKS_PER_TIMEOUT = 10;
 /** A disk that writes less than this is not merely busy. */
 const BYTES_PER_MS_MIN = 16 * 1024;
-/** One call that takes so many timeouts is a stall, whatever else the disk gets done. */
+/** A call that lasts this many timeouts is a stall, even if the disk makes other progress. */
 const TIMEOUTS_MAX = 6;
 
 /**

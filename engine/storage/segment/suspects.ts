@@ -2,12 +2,12 @@ import type { Clock } from "../../io/clock.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { LogPlace } from "./scrub_note.ts";
 
-/** A reader may fail for other reasons, again and again: a throttled follower, or one with a full disk. */
+/** Limits rescans, because a reader can keep failing for other reasons, such as throttling or a full disk. */
 const REPEAT_MS_MIN = 3_600_000;
 
-/** Segments that readers have failed in, for the Scrubber of their data directory. */
+/** Passes segments in which reads failed to the Scrubber of their data directory. */
 export class Suspects {
-  /** Null: nobody verifies them. */
+  /** Null if no scrubber is running. */
   listener: ((place: LogPlace) => void) | null = null;
   readonly #clock: Clock;
   readonly #addedAtMs = new WeakMap<DiskFile, number>();

@@ -2,7 +2,7 @@
  * The records of the znodes' log. Each begins with its kind; a release that adds one gives it a new number.
  * An entry's zxid is its offset + 1, and its time that of its batch.
  *
- * Any entry may be in the log more than once, because servers repeat what they have not seen applied.
+ * Any entry may be in the log more than once, because servers resubmit entries that they have not seen applied.
  */
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { JuteReader, JuteWriter } from "../wire/jute.ts";
@@ -11,13 +11,13 @@ import type { Identity } from "../wire/protocol.ts";
 /** Opens a session, whose id is the entry's zxid, or moves one to another connection. */
 export interface Attach {
   readonly kind: "attach";
-  /** A random number, by which the client's server knows its own entry. */
+  /** A random number, by which the client's server recognizes its own entry. */
   readonly ticket: number;
-  /** 0: a new one. */
+  /** 0 opens a new session. */
   readonly session: number;
   readonly password: Uint8Array;
   readonly timeoutMs: number;
-  /** What that server had applied. A session that was attached later stays where it is. */
+  /** The last zxid that the server had applied. A session attached after it is not moved. */
   readonly knownZxid: number;
 }
 
@@ -38,7 +38,7 @@ export type Entry =
   | Attach
   | Request
   | { readonly kind: "expire"; readonly session: number }
-  /** Of a container or a znode with a TTL, if it is still due. */
+  /** Deletes a container or TTL znode if it is still expired. */
   | { readonly kind: "reap"; readonly path: string };
 
 const KINDS = ["attach", "request", "expire", "reap"] as const;

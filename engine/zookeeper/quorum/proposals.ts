@@ -3,15 +3,15 @@ import { inBatches } from "./znode_leader.ts";
 import type { ZnodeVoter } from "./znode_voter.ts";
 
 const RETRY_MS = 20;
-/** An entry that is the oldest for so long may have overtaken, or been dropped by a leader that lived on. */
+/** An entry that stays the oldest this long may have been reordered, or dropped without a leader change. */
 const STUCK_MS = 1_000;
 /** Entries come back through the log at least this fast. */
 const SLOW_BYTES_PER_MS = 64;
 
 /**
- * Proposals: the entries of this server's clients, from their requests until they are applied. Whenever some
- * may be lost, all are submitted again in order, and the state ignores repetitions. So a client keeps its
- * connection, and its writes, while the leader changes.
+ * Tracks the entries of this server's clients until they are applied. Whenever some may be lost, all are resubmitted in
+ * order, and the state machine ignores duplicates. A client therefore keeps its connection and its writes across a
+ * leader change.
  */
 export class Proposals {
   readonly #clock: Clock;
@@ -23,7 +23,7 @@ export class Proposals {
   #oldest: Uint8Array | undefined;
   #isSendPlanned = false;
   #sending = 0;
-  /** Counts repetitions: the failure of an earlier round needs no new one. */
+  /** Counts retry rounds, so that a failure from an earlier round triggers no further retry. */
   #round = 0;
 
   constructor(clock: Clock, voter: ZnodeVoter) {
@@ -33,7 +33,7 @@ export class Proposals {
     let stuckMs = 0;
     this.#cancelWatch = clock.every(STUCK_MS, () => {
       const [oldest] = this.#pending;
-      // On a slow link, repetitions would queue up behind the originals and make them later still.
+      // On a slow link, retries would queue behind the originals and add to the delay.
       const isStuck = oldest !== undefined && oldest === this.#oldest && this.#sending === 0;
       this.#oldest = oldest;
       stuckMs = isStuck ? stuckMs + STUCK_MS : 0;
@@ -49,13 +49,13 @@ export class Proposals {
 
   add(entry: Uint8Array): void {
     this.#pending.add(entry);
-    // A leader gathers the entries of a tick by itself.
+    // A local leader already batches the entries of a tick.
     if (this.#voter.isLeading && this.#unsent.length === 0) return void this.#voter.submit([entry]);
     this.#unsent.push(entry);
     this.#planSend();
   }
 
-  /** It is applied, or its client has gone. */
+  /** Called when the entry is applied or its client has disconnected. */
   forget(entry: Uint8Array): void {
     this.#pending.delete(entry);
   }

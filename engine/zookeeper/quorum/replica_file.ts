@@ -1,4 +1,4 @@
-/** Who a copy of the znodes is, in a quorum whose voters change. */
+/** The identity of a znode replica in a quorum with dynamic voters. */
 import type { Uuid } from "../../core/base/uuid.ts";
 import { formatProperties, parseProperties } from "../../core/config/properties.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
@@ -6,7 +6,7 @@ import type { Disk } from "../../io/disk.ts";
 import { ZNODE_REPLICA_FILE } from "../../storage/log/directory_names.ts";
 
 export interface ZnodeReplica {
-  /** Of the folder, not of the data directory: a node that lost only the folder must not vote as before. */
+  /** Identifies the folder, not the data directory: a node that lost only the folder must not vote as before. */
   readonly directoryId: Uuid;
   /** Null: the cluster has not named its tree yet. */
   readonly treeId: string | null;

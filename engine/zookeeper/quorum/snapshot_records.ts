@@ -12,9 +12,9 @@ export interface Session {
   readonly id: number;
   readonly password: Uint8Array;
   timeoutMs: number;
-  /** The zxid that gave it to its present connection. */
+  /** The zxid that attached the session to its current connection. */
   attachment: number;
-  /** Of that connection's next write. */
+  /** The sequence number of that connection's next write. */
   nextNumber: number;
 }
 
@@ -25,7 +25,7 @@ export interface Contents {
 
 const [SESSION, ZNODE] = [0, 1];
 
-/** Of the contents as they are at this call. */
+/** Captures the contents at the time of the call. */
 export function snapshotRecords({ sessions, tree }: Contents): Iterable<Uint8Array> {
   return recordsOf(
     Array.from(sessions.values(), (session) => ({ ...session })),

@@ -19,13 +19,13 @@ export interface ZnodeLeaderOptions extends LeaderTimes {
   readonly logger: Logger;
   readonly state: ZnodeState;
   readonly write: WriteBatch;
-  /** How long an earlier leader that is cut off may go on serving its clients. */
+  /** How long a previous leader may keep serving clients during a network partition. */
   readonly handOverMs: number;
 }
 
 const BATCH_BYTES = 512 * 1024;
 const REAPS_A_ROUND_MAX = 10_000;
-/** A sweep that is later than this finds reports still unread, because this process stood still. */
+/** A longer delay of a sweep means that this process was paused, and reports may still be unread. */
 const LATE_MS = 200;
 
 /** Runs of entries that each fit a batch. */
@@ -37,18 +37,18 @@ export function* inBatches(entries: readonly Uint8Array[]): Generator<Uint8Array
 }
 
 /**
- * ZnodeLeader: orders entries, one batch a tick, and is the only one to expire sessions and znodes. It judges
- * no request, so it keeps no uncommitted tree.
+ * Orders entries, one batch per tick, and alone expires sessions and znodes. It does not validate requests, so it keeps
+ * no uncommitted tree.
  *
- * Invariant: a session expires only when its client no longer trusts it. A client does for two thirds of its
+ * Invariant: a session expires only after its client has stopped trusting it. A client trusts it for two thirds of the
  * timeout after a response, and a server responds for one third after its last report.
  */
 export class ZnodeLeader {
   readonly #options: ZnodeLeaderOptions;
   #entries: Uint8Array[] = [];
-  /** By session. Infinity: its expiry is on its way. */
+  /** The last activity of each session. `atMs` is Infinity once its expiry has been proposed. */
   #heard = new Map<number, { atMs: number; readonly attachment: number }>();
-  /** By server. */
+  /** Keyed by server id. */
   readonly #reportedAtMs = new Map<number, number>();
   #begunAtMs = 0;
   #sweptAtMs = 0;
@@ -110,7 +110,7 @@ export class ZnodeLeader {
     }
   }
 
-  /** By a server that has fallen silent before it could tell that the client was gone. */
+  /** Whether a server that has stopped reporting, or the previous leader, may still keep the client's trust. */
   #mayBeServed(heardAtMs: number, timeoutMs: number, nowMs: number): boolean {
     if (nowMs - this.#begunAtMs <= this.#options.handOverMs + timeoutMs) return true;
     return this.#reportedAtMs.values().some((atMs) =>

@@ -20,31 +20,31 @@ import type { Attach, Entry, Request } from "./entries.ts";
 import { addRecord, snapshotRecords } from "./snapshot_records.ts";
 import type { Contents, Session } from "./snapshot_records.ts";
 
-/** Of `__cluster_metadata`. */
+/** The znode log's partition index in `__cluster_metadata`. */
 export const ZNODE_PARTITION = 1;
 
 /** "unknown": it has expired, or the password is wrong. "stale": see Attach.knownZxid. */
 export type Attached = Session | "unknown" | "stale";
 
-/** Hears of each entry as it is applied, and may read the state then: first its events, then its outcome. */
+/** Is notified as each entry is applied, first of its events and then of its outcome. It may read the state. */
 export interface StateListener {
   changed(event: TreeEvent): void;
   attached(ticket: number, outcome: Attached): void;
-  /** `body` holds the response. It is the listener's during the call. */
+  /** `body` holds the response and is valid only during the call. */
   executed(request: Request, error: ZkError, body: JuteWriter): void;
-  /** It was closed, or has expired. */
+  /** The session was closed, or has expired. */
   ended(session: number): void;
-  /** By a snapshot: nobody has heard of the changes in between. */
+  /** A snapshot has replaced the state, without events for the skipped changes. */
   replaced(): void;
 }
 
 /**
- * ZnodeState: the tree and the sessions, as the committed entries have made them.
+ * The state machine that builds the tree and the sessions from committed entries.
  *
  * Invariants:
  *  Z1  the outcome of an entry depends on the entries before it, and on nothing else
- *  Z2  of one connection, each write is executed at most once, and only after all its earlier ones
- *  Z3  no entry throws, but one of a later release: it would stop every server at every start
+ *  Z2  each write of a connection is executed at most once, and only after all its earlier ones
+ *  Z3  only an entry from a later release may throw, because a throw would stop every server at every start
  */
 export class ZnodeState implements ReplicatedState, Contents {
   readonly partition = ZNODE_PARTITION;
@@ -53,7 +53,7 @@ export class ZnodeState implements ReplicatedState, Contents {
   controls: readonly ControlRecord[] = [];
   tree = Tree.initial();
   sessions = new Map<number, Session>();
-  /** Of the entry that is being applied, or was last. */
+  /** The zxid of the entry being applied, or else of the last applied one. */
   zxid = 0;
   listener: StateListener | null = null;
   readonly #body = new JuteWriter();
@@ -180,7 +180,7 @@ function orNull<Result>(read: () => Result): Result | null {
   }
 }
 
-/** In the same time, wherever they differ. */
+/** Compares in constant time. */
 export function isSameSecret(one: Uint8Array, other: Uint8Array): boolean {
   return one.length === other.length && one.reduce((bits, byte, at) => bits | (byte ^ other[at]!), 0) === 0;
 }

@@ -32,16 +32,16 @@ export interface Followers {
 }
 
 const PRODUCE = { request: produceRequest, response: produceResponse };
-/** The last that names its topic. */
+/** The last version that identifies topics by name. */
 const PRODUCE_VERSION = 12;
 
 /**
- * ZnodeVoter: the RaftVoter of the znodes, and the way to its leader. Others reach that by a Produce request
- * whose transactional id is the quorum's cluster id. Its first record has the server's id and its active
- * sessions, and the rest are entries.
+ * The RaftVoter of the znodes, which also forwards entries to the leader. It sends them in a Produce request whose
+ * transactional id is the quorum's cluster id. The first record holds the server's id and its active sessions, and the
+ * rest are entries.
  */
 export class ZnodeVoter extends RaftVoter {
-  /** Called when entries that were submitted may be lost, or can be taken now. */
+  /** Called when entries that were submitted may be lost, or can be accepted now. */
   onNewLeader: () => void = () => {};
   readonly #options: ZnodeVoterOptions;
   #leader: ZnodeLeader | null = null;
@@ -71,7 +71,7 @@ export class ZnodeVoter extends RaftVoter {
     };
   }
 
-  /** True: a leader has taken them, which commits nothing yet. Never rejects for a fault of the network. */
+  /** Resolves to true if a leader accepted the entries, which does not commit them. Network errors yield false. */
   async submit(entries: readonly Uint8Array[], activeSessions: readonly number[] = []): Promise<boolean> {
     const { clock, clusterId, nodeId } = this.#options;
     if (this.#leader !== null) return take(this.#leader, entries, nodeId, activeSessions);
@@ -93,7 +93,7 @@ export class ZnodeVoter extends RaftVoter {
     }
   }
 
-  /** What another server has submitted. */
+  /** Handles a submission from another server. */
   produce(request: ValueOf<typeof produceRequest>): Omit<InputOf<typeof produceResponse>, "throttleTimeMs"> {
     const records = request.topicData[0]?.partitionData[0]?.records;
     const isOurs = request.transactionalId === this.#options.clusterId && records instanceof Uint8Array;
@@ -133,7 +133,7 @@ export class ZnodeVoter extends RaftVoter {
   }
 }
 
-/** Entries come without sessions, so they are no report. */
+/** A submission with entries lists no sessions, so it does not count as an activity report. */
 function take(
   leader: ZnodeLeader,
   entries: readonly Uint8Array[],

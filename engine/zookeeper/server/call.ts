@@ -25,7 +25,7 @@ export function eventFrame({ path, type }: TreeEvent, zxid: number): Uint8Array 
   return responseFrame(EVENT_XID, zxid, 0, events.int(type).int(CONNECTED_STATE).string(path));
 }
 
-/** One request until its response is written, or something that the server says unasked. */
+/** A request until its response is written, or an unsolicited message from the server. */
 export class ZooCall implements Exchange {
   readonly header: { readonly frameBytes: number };
   readonly takenUpAt: MonotonicMs;
@@ -36,9 +36,9 @@ export class ZooCall implements Exchange {
   streamAt = 0;
   reply: object | null = null;
   xid = 0;
-  /** Of a write: what it waits for. */
+  /** The log entry that a write waits for. */
   entry: Uint8Array | null = null;
-  /** Of anything else that waits behind a write: makes its response, when that write is applied. */
+  /** For a non-write queued behind a write: builds the response once that write is applied. */
   respond: (() => Uint8Array) | null = null;
   /** Shared by the calls of a connection: bytes of responses that are ready and not written. */
   readonly #ready: { bytes: number };

@@ -5,7 +5,7 @@ import type { Tree } from "../tree/tree.ts";
 import type { Traffic } from "./traffic.ts";
 
 export interface ServerStatus {
-  /** Null: it has no leader. */
+  /** Null if the server has no leader. */
   readonly mode: "standalone" | "leader" | "follower" | "observer" | null;
   readonly tree: Tree;
   readonly zxid: number;
@@ -57,7 +57,7 @@ const OTHERS: readonly string[] = [
   "wchs",
 ];
 
-/** `allowed`: 4lw.commands.whitelist. Null: the word is no command. */
+/** `allowed`: 4lw.commands.whitelist. Returns null if the word is not a command. */
 export function runCommand(
   word: string,
   allowed: readonly string[],
@@ -99,7 +99,7 @@ function summary({ clients, mode, outstanding, traffic, tree, zxid }: ServerStat
   ];
 }
 
-/** By the names that ZooKeeper gives them, in `mntr` and for Prometheus. */
+/** Uses ZooKeeper's metric names, for both `mntr` and Prometheus. */
 export function measures(status: ServerStatus): Record<string, string | number | null> {
   const { followers, traffic, tree } = status;
   const { average, max, min } = traffic.latency;

@@ -9,7 +9,7 @@ export function digestChallenge(nonce: string): Uint8Array {
   return Buffer.from(`realm="${REALM}",nonce="${nonce}",qop="auth",charset=utf-8,algorithm=md5-sess`);
 }
 
-/** `proof` shows the client that the server knows the password, too. Null: the client is not who it says. */
+/** `proof` shows the client that the server knows the password, too. Returns null if authentication fails. */
 export function checkDigestResponse(
   token: Uint8Array,
   nonce: string,

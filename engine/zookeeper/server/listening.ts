@@ -26,7 +26,7 @@ export interface PortLimits {
 const NO_LIMIT = 2 ** 31 - 1;
 const BACKLOG = 4096;
 
-/** `idleMsMax` below 0: idle connections stay. */
+/** A negative `idleMsMax` disables the idle timeout. */
 export function connectionLimits(limits: PortLimits, idleMsMax: number): ConnectionLimits {
   const properties = new Map([
     ["socket.request.max.bytes", String(limits.requestBytesMax)],
@@ -39,7 +39,7 @@ export function connectionLimits(limits: PortLimits, idleMsMax: number): Connect
 
 type Listening = Pick<Server<Connection>, "clock" | "listen" | "logger">;
 
-/** Returns the address that was taken. Throws UsageError. */
+/** Returns the bound address. Throws UsageError. */
 export function listenOn(server: Listening, listener: string, { host, port, tls }: Port): HostAndPort {
   const place = { host, port, withIpv6: true, buffers: SYSTEM_BUFFERS, backlog: BACKLOG };
   const options = tls === null ? place : { ...place, tls: openTls(server, listener, tls) };

@@ -5,9 +5,9 @@ import type { Identity } from "../wire/protocol.ts";
 import { checkDigestResponse, digestChallenge } from "./digest_md5.ts";
 
 export interface LoginRules {
-  /** For SASL, by user. */
+  /** SASL passwords by user name. */
   readonly passwords: ReadonlyMap<string, string>;
-  /** Whoever proves one of these passes every ACL. */
+  /** A client authenticated as one of these bypasses all ACLs. */
   readonly superusers: readonly Identity[];
   /** sessionRequireClientSASLAuth */
   readonly requiresSasl: boolean;
@@ -17,9 +17,9 @@ export interface LoginRules {
 const IDENTITIES_LENGTH_MAX = 2 * 1024;
 const IDENTITY_LENGTH = 16;
 
-/** Login: whom the client of one connection has proved to be. A client proves it anew after reconnecting. */
+/** The authenticated identities of one connection. A client must authenticate again after reconnecting. */
 export class Login {
-  /** Another array after each change. */
+  /** Replaced on each change, never mutated, because ACL checks are cached by array identity. */
   identities: readonly Identity[];
   readonly #rules: LoginRules;
   readonly #random: Random;
@@ -36,7 +36,7 @@ export class Login {
     return this.#rules.requiresSasl && !this.identities.some(({ scheme }) => scheme === "sasl");
   }
 
-  /** An auth request. False: it has failed. */
+  /** Handles an auth request. Returns false if authentication fails. */
   authenticate(scheme: string, proof: Uint8Array): boolean {
     if (scheme !== "digest") return scheme !== "sasl" && this.identities.some((own) => own.scheme === scheme);
     const user = Buffer.from(proof).toString().split(":", 1)[0]!;
@@ -53,7 +53,7 @@ export class Login {
     return checked !== null && this.#add({ scheme: "sasl", id: checked.user }) ? checked.proof : null;
   }
 
-  /** False: the connection has too many. */
+  /** Returns false if the connection's identities would exceed the size limit. */
   #add(identity: Identity): boolean {
     const isSame = ({ id, scheme }: Identity) => scheme === identity.scheme && id === identity.id;
     if (this.identities.some(isSame)) return true;

@@ -41,7 +41,7 @@ const API_VERSIONS: QuorumApi = {
     })),
   }),
 };
-/** A server of release 651d1347 asks this, and leaks a connection each second until it gets a response. */
+/** A server of release 651d1347 sends this request, and leaks a connection each second until it gets a response. */
 const DESCRIBE_CLUSTER: QuorumApi = {
   request: describeClusterRequest,
   response: describeClusterResponse,

@@ -1,4 +1,4 @@
-/** What a server answers from its own tree, and the watches that it sets on the way. */
+/** Serves reads from the server's local tree and registers their watches. */
 import { SASL_SUPER, permits, shownAcl } from "../tree/acl.ts";
 import { ROOT, nameOf } from "../tree/paths.ts";
 import type { Tree, TreeEvent } from "../tree/tree.ts";
@@ -13,7 +13,7 @@ import { WatchKind } from "./watches.ts";
 import type { Watches } from "./watches.ts";
 
 export interface Watcher {
-  /** It checks by itself whether it may read the znode. `frame` spares encoding the event for each. */
+  /** The watcher checks its own read permission. `frame` avoids encoding the event once per watcher. */
   notify(event: TreeEvent, frame: Uint8Array | null): void;
 }
 
@@ -28,7 +28,7 @@ export interface ReadContext {
 }
 
 const { CHILDREN, DATA, PERSISTENT, RECURSIVE } = WatchKind;
-/** By the mode of addWatch, and by the type of checkWatches and removeWatches. */
+/** Watch kinds, indexed by the mode of addWatch and by the type of checkWatches and removeWatches. */
 const ADDED: readonly number[] = [PERSISTENT, RECURSIVE];
 const NAMED: readonly (number | undefined)[] = [
   undefined,
@@ -100,7 +100,7 @@ function readNode({ op, path, watches: isWatched }: NodeRead, context: ReadConte
   return ZkError.OK;
 }
 
-/** ZooKeeper trims the prefix for this question alone, and Java trims control characters too. */
+/** ZooKeeper trims the prefix for this check only, and Java trims control characters too. */
 function meansAll(prefix: string): boolean {
   const kept = [...prefix].filter((character) => character > " ").join("");
   return kept === "" || kept === ROOT;
@@ -113,7 +113,7 @@ function countBelow(tree: Tree, top: Znode): number {
   return nodes.length - 1;
 }
 
-/** Each has a result of its own, and none sets a watch. */
+/** Each read has its own result, and none sets a watch. */
 function readSeveral(reads: readonly NodeRead[], context: ReadContext): ZkError {
   const { out } = context;
   for (const read of reads) {
@@ -129,7 +129,7 @@ function readSeveral(reads: readonly NodeRead[], context: ReadContext): ZkError 
   return ZkError.OK;
 }
 
-/** A client that has moved here hears at once of what its one-time watches have missed. */
+/** Restores a reconnected client's watches, and immediately fires one-time watches that missed a change. */
 function setWatches(asked: SetWatches, { tree, watcher, watches }: ReadContext): void {
   const renew = (
     paths: readonly string[],

@@ -1,4 +1,4 @@
-/** What `srvr` and `mntr` say of a server's packets. */
+/** The packet statistics that `srvr` and `mntr` report. */
 export class Traffic {
   received = 0;
   sent = 0;

@@ -14,10 +14,10 @@ const FIRED: Readonly<Record<EventType, number>> = {
   [EventType.CHILDREN_CHANGED]: CHILDREN | PERSISTENT,
 };
 
-/** What a watched path takes beside its text. */
+/** The memory overhead of a watch, excluding its path. */
 const WATCH_BYTES = 100;
 
-/** Watches: which watchers of this server wait for which path, and in which ways. */
+/** This server's watches, indexed by path and by watcher. */
 export class Watches<Watcher> {
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   readonly #byWatcher = new Map<Watcher, { readonly paths: Set<string>; bytes: number }>();
@@ -27,7 +27,7 @@ export class Watches<Watcher> {
     return this.#byWatcher.values().reduce((sum, { paths }) => sum + paths.size, 0);
   }
 
-  /** About as much memory as its watches take. */
+  /** Estimates the memory used by the watcher's watches. */
   bytesOf(watcher: Watcher): number {
     return this.#byWatcher.get(watcher)?.bytes ?? 0;
   }
@@ -49,7 +49,7 @@ export class Watches<Watcher> {
     this.#byWatcher.delete(watcher);
   }
 
-  /** Who hears of the event, each once; null: nobody. Watches that fire once are used up. */
+  /** Returns the watchers to notify (null or empty if none), and removes the one-time watches that fired. */
   fire(type: EventType, path: string): Set<Watcher> | null {
     const direct = this.#byPath.get(path);
     const looksUp = this.#recursiveCount > 0 && type !== EventType.CHILDREN_CHANGED;

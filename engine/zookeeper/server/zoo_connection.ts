@@ -41,23 +41,23 @@ export interface ZooHost {
   readonly proposals: Proposals;
   readonly watches: Watches<Watcher>;
   readonly traffic: Traffic;
-  /** When the last report began that a leader has taken. */
+  /** The send time of the last session report that a leader accepted. */
   readonly reportedAtMs: number;
-  /** Connections whose session is on its way through the log, and those that have one. */
+  /** Connections with a pending attach entry (by ticket), and with an attached session (by session id). */
   readonly byTicket: Map<number, ZooConnection>;
   readonly bySession: Map<number, ZooConnection>;
-  /** The response to a four-letter word; null: it is none. */
+  /** The response to a four-letter word; null if the word is not a command. */
   command(word: string): string | null;
 }
 
-/** Beyond this, no request is taken up until the responses are written. */
+/** Beyond this, no request is processed until the responses are written. */
 const READY_BYTES_PAUSE = 1024 * 1024;
 /** Beyond these the connection is closed. Events, and reads behind a write, cannot wait for a slow client. */
 const READY_BYTES_MAX = 64 * 1024 * 1024;
 const WATCH_BYTES_MAX = 128 * 1024 * 1024;
-/** Until the session is there, and at most a third of its timeout: the client must try another in time. */
+/** The handshake timeout, capped at a third of the session timeout so that the client can fail over in time. */
 const HANDSHAKE_MS_MAX = 5_000;
-/** Their time grows with the tree. Reads behind a write all run in one turn, so these wait outside. */
+/** Their cost grows with the tree. Reads queued behind a write all run in one tick, so these are not queued. */
 const LONG_READS: ReadonlySet<number> = new Set([
   Op.GET_CHILDREN, Op.GET_CHILDREN2, Op.GET_ALL_CHILDREN_NUMBER, Op.GET_EPHEMERALS, Op.MULTI_READ,
 ]);
@@ -69,31 +69,31 @@ const body = new JuteWriter();
 /**
  * ZooConnection: one client of ZooKeeper's protocol.
  *
- *   connect -> an entry attaches the session -> writes become entries; reads are answered from the tree
+ *   connect -> an entry attaches the session -> writes become entries; reads are served from the tree
  *
  * Invariants:
- *  K1  responses leave in the order of the requests, but for pings, which never wait for a disk
- *  K2  a read behind a write runs right after that is applied: it sees it, and no later write of its client
+ *  K1  responses leave in the order of the requests, except for pings, which never wait for a disk
+ *  K2  a read behind a write runs right after that is applied: it sees that write, and no later one from its client
  *  K3  an event leaves before any response that shows its change, and after the one that set its watch
  */
 export class ZooConnection extends Connection<ZooCall> implements Watcher {
-  /** 0: none yet. */
+  /** 0 until a session is attached. */
   session = 0;
-  /** It has sent something since the leader was last told. */
+  /** Whether the client has sent anything since the last report to the leader. */
   isActive = false;
   readonly #host: ConnectionHost;
   readonly #zoo: ZooHost;
   readonly #socket: Socket;
   readonly #ready = { bytes: 0 };
-  /** Unanswered, oldest first. The first one is a write, or the connect request. */
+  /** Calls awaiting a response, oldest first. The first one is a write, or the connect request. */
   readonly #waiting: ZooCall[] = [];
-  /** Until there are four bytes, which may be a command. */
+  /** Buffers input until the first four bytes, which may be a command, have arrived. */
   #firstBytes: Uint8Array | null = new Uint8Array(0);
   #connect: ConnectRequest | null = null;
   #login: Login | null = null;
   #ticket = 0;
   #attachment = 0;
-  /** Of its attach entry: the leader counts the session as active from some time after that. */
+  /** When the attach entry was proposed. The leader starts the session's timeout no earlier than this. */
   #proposedAtMs = 0;
   #timeoutMs = 0;
   #writeCount = 0;
@@ -127,8 +127,8 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   }
 
   /**
-   * A client trusts its session while it gets responses, so it gets none once the leader may have stopped
-   * hearing of it: see ZnodeLeader. True: the connection is closed.
+   * A client trusts its session while it gets responses, so the server must stop responding once its reports may no
+   * longer reach the leader (see ZnodeLeader). Returns true if it closed the connection.
    */
   closeIfUnsafe(nowMs: number): boolean {
     const silenceMsMax = Math.min(this.#timeoutMs / 3, this.#zoo.rules.syncLimitMs);
@@ -139,7 +139,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     return isUnsafe;
   }
 
-  /** The entry of its connect request is applied. */
+  /** Called when this connection's attach entry is applied. */
   attached(outcome: Attached): void {
     const { bySession, byTicket, proposals, state } = this.#zoo;
     const call = this.#waiting[0]!;
@@ -158,7 +158,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     bySession.set(id, this);
   }
 
-  /** Its oldest write is applied. */
+  /** Called when this connection's oldest pending write is applied. */
   executed(error: ZkError, response: JuteWriter): void {
     const { proposals, state } = this.#zoo;
     const { entry, xid } = this.#waiting[0]!;
@@ -177,7 +177,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     this.#proposeAttach(call);
   }
 
-  /** After a request to close the session, the connection ends behind its response. */
+  /** After a request to close the session, the connection closes after sending the response. */
   sessionEnded(): void {
     if (!this.#isClosingSession || this.#waiting.length > 0) this.abort("its session has expired");
   }
@@ -289,7 +289,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     if (watches.bytesOf(this) > WATCH_BYTES_MAX) this.#overLimit("its watches take too much memory");
   }
 
-  /** It holds for all later requests at once, and is answered in its turn. */
+  /** Authentication applies to later requests immediately, but its response keeps the request order. */
   #authenticate(call: ZooCall, op: number, reader: JuteReader): void {
     const login = this.#login!;
     const scheme = op === Op.AUTH ? (reader.int(), reader.string()) : "sasl";

@@ -2,7 +2,7 @@ import type { Exposition } from "../../server/metrics/exposition.ts";
 import { measures } from "./commands.ts";
 import type { ServerStatus } from "./commands.ts";
 
-/** Of `measures`. ZooKeeper's Prometheus provider has all of them as gauges, and dashboards expect that. */
+/** Help texts for `measures`. ZooKeeper's Prometheus provider exports all as gauges, which dashboards expect. */
 const HELP: Readonly<Record<string, string>> = {
   avg_latency: "Mean time of a request, in milliseconds",
   max_latency: "Longest time of a request, in milliseconds",

@@ -48,7 +48,7 @@ const LISTENER = "ZOOKEEPER";
 const STOP_ANSWERS_MS_MAX = 1_000;
 
 /**
- * ZooServer: serves ZooKeeper's clients from this node's copy of the tree, and tells the leader of them.
+ * Serves ZooKeeper's clients from this node's copy of the tree, and reports their sessions to the leader.
  *
  * Owner: the node, until `stop`. Errors: `listen` throws UsageError.
  */
@@ -67,7 +67,7 @@ export class ZooServer implements ZooHost, StateListener {
   readonly #startedAtMs: number;
   #reportedAtMs = -Infinity;
   #loggedMode: ServerStatus["mode"] = null;
-  /** Active sessions that no leader has heard of yet. */
+  /** Active sessions not yet reported to a leader. */
   #unreported = new Set<number>();
 
   constructor(options: ZooServerOptions) {
@@ -90,17 +90,17 @@ export class ZooServer implements ZooHost, StateListener {
     state.listener = this;
   }
 
-  /** A leader hears of its own clients at once, so a pause of its process closes no connection. */
+  /** A leader needs no network to report its own sessions, so a process pause closes no connection. */
   get reportedAtMs(): number {
     return this.#options.voter.isLeading ? Infinity : this.#reportedAtMs;
   }
 
-  /** Returns the addresses that were taken, in the order of the settings. */
+  /** Returns the bound addresses, in the order of the settings. */
   listen(): HostAndPort[] {
     return this.#options.settings.ports.map((port) => listenOn(this.#server, LISTENER, port));
   }
 
-  /** Sessions outlive it: their clients move to other servers, or come back. */
+  /** Sessions survive the shutdown: their clients fail over or reconnect. */
   async stop(): Promise<void> {
     await this.#server.stop(STOP_ANSWERS_MS_MAX);
     this.#cancelSweep();
@@ -123,7 +123,7 @@ export class ZooServer implements ZooHost, StateListener {
     this.byTicket.get(ticket)?.attached(outcome);
   }
 
-  /** A connection that is here has the session's latest attachment, or `attached` would have closed it. */
+  /** A connection in `bySession` has the session's latest attachment, or `attached` would have closed it. */
   executed({ session }: Request, error: ZkError, body: JuteWriter): void {
     this.bySession.get(session)?.executed(error, body);
   }
@@ -189,5 +189,5 @@ export class ZooServer implements ZooHost, StateListener {
   }
 }
 
-/** A follower that has not reached its leader for so long says that it does not serve. */
+/** A follower that has not reached its leader for this long reports that it is not serving. */
 const SERVING_MS = 2_000;

@@ -1,4 +1,4 @@
-/** Who may do what to a znode. ACLs are not inherited. */
+/** Access control for znodes. ACLs are not inherited. */
 import { addressBytes } from "../../core/base/ip_address.ts";
 import { OPEN_ACL, Permission } from "../wire/protocol.ts";
 import type { Acl, AclEntry, Identity } from "../wire/protocol.ts";
@@ -17,16 +17,16 @@ export const SASL_SUPER_NAME = "super";
  */
 export const SASL_SUPER: Identity = { scheme: "sasl-super", id: "" };
 
-/** The schemes that `auth` stands for. An address proves nothing. */
+/** The schemes that `auth` expands to. An IP address does not count as authentication. */
 const AUTHENTICATED: ReadonlySet<string> = new Set(["digest", "sasl", "x509"]);
-/** Of an ACL as it is stored: `auth` multiplies entries. */
+/** Limits the stored ACL, in which each `auth` entry has expanded to one entry per identity. */
 const ENTRIES_MAX = 10_000;
 const SHARED_MAX = 1_000;
 const SHARED_LENGTH_MAX = 500;
 
 const shared = new Map<string, Acl>();
 
-/** A multi may ask about one long ACL ten thousand times, and must not go through it each time. */
+/** Caches permissions, because a multi may check the same long ACL ten thousand times. */
 const granted = new WeakMap<readonly Identity[], WeakMap<Acl, number>>();
 
 /** `wanted` may have several bits, of which one is enough. */
@@ -70,7 +70,7 @@ function networkOf(text: string): { bytes: Uint8Array; bits: number } | null {
   return prefix > 8 * bytes.length ? null : { bytes, bits: prefix };
 }
 
-/** What is stored for the ACL that a client gave. Null: it is invalid. */
+/** Deduplicates a client's ACL and expands its `auth` entries. Returns null if it is invalid. */
 export function storedAcl(given: Acl, identities: readonly Identity[]): Acl | null {
   if (isOpen(given)) return OPEN_ACL;
   const stored: AclEntry[] = [];
@@ -109,7 +109,7 @@ function isOpen(acl: Acl): boolean {
   );
 }
 
-/** Most znodes have one of a few ACLs, which are then kept once. */
+/** Interns the ACL, because most znodes use one of a few. */
 export function sharedAcl(acl: Acl): Acl {
   if (isOpen(acl)) return OPEN_ACL;
   if (acl.reduce((sum, { id }) => sum + id.length + 1, 0) > SHARED_LENGTH_MAX) return acl;

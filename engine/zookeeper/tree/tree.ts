@@ -6,7 +6,7 @@ import { ROOT, SYSTEM_PATHS, parentOf } from "./paths.ts";
 import { newZnode } from "./znode.ts";
 import type { Znode } from "./znode.ts";
 
-/** What watchers hear of. They need to be allowed to read by `acl`. */
+/** A watch event. Only watchers with read permission in `acl` receive it. */
 export interface TreeEvent {
   readonly type: EventType;
   readonly path: string;
@@ -16,7 +16,7 @@ export interface TreeEvent {
 const NO_PATHS: ReadonlySet<string> = new Set();
 
 /**
- * Tree: all znodes, by path. It checks no request: see writes.ts.
+ * Tree: all znodes, by path. It does not validate requests: see writes.ts.
  *
  * Invariants:
  *  T1  in the order of `#nodes`, a parent comes before its children
@@ -25,7 +25,7 @@ const NO_PATHS: ReadonlySet<string> = new Set();
  * Owner: the state of the znodes' quorum.
  */
 export class Tree {
-  /** Of all changes since the owner last emptied it. */
+  /** The events of all changes since the owner last cleared this array. */
   readonly events: TreeEvent[] = [];
   /** Containers, and znodes with a TTL. */
   readonly expiring = new Set<Znode>();
@@ -37,7 +37,7 @@ export class Tree {
   /** While a snapshot is written: znodes as they were when it began. */
   #frozen: Map<Znode, Znode> | null = null;
 
-  /** As that of a new ZooKeeper. */
+  /** Creates the tree of a fresh ZooKeeper installation. */
   static initial(): Tree {
     const tree = new Tree();
     for (const path of SYSTEM_PATHS) {
@@ -54,7 +54,7 @@ export class Tree {
     return this.#nodes.size;
   }
 
-  /** Of paths and data. */
+  /** The total size of all paths and data. */
   get dataBytes(): number {
     return this.#dataBytes;
   }
@@ -138,7 +138,7 @@ export class Tree {
       this.#ephemerals.set(owner, (this.#ephemerals.get(owner) ?? new Set<string>()).add(path));
   }
 
-  /** All znodes as they are now, parents first, however the tree changes while they are taken. */
+  /** All znodes as they are now, parents first, even if the tree changes during the iteration. */
   frozen(): Iterable<Znode> {
     const before = (this.#frozen = new Map<Znode, Znode>());
     return this.#thaw([...this.#nodes.values()], before);

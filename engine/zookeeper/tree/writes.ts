@@ -1,6 +1,6 @@
 /**
- * What each write does to the tree. Every server decides the same, from the entry alone. The checks are in
- * ZooKeeper's order, which shows in the error that a client gets.
+ * Applies writes to the tree. The outcome is deterministic, so every server computes the same one from the entry. The
+ * checks run in ZooKeeper's order, which determines the error that a client gets.
  */
 import type { JuteWriter } from "../wire/jute.ts";
 import { ANY_VERSION, Op, Permission, ZkError } from "../wire/protocol.ts";
@@ -17,15 +17,15 @@ export interface WriteContext {
   readonly session: number;
   readonly identities: readonly Identity[];
   readonly zxid: number;
-  /** By the leader's clock. */
+  /** The time on the leader's clock. */
   readonly timeMs: number;
-  /** ZooKeeper's extendedTypesEnabled, of the server that the client has asked. */
+  /** ZooKeeper's extendedTypesEnabled, as set on the server that received the request. */
   readonly allowsTtl: boolean;
   /** Gets the body of the response, unless there is an error. */
   readonly out: JuteWriter;
 }
 
-/** By the flags of a create: persistent, ephemeral, both sequential, container, TTL, TTL sequential. */
+/** The create flags, in order: persistent, ephemeral, both sequential, container, TTL, TTL sequential. */
 const FLAGS_MAX = 6;
 const EPHEMERAL_FLAGS: readonly number[] = [1, 3];
 const SEQUENTIAL_FLAGS: readonly number[] = [2, 3, 6];

@@ -1,10 +1,10 @@
 import type { JuteWriter } from "../wire/jute.ts";
 import type { Acl } from "../wire/protocol.ts";
 
-/** For `ttlMs`: the znode goes when it has had children, and has none left. */
+/** For `ttlMs`: the znode is deleted when it has had children, and has none left. */
 export const CONTAINER = -1;
 
-/** Only the Tree changes one that is part of it. */
+/** Only the Tree may mutate a znode that is linked into it. */
 export interface Znode {
   readonly path: string;
   /** Never written to: a change replaces the array. */

@@ -1,4 +1,4 @@
-/** Jute, ZooKeeper's encoding: big-endian numbers, and a length of four bytes before all else; -1 is null. */
+/** Jute, ZooKeeper's encoding: big-endian numbers, and a four-byte length prefix on other values; -1 is null. */
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { OPEN_ACL } from "./protocol.ts";
@@ -92,7 +92,7 @@ export class JuteReader {
 
 export class JuteWriter {
   #bytes = new Uint8Array(FIRST_BYTES);
-  /** Setting it lower takes back what was written. */
+  /** Lowering it discards the bytes written last. */
   length = 0;
 
   bool(value: boolean): this {
@@ -183,5 +183,5 @@ export class JuteWriter {
   }
 }
 
-/** Nearly every znode has it. */
+/** Pre-encoded because nearly every znode has this ACL. */
 const OPEN_ACL_BYTES = new JuteWriter().acl(OPEN_ACL).take();

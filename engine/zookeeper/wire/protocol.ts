@@ -20,7 +20,7 @@ export type EventType = (typeof EventType)[keyof typeof EventType];
 
 export const Permission = { READ: 1, WRITE: 2, CREATE: 4, DELETE: 8, ADMIN: 16, ALL: 31 } as const;
 
-/** Whom a client has proved to be, or whom an ACL entry names. */
+/** An authenticated identity of a client, or the subject of an ACL entry. */
 export interface Identity {
   readonly scheme: string;
   readonly id: string;

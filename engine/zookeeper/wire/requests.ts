@@ -7,7 +7,7 @@ import type { Acl } from "./protocol.ts";
 export interface ConnectRequest {
   readonly lastZxidSeen: number;
   readonly timeoutMs: number;
-  /** 0: a new one. */
+  /** 0 requests a new session. */
   readonly sessionId: number;
   readonly password: Uint8Array;
   /** Some clients send no read-only flag, and refuse a response that has one. */
@@ -30,13 +30,13 @@ interface Versioned {
   readonly version: number;
 }
 
-/** What a multi may hold. */
+/** The operations allowed in a multi. */
 export type Change =
   | Create
   | (Versioned & { readonly kind: "delete" | "check" })
   | (Versioned & { readonly kind: "setData"; readonly data: Uint8Array | null });
 
-/** What goes through the log. */
+/** The operations that are replicated through the log. */
 export type Write =
   | Change
   | (Versioned & { readonly kind: "setAcl"; readonly acl: Acl })
@@ -53,7 +53,7 @@ export interface NodeRead {
 
 export interface SetWatches {
   readonly kind: "setWatches";
-  /** The last that the client has seen. */
+  /** The last zxid that the client has seen. */
   readonly zxid: number;
   readonly data: readonly string[];
   readonly existence: readonly string[];
@@ -62,7 +62,7 @@ export interface SetWatches {
   readonly recursive: readonly string[];
 }
 
-/** What each server answers from its own tree. */
+/** The operations that each server handles from its local tree. */
 export type Read =
   | NodeRead
   | SetWatches
@@ -82,7 +82,7 @@ export function readConnect(reader: JuteReader): ConnectRequest {
   return { lastZxidSeen, timeoutMs, sessionId, password, hasReadOnlyFlag: reader.at < reader.end };
 }
 
-/** Null: the operation is no write. */
+/** Returns null if the operation is not a write. */
 export function readWrite(op: number, reader: JuteReader): Write | null {
   switch (op) {
     case Op.SET_ACL:
@@ -126,7 +126,7 @@ function readChange(op: number, reader: JuteReader): Change | null {
   }
 }
 
-/** Null: the operation is no read. */
+/** Returns null if the operation is not a read. */
 export function readRead(op: number, reader: JuteReader): Read | null {
   switch (op) {
     case Op.EXISTS:
