@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { isSameData } from "../../core/base/same_data.ts";
 import { nextBackoffMs } from "../../io/async/wait.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -102,6 +103,7 @@ export class Repairer {
       return changed();
     }
     if (log === null || clock.monotonicMs() < finding.retryAtMs) return;
+    assert(finding.target.file !== null, "a finding in an open log has no segment file", finding.target.path);
     finding.obstacle = null;
     for (const range of findings.liveRanges(finding)) {
       if (this.#lifetime.isStopped || !isCurrent(finding.target)) return;

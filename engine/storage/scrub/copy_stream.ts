@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
@@ -48,6 +49,7 @@ const FALLBACK_BYTES = 16 * 1024;
 export async function* copyBatches(request: CopyRequest): AsyncGenerator<readonly CopiedBatch[]> {
   for (let next = request.from; next < request.to;) {
     const run = await nextRun(request, next);
+    assert(run.at(-1)!.head.lastOffset >= next, "a verified run does not advance the copy", next);
     yield run.filter(({ head }) => head.baseOffset < request.to);
     next = (run.at(-1)!.head.lastOffset + 1) as Offset;
   }

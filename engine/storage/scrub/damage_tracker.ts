@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
 import { agreesWithEpochs } from "./batch_head.ts";
@@ -49,6 +50,7 @@ export class DamageTracker {
 
   /** Records a batch with a valid checksum. */
   batch(head: BatchHead, position: number): void {
+    assert(position > (this.#last?.position ?? -1), "batches are not scanned in file order", position);
     const isBelieved = head.baseOffset >= this.#next || this.#settleOverlap(head);
     if (!isBelieved || !this.#fits(head)) return this.damaged(position, OUT_OF_ORDER);
     const agrees = agreesWithEpochs(this.#epochs, head);
@@ -97,6 +99,7 @@ export class DamageTracker {
 
   /** Marks the last accepted batch as damaged, and reopens the range that it had closed, if any. */
   #reject(reason: string): void {
+    assert(this.#open === null, "an accepted batch is inside an open damaged range", reason);
     const { expected, position } = this.#last!;
     const isAdjacent = this.#ranges.at(-1)?.endPosition === position;
     this.#open = isAdjacent ? this.#ranges.pop()! : { position, from: expected, reason, isUnreadable: false };
@@ -105,6 +108,7 @@ export class DamageTracker {
   }
 
   #close(endPosition: number, to: Offset): void {
+    assert(this.#open === null || this.#open.position < endPosition, "a damaged range is empty", endPosition);
     if (this.#open !== null) this.#ranges.push({ ...this.#open, endPosition, to });
     this.#open = null;
   }

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -63,6 +64,7 @@ export class Findings {
   }
 
   repaired(finding: Finding, range: DamagedRange): void {
+    assert(finding.ranges.includes(range), "a repaired range is not part of its finding", range.from);
     finding.ranges = finding.ranges.filter((each) => each !== range);
     if (finding.ranges.length === 0) this.forget(finding);
     else this.#publish(finding.target.log);

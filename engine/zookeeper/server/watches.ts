@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { ROOT, parentOf } from "../tree/paths.ts";
 import { EventType } from "../wire/protocol.ts";
 
@@ -46,6 +47,7 @@ export class Watches<Watcher> {
 
   forget(watcher: Watcher): void {
     for (const path of this.#byWatcher.get(watcher)?.paths ?? []) this.#set(watcher, path, 0);
+    assert(this.bytesOf(watcher) === 0, "a watcher without watches is still charged for memory");
     this.#byWatcher.delete(watcher);
   }
 

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { readInt32 } from "../../core/base/int64.ts";
 import { uuidToBytes } from "../../core/base/uuid.ts";
 import { joinFrame } from "../../core/wire/frame_splitter.ts";
@@ -141,6 +142,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
 
   /** Called when this connection's attach entry is applied. */
   attached(outcome: Attached): void {
+    assert(this.session === 0, "a connection is attached twice", this.session);
     const { bySession, byTicket, proposals, state } = this.#zoo;
     const call = this.#waiting[0]!;
     const { hasReadOnlyFlag, lastZxidSeen } = this.#connect!;
@@ -162,7 +164,8 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   executed(error: ZkError, response: JuteWriter): void {
     const { proposals, state } = this.#zoo;
     const { entry, xid } = this.#waiting[0]!;
-    proposals.forget(entry!);
+    assert(entry !== null, "the oldest waiting call is not a write", xid); // K2
+    proposals.forget(entry);
     this.#finishFirst(responseFrame(xid, state.zxid, error, response));
     while (this.#waiting[0]?.respond != null) this.#finishFirst(this.#waiting[0].respond()); // K2
   }

@@ -73,6 +73,7 @@ export class Tree {
 
   create(node: Znode, parent: Znode): void {
     this.#willChange(parent);
+    assert(!this.#nodes.has(node.path), "a created znode already exists", node.path);
     parent.creates = (parent.creates + 1) | 0;
     parent.pzxid = node.czxid;
     this.link(node);
@@ -81,6 +82,7 @@ export class Tree {
   }
 
   delete(node: Znode, zxid: number): void {
+    assert(this.#nodes.get(node.path) === node, "a deleted znode is not in the tree", node.path);
     const parent = this.#nodes.get(parentOf(node.path))!;
     this.#willChange(parent);
     parent.pzxid = zxid;
@@ -112,6 +114,7 @@ export class Tree {
 
   /** All changes of `work` are undone, with their events, if it returns false. */
   atomically(work: () => boolean): boolean {
+    assert(this.#undo === null, "atomic tree changes are nested");
     const [dataBytes, eventCount] = [this.#dataBytes, this.events.length];
     const undo: (() => void)[] = (this.#undo = []);
     const isDone = work();
