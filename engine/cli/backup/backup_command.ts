@@ -14,7 +14,6 @@ import { cellText, tableText } from "../shell/table.ts";
 import { RemoteVerifier } from "../../tools/backup/verify_remote.ts";
 import { parseLocation } from "../../tools/backup/open_store.ts";
 
-/** `millrace backup`: a copy of a node that runs or is stopped. */
 export const backupCommand: Command = {
   name: "backup",
   summary: "Back up the data directories of a running or stopped node.",

@@ -19,7 +19,7 @@ import type { BackupPlace } from "../../tools/backup/backup_place.ts";
 import { BucketPlace } from "../../tools/backup/bucket_place.ts";
 import { FolderPlace } from "../../tools/backup/folder_place.ts";
 
-/** Records and metadata hold secrets: what these commands make is for its owner alone. */
+/** Records and metadata hold secrets, so only the owner may access the files that these commands create. */
 const PRIVATE_UMASK = 0o077;
 
 /** Does `work` on the backups in `folder`, with a progress bar for each of its steps. */
@@ -68,7 +68,7 @@ function openPlace(folder: string, access: "read" | "write", clock: SystemClock)
   return new FolderPlace(systemDisk({ readOnly: access === "read" }), resolve(folder));
 }
 
-/** The real paths of a node's data directories. Throws UsageError unless they and `folder` lie apart. */
+/** Returns the real paths of a node's data directories. Throws UsageError if they overlap each other or `folder`. */
 export function nodeDirectories(
   command: string,
   flags: Flags,
@@ -86,7 +86,7 @@ export function nodeDirectories(
   return dirs;
 }
 
-/** Throws UsageError unless this process can make the folder, or write there. */
+/** Throws UsageError unless this process can create the directory or write to it. */
 export function requireWritable(path: string): void {
   const disk = systemDisk({ readOnly: false });
   if (!existsSync(path)) return requireWritable(dirname(path));
@@ -94,7 +94,7 @@ export function requireWritable(path: string): void {
   throw new UsageError(`${path} is not a directory that this user can write to: name another place`);
 }
 
-/** Also of what is not there yet. */
+/** Resolves symbolic links, even if the path does not exist yet. */
 function realPath(given: string): string {
   const path = resolve(given);
   return existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));

@@ -135,7 +135,7 @@ async function recover(target: Target, topic: StoredTopic): Promise<Result> {
   return { state: "recovered" };
 }
 
-/** Resolves to the reason of a refusal. */
+/** Resolves to the error message, or to null on success. */
 async function create({ cluster, flags, notes }: Target, topic: StoredTopic): Promise<string | null> {
   const request = recoveryRequest(topic, flags.number("replication-factor", 1));
   const send = async (validateOnly: boolean): Promise<string | null> => {
@@ -150,7 +150,7 @@ async function create({ cluster, flags, notes }: Target, topic: StoredTopic): Pr
   };
   const refusal = await send(true);
   if (refusal !== null) return refusal;
-  // A cluster takes a topic without a note for its own.
+  // A cluster assumes that it owns a topic that has no note in the store.
   if (topic.isGuessed) await notes.topic(topic.topicId).write(topic.note);
   return send(false);
 }

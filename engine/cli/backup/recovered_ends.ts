@@ -1,4 +1,4 @@
-/** Whether a cluster serves a recovered topic up to the end of what the store has. */
+/** Checks that a cluster serves a recovered topic up to the last offset in the object store. */
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { LATEST, listOffset } from "../../tools/client/offsets.ts";
 import { topicToCome } from "../../tools/client/topic_wait.ts";
@@ -17,7 +17,7 @@ import { Progress } from "../shell/progress.ts";
 const END_OF_EPOCH = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
 const CREATION_MS_MAX = 30_000;
 
-/** Waits for each partition's leader. Resolves to the first that ends too early. Rejects with KafkaError. */
+/** Waits for each partition's leader, and describes the first partition that ends early. Rejects with KafkaError. */
 export async function findShortPartition(
   cluster: Cluster,
   notes: StoreNotes,

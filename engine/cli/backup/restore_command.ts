@@ -14,7 +14,6 @@ import { checkLocalPath } from "../shell/local_path.ts";
 import { tableText } from "../shell/table.ts";
 import { TIME_HELP, timestampOf, typedTime } from "../shell/time_flag.ts";
 
-/** `millrace restore`: new data directories from a backup. */
 export const restoreCommand: Command = {
   name: "restore",
   summary: "Restore a data directory from a backup, optionally to a point in time or an offset.",

@@ -1,7 +1,7 @@
 import type { MachineConditions } from "./machine_conditions.ts";
 import { bytesText, shortNumber } from "../shell/units.ts";
 
-/** For a line about the machine: what is known. */
+/** Formats the known machine conditions as one line. */
 export function conditionsText(conditions: MachineConditions): string {
   const { processorModel, processorLimit, isVirtual, congestionControl, load } = conditions;
   const { pageCacheBytes, memoryFreeBytes } = conditions;
@@ -16,7 +16,7 @@ export function conditionsText(conditions: MachineConditions): string {
   ].filter((part) => part !== null).join(", ");
 }
 
-/** What a reader should know of the machine before carrying the figures to another one. */
+/** Returns caveats that affect whether the results apply to other machines. */
 export function conditionNotes({ congestionControl }: MachineConditions): string[] {
   if (congestionControl?.startsWith("bbr") !== true) return [];
   return [

@@ -1,23 +1,23 @@
 import { readFileSync } from "node:fs";
 
-/** What changes figures though the processor's name is the same. Null: the system does not tell. */
+/** Conditions that affect results between machines with the same CPU name. A field is null if it is unknown. */
 export interface MachineConditions {
-  /** Many processors carry one name: "family 25, model 1, 2.4 GHz". */
+  /** Distinguishes CPUs that share a name, for example "family 25, model 1, 2.4 GHz". */
   readonly processorModel: string | null;
-  /** Of a container: the most processors' time that it gets. */
+  /** The container's CPU quota, in CPUs. */
   readonly processorLimit: number | null;
-  /** A host may take processor time and unused memory away. */
+  /** A hypervisor may steal CPU time and reclaim unused memory. */
   readonly isVirtual: boolean | null;
-  /** What new TCP connections have. */
+  /** The default algorithm for new TCP connections. */
   readonly congestionControl: string | null;
   readonly pageCacheBytes: number | null;
-  /** Memory that nobody uses: on a virtual machine whoever first writes there pays for it. */
+  /** Unused memory. On a virtual machine, the first write to it is expensive. */
   readonly memoryFreeBytes: number | null;
-  /** Processes that wanted a processor, on average over the last minute. */
+  /** The one-minute load average. */
   readonly load: number | null;
 }
 
-/** `read` gives the text of a file of the system, "" where there is none. */
+/** `read` returns the contents of a system file, or "" if it is missing. */
 export function machineConditions(read: (path: string) => string = readText): MachineConditions {
   const processor = read("/proc/cpuinfo").split("\n\n")[0]!;
   const memory = read("/proc/meminfo");
@@ -42,7 +42,7 @@ function modelOf(processor: string): string | null {
   return `family ${family}, model ${model}${mhz > 0 ? `, ${(mhz / 1000).toFixed(1)} GHz` : ""}`;
 }
 
-/** "max 100000", or so many microseconds of so many. */
+/** Parses cpu.max: a quota and a period in microseconds, or "max 100000" for no limit. */
 function limitOf(text: string): number | null {
   const [quota, period] = text.split(" ").map(Number);
   return quota! > 0 && period! > 0 ? quota! / period! : null;

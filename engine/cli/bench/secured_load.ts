@@ -6,8 +6,8 @@ import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpEvents, TcpStream } from "../../io/tcp_stream.ts";
 
 /**
- * Connections of a load to a listener that is not PLAINTEXT: an ordinary client opens each and logs in, and
- * then leaves it to the load. Nothing is dropped in the kernel, and what is sent is copied once.
+ * Connects the load generator to a listener that is not PLAINTEXT. A regular client opens and authenticates each
+ * connection, then hands it over. No data is discarded in the kernel, and sent data is copied once.
  */
 export function securedLoad(security: ClientSecurity, clock: Clock): ConnectLoad {
   return async (host, port, events) => {
@@ -44,7 +44,7 @@ class StreamSocket implements LoadSocket {
       this.#waitForRoom();
       return 0;
     }
-    this.#stream.write(bytes.slice(start, end)); // the load changes its bytes for the next request
+    this.#stream.write(bytes.slice(start, end)); // the load generator reuses its buffer
     return end - start;
   }
 

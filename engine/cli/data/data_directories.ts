@@ -13,7 +13,7 @@ export const DIRECTORIES_FLAG: Readonly<Record<string, Flag>> = {
   },
 };
 
-/** The data directories that a command is about, as they were written. Throws UsageError without any. */
+/** Returns a command's data directories as the user wrote them. Throws UsageError if there are none. */
 export function namedDirectories(
   command: string,
   flags: Flags,
@@ -25,7 +25,7 @@ export function namedDirectories(
     throw new UsageError(`${command}: name one data directory, several, or --config FILE`);
   }
   if (positionals.length > 0) throw new UsageError(`${command}: name directories or --config, not both`);
-  // Only this much: the file may be of a Kafka with properties that would be refused here.
+  // Only the directories are parsed, because a Kafka config may have properties that Millrace rejects.
   const { properties } = readPropertiesFile("config", path);
   const directories = directoriesIn(properties.get("log.dirs")) ?? directoriesIn(properties.get("log.dir"));
   const all = withMetadataDirectory(directories ?? [], properties.get("metadata.log.dir")?.trim() ?? null);

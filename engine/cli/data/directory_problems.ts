@@ -20,7 +20,7 @@ export function findMetadataDir(disk: Disk, dirs: readonly string[]): string | n
   return dirs.find((dir) => hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`)) ?? null;
 }
 
-/** What `millrace check` reports of one data directory, given the node's metadata. */
+/** Returns the problems that `millrace check` reports for one data directory, given the node's metadata. */
 export function directoryProblems(
   disk: Disk,
   dir: string,
@@ -46,7 +46,7 @@ export function directoryProblems(
   return problems;
 }
 
-/** The ids of topics as the metadata has them. */
+/** Looks up topic ids and configs in the node's metadata. */
 class TopicIds {
   readonly #disk: Disk;
   readonly #metadataDir: string;
@@ -58,12 +58,12 @@ class TopicIds {
     this.#image = this.#load();
   }
 
-  /** False where the metadata cannot be read: the check of its log says why. */
+  /** False if the metadata has no topics or is unreadable. The metadata log check reports why it is unreadable. */
   get areKnown(): boolean {
     return this.#image !== null && this.#image.topicCount > 0;
   }
 
-  /** Also where nothing tells: the metadata may be in another directory. */
+  /** Also true if the topics are unknown, because the metadata may be in another directory. */
   get areOfCluster(): boolean {
     return !this.areKnown || this.#image!.brokers.size > 1;
   }
@@ -72,7 +72,7 @@ class TopicIds {
     return this.#image !== null && isTiered(this.#image, topic);
   }
 
-  /** Also a topic of which this node's metadata says nothing. */
+  /** Also true for a topic that is missing from this node's metadata. */
   mayBeCompacted(topic: string): boolean {
     const image = this.#image;
     if (image?.topic(topic) === undefined) return true;
@@ -83,7 +83,7 @@ class TopicIds {
     });
   }
 
-  /** Looks again for one that is not there: a broker may have created it since. */
+  /** Reloads the metadata on a miss, because a running broker may have just created the topic. */
   of(topic: string) {
     const known = this.#image?.topic(topic);
     if (known !== undefined) return known.id;

@@ -12,7 +12,7 @@ import { readWrite } from "../../zookeeper/wire/requests.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** A line for each znode, parents first. `dir`: a data directory, ZooKeeper's dataDir, or their folder. */
+/** Yields a line per znode, parents first. `dir` is a data directory, ZooKeeper's dataDir or the znode log folder. */
 export function* treeLines(disk: Disk, dir: string): Generator<string> {
   const folder = [`${dir}/${ZNODE_LOG_DIRECTORY}`, `${dir}/millrace/${ZNODE_LOG_DIRECTORY}`, dir].find(
     (path) => path.endsWith(`/${ZNODE_LOG_DIRECTORY}`) && disk.isDirectory(path),
@@ -43,7 +43,7 @@ function fieldsOf(node: Znode): object {
   return { path, data, acl, ...stat, ...expiry };
 }
 
-/** Data is text where it is UTF-8, and else `{"base64": ...}`. */
+/** Prints bytes as text if they are valid UTF-8, and as `{"base64": ...}` otherwise. */
 function json(value: object): string {
   return JSON.stringify(value, (key, field: unknown) => {
     if (key === "password") return undefined;

@@ -18,7 +18,6 @@ import { isScram, scramCredential } from "../shell/scram_text.ts";
 import { checkDirectoryNames, readServerConfig } from "../shell/server_properties.ts";
 import { systemReason } from "../shell/system_reason.ts";
 
-/** `millrace format`: a data directory for one node of a cluster. */
 export const formatCommand: Command = {
   name: "format",
   summary: "Format the data directories of a cluster node.",
@@ -96,7 +95,7 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
       terminal.out(`${dir} is formatted already\n`);
       continue;
     }
-    // The first has the metadata log, and what that begins with.
+    // The first directory holds the metadata log and its bootstrap records.
     const made = at === 0 || ofCluster === null
       ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records })
       : formatFurther({ ...parts, disk, dir, clusterId: ofCluster });
@@ -112,14 +111,14 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
 function scramRecordOf(text: string): MetadataRecord {
   const match = /^\s*([A-Z0-9-]+)=\[(.*)\]\s*$/s.exec(text);
   if (match !== null && isScram(match[1]!)) {
-    // kafka-storage takes quotes around a value off; kafka-configs keeps them.
+    // kafka-storage strips the quotes around a value; kafka-configs keeps them.
     const options = match[2]!.replace(/(^|,)(\s*\w+=)"([^,]*)"\s*(?=,|$)/g, "$1$2$3");
     return scramRecord(scramCredential("add-scram", match[1]!, options));
   }
   throw new UsageError("--add-scram: write it as 'SCRAM-SHA-512=[name=NAME,password=SECRET]'");
 }
 
-/** What there is, in a directory that is made where there is none. */
+/** Creates the directory if necessary, and reads its meta.properties. */
 function inspect(dir: string, expected: ExpectedIdentity) {
   try {
     mkdirSync(dir, { recursive: true });

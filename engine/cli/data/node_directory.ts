@@ -1,4 +1,4 @@
-/** What a data directory says of its node's place in a cluster, before it is opened. */
+/** Reads a node's identity and cluster membership from its data directory before the store is opened. */
 import { resolve } from "node:path";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { SystemClock } from "../../io/clock.ts";
@@ -15,7 +15,7 @@ import type { HostAndPort } from "../../core/config/member_config.ts";
 import { votersInLog } from "../../cluster/member/first_voters.ts";
 import { makeDirectories } from "../../cluster/store/held_directories.ts";
 
-/** The first has the metadata log. */
+/** The first directory holds the metadata log. */
 type Directories = readonly [string, ...string[]];
 
 export function directoriesOf({ dataDirectories }: BrokerConfig): Directories {
@@ -24,14 +24,14 @@ export function directoriesOf({ dataDirectories }: BrokerConfig): Directories {
 }
 
 interface Identity {
-  /** Null: a new cluster. */
+  /** Null creates a new cluster. */
   readonly clusterId: string | null;
   readonly nodeId: number;
-  /** Of the first directory. Absent: a new one. */
+  /** The id of the first directory, generated if absent. */
   readonly directoryId?: Uuid;
 }
 
-/** Formats those that are not formatted. */
+/** Formats any directories that are not formatted yet. */
 export function takePlace([first, ...others]: Directories, identity: Identity): void {
   const disk = systemDisk({ readOnly: false });
   const parts = { disk, clock: new SystemClock(), random: new SystemRandom(), nodeId: identity.nodeId };
@@ -43,7 +43,7 @@ export function takePlace([first, ...others]: Directories, identity: Identity): 
   for (const dir of others) if (metaOf(dir) === null) formatFurther({ ...make(dir), clusterId });
 }
 
-/** Null: it is not formatted. Throws DataDirectoryError. */
+/** Returns null if the directory is not formatted. Throws DataDirectoryError. */
 export function metaOf(dir: string): MetaProperties | null {
   const path = `${dir}/${META_PROPERTIES_FILE}`;
   const bytes = systemDisk({ readOnly: true }).readAll(path);
@@ -54,14 +54,14 @@ export function metaOf(dir: string): MetaProperties | null {
 }
 
 export interface KnownCluster {
-  /** Nothing was ever written, and no voters were named when it was formatted. */
+  /** The metadata log is empty, and the directory was formatted without initial voters. */
   readonly isBlank: boolean;
-  /** The metadata names another broker or voter than this node. */
+  /** The metadata names a broker or voter other than this node. */
   readonly hasOthers: boolean;
   readonly controllers: readonly HostAndPort[];
 }
 
-/** As far as the metadata was followed in this formatted directory. */
+/** Describes the cluster from the metadata replicated to this formatted directory, which may be stale. */
 export function knownCluster(dir: string, nodeId: number): KnownCluster {
   const disk = systemDisk({ readOnly: true });
   const path = `${dir}/${METADATA_LOG_DIRECTORY}`;

@@ -74,7 +74,7 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
   return 0;
 }
 
-/** Returns how many there are. */
+/** Returns the number of znodes. */
 function rescueZnodes(options: StoreOptions): number {
   const { clock, config, dir, disk, random } = options;
   const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
@@ -91,7 +91,7 @@ function rescueZnodes(options: StoreOptions): number {
     if (replica !== null) writeReplica(disk, folder, { ...replica, directoryId, isFounder: true });
     return state.tree.size;
   } finally {
-    directory.abandon(true); // nothing was recovered: the next start does that
+    directory.abandon(true); // recovery is left to the next start
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The whole command as one file for this kind of machine, with Bun, the codecs and the native library in it.
+ * Compiles the CLI into a single executable for this platform, including Bun, the codecs and the native library.
  *
  *   npm run compile -- [FILE]      (default build/millrace)
  */
@@ -16,7 +16,7 @@ const outfile = resolve(process.argv[2] ?? join(ROOT, "build/millrace"));
 const prebuild = [process.execPath, join(ROOT, "native/prebuild.mjs"), "--own"];
 if (!Bun.spawnSync(prebuild, { stderr: "inherit" }).success) process.exit(1);
 
-// Without a library the program has the C sources, and builds from them when it starts.
+// Without a prebuilt library, the executable builds one from its embedded C sources at startup.
 const library = prebuiltPath();
 const embedding = `import path from ${JSON.stringify(library)} with { type: "file" }; export { path };`;
 
@@ -36,7 +36,7 @@ await Bun.build({
     },
   }],
   naming: { entry: "[name].[ext]", asset: "[name].[ext]" },
-  // The settings and .env files of whatever folder it is started in are not ours.
+  // The executable must ignore bunfig.toml and .env files in its working directory.
   compile: { outfile, autoloadBunfig: false, autoloadDotenv: false },
   minify: { whitespace: true, syntax: true },
   format: "cjs",

@@ -1,6 +1,6 @@
 /**
- * The engine for Node.js and Deno, which refuse TypeScript in node_modules: one CommonJS file, which serves
- * `import`, `require` and jest. Each file of a folder `bun` is replaced by its twin in the folder `nodejs`.
+ * Bundles the engine for Node.js and Deno, which reject TypeScript in node_modules. One CommonJS file serves `import`,
+ * `require` and jest. Each file in a `bun` folder is replaced by its counterpart in `nodejs`.
  */
 import { renameSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -10,15 +10,12 @@ import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 const ROOT = join(import.meta.dir, "../../..");
 const THREAD_FILE = "thread.cjs";
 
-/**
- * The engine keeps the runtime's own timers, whatever a test has faked by then. Deno's global ones have no
- * `unref`.
- */
+/** Captures the real timers, so a test's fake timers do not affect the engine. Deno's global ones lack `unref`. */
 const PRELUDE = [
   '"use strict";',
   'const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = require("node:timers");',
   "const { nextTick: runtimeNextTick } = process, { performance, queueMicrotask } = globalThis;",
-  // The bundler would put this machine's path in the place of `__dirname`.
+  // The bundler would replace `__dirname` with a path on the build machine.
   "const dirOfBundle = __dirname;",
 ].join("\n");
 
@@ -51,7 +48,7 @@ function twins(outFolder: string): BunPlugin {
       building.onResolve({ filter: /^\.\.?\/(.*\/)?bun\/\w+\.ts$/ }, ({ importer, path }) => ({
         path: join(dirname(importer), path.replace(/\bbun\/(?=\w+\.ts$)/, "nodejs/")),
       }));
-      // Sources keep knowing their own folder, wherever the package is installed.
+      // Source paths become relative to the bundle, so they resolve wherever the package is installed.
       building.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         const place = (target: string) =>
           `require("node:path").join(dirOfBundle, ${JSON.stringify(relative(outFolder, target))})`;

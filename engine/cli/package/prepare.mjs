@@ -1,5 +1,5 @@
 /**
- * Builds what the package has beside its sources: the native libraries and the bundle for Node.js and Deno.
+ * Builds the package's artifacts: the native libraries and the bundle for Node.js and Deno.
  * npm runs it for `pack`, `publish` and `run build`, and when it installs from a git URL or a folder. It also
  * runs it after `npm ci` and for `npx` within a checkout, which need neither. Standard output belongs to npm.
  */

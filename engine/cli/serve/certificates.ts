@@ -11,20 +11,20 @@ export interface Identity {
 
 export interface CertificateWish {
   readonly commonName: string;
-  /** Names and addresses under which it is reached; none for an authority. */
+  /** The subject's host names and IP addresses. Empty for a CA. */
   readonly hosts: readonly string[];
   readonly days: number;
-  /** Wall time of now. */
+  /** The current wall-clock time. */
   readonly nowMs: number;
-  /** Null: it vouches for itself, and for others. */
+  /** The issuing CA. Null creates a self-signed CA certificate. */
   readonly authority: Identity | null;
 }
 
-/** Elliptic keys: handshakes cost a tenth of those with RSA. */
+/** An ECDSA handshake costs a tenth as much as an RSA handshake. */
 const KEY = { name: "ECDSA", namedCurve: "P-256" };
 const HASH = "SHA-256";
 const DAY_MS = 86_400_000;
-/** Clocks of clients may be behind. */
+/** Certificates are backdated because client clocks may be behind. */
 const BACKDATED_MS = DAY_MS;
 
 const COMMON_NAME = "2.5.4.3";
@@ -35,11 +35,11 @@ const BASIC_CONSTRAINTS = "2.5.29.19";
 const AUTHORITY_KEY_ID = "2.5.29.35";
 const DNS_NAME = 2;
 const IP_ADDRESS = 7;
-/** Signing of certificates, and of lists of those that are taken back. */
+/** The keyCertSign and cRLSign bits. */
 const AUTHORITY_USAGE = { bytes: [0b0000_0110], unusedBits: 1 };
 const SERVER_USAGE = { bytes: [0b1000_0000], unusedBits: 7 };
 
-/** A new key, and a certificate for it. */
+/** Generates a key and issues a certificate for it. */
 export async function makeIdentity(wish: CertificateWish): Promise<Identity> {
   const { authority, commonName, days, hosts, nowMs } = wish;
   const keys = await webcrypto.subtle.generateKey(KEY, true, ["sign", "verify"]);
@@ -75,7 +75,7 @@ export async function makeIdentity(wish: CertificateWish): Promise<Identity> {
   };
 }
 
-/** The names and addresses that a certificate is for. */
+/** Returns the certificate's subject alternative names. */
 export function hostsOf(certificate: string): string[] {
   const names = new X509Certificate(certificate).subjectAltName ?? "";
   const hosts = names.split(", ").map((name) => name.replace(/^(DNS|IP Address):/, ""));
@@ -112,7 +112,7 @@ function addressBytes(host: string): ArrayBuffer {
   return new Uint8Array([...first, ...zeros, ...last].flatMap((group) => [group >> 8, group & 255])).buffer;
 }
 
-/** Of an IPv6 address, also of one that ends in an IPv4 address. */
+/** Canonicalizes an IPv6 address, including one that ends in an IPv4 address. */
 function shortestForm(host: string): string {
   return new URL(`http://[${host}]`).hostname.slice(1, -1);
 }
@@ -121,7 +121,7 @@ function groupsOf(text = ""): number[] {
   return text.split(":").filter((group) => group !== "").map((group) => Number.parseInt(group, 16));
 }
 
-/** Positive, and never given out twice. */
+/** A serial number must be positive and unique. */
 function serialNumber(): ArrayBuffer {
   const bytes = webcrypto.getRandomValues(new Uint8Array(16));
   bytes[0] = (bytes[0]! & 0x7f) | 0x40;

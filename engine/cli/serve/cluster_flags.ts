@@ -1,4 +1,4 @@
-/** Which place a node has in a cluster: by its flags, its properties, and what its directory remembers. */
+/** Determines a node's cluster membership from its flags, its properties and its data directory. */
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -23,7 +23,7 @@ import { readSeat, writeSeat } from "../../node/seat_file.ts";
 
 const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
 
-/** The properties that the node needs beside its own; null: none. Formats the directory of a new node. */
+/** Returns the extra properties that the node needs, or null if none. Formats the directory of a new node. */
 export async function placeOf(start: NodeStart): Promise<Properties | null> {
   const { config, flags } = start;
   const target = flags.text("join");
@@ -45,7 +45,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
   throw new UsageError(`${set} is set: leave out --join`);
 }
 
-/** Of a node that has joined or was joined before, or is told by `--controller-port` to be ready for it. */
+/** Handles a node that has joined or been joined before, or that `--controller-port` prepares for joins. */
 async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   const { config, flags, net } = start;
   const dirs = directoriesOf(config);
@@ -56,7 +56,7 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   const servers = before?.servers ?? [];
   const isFirst = servers.length === 0;
   if (isFirst && wanted === null) throw new UsageError("--controller-port none goes with --join only");
-  // Nobody came, or all have left. A lost metadata log says neither.
+  // No other node joined, or all have left. A lost metadata log proves neither.
   if (isFirst && wanted === undefined && !hasOthers && !isBlank) return null;
   const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
   const address = before === null
@@ -74,7 +74,7 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   return properties;
 }
 
-/** A new directory would become a cluster of its own, although the properties name another controller. */
+/** Keeps an unformatted directory from bootstrapping a new cluster when the properties name another controller. */
 async function refuseSecondCluster({ config, net }: NodeStart): Promise<void> {
   const { servers: [server], voters } = quorumPlace(config);
   const [[own], [dir]] = [config.listeners.controllers, directoriesOf(config)];
@@ -91,7 +91,7 @@ async function refuseSecondCluster({ config, net }: NodeStart): Promise<void> {
   );
 }
 
-/** Properties that name one controller at most fit a single node, too: then the directory decides. */
+/** Properties that name at most one controller also fit a single node, so the stored metadata decides. */
 function isOneOfSeveral(config: BrokerConfig): boolean {
   const [own] = controllerEndpoints(config, hostname());
   const [dir] = directoriesOf(config);
@@ -102,12 +102,12 @@ function isOneOfSeveral(config: BrokerConfig): boolean {
       .some(({ host, port }) => port !== own.port || host !== own.host && !isThisHost(host, own.host));
     return hasOthers || isBlank && namesAnother;
   } catch (error) {
-    if (error instanceof DataDirectoryError) return false; // who opens it mends that, or says more
+    if (error instanceof DataDirectoryError) return false; // opening the store repairs or reports it
     throw error;
   }
 }
 
-/** Several nodes on one machine may have one port on several loopback addresses. */
+/** Nodes on one machine may use the same port on different loopback addresses. */
 function isThisHost(host: string, ownHost: string): boolean {
   return isLoopback(host) && (!isLoopback(ownHost) || [host, ownHost].includes("localhost"));
 }

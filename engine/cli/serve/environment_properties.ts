@@ -8,19 +8,19 @@ import type { HostEnvironment } from "./host_environment.ts";
 import { imageLogDirs } from "./image_volumes.ts";
 import { checkKafkaVariables } from "./kafka_images.ts";
 
-/** Variables of Apache Kafka's image that are for Java, its log or its scripts. */
+/** Variables of Apache Kafka's image that configure the JVM, logging or its scripts. */
 const OTHERS = /^KAFKA_(VERSION|HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_.*|.*LOG4J.*)$/;
 
-/** Where the image looks for the files that these name. */
+/** The directory where the image looks for the files named by the settings in OF_SECRETS. */
 const SECRETS = "/etc/kafka/secrets";
 const OF_SECRETS = /^(ssl\.(?:key|keystore|truststore))\.(filename|credentials)$/;
 
-/** Many compose files name none, and rely on that of the image. */
+/** Many compose files set no cluster id and rely on the image's default. */
 const IMAGE_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw";
 
 /**
- * Properties from variables, as Apache Kafka's container image reads them: KAFKA_LOG_DIRS is log.dirs, two
- * underscores are one, three a hyphen. They win over `ofFile`. Throws UsageError.
+ * Converts variables to properties like Apache Kafka's container image: KAFKA_LOG_DIRS is log.dirs, `__` is an
+ * underscore and `___` is a hyphen. Variables override `ofFile`. Throws UsageError.
  */
 export function environmentProperties(
   variables: Readonly<Record<string, string | undefined>>,
@@ -61,13 +61,13 @@ function passwordIn(path: string, variable: string): string {
   try {
     return readFileSync(path, "utf8").replace(/[\r\n]+$/, "");
   } catch (cause) {
-    // Without the path: somebody may have given the password itself.
+    // The message omits the path, because the user may have set the variable to the password itself.
     const advice = `name a file in ${SECRETS} that holds the password`;
     throw new UsageError(`${variable}: ${systemReason(cause)}: ${advice}`);
   }
 }
 
-/** What the image does before its first start. `given`: the variable CLUSTER_ID. */
+/** Formats the directories before the first start, like Kafka's image. `given` is the CLUSTER_ID variable. */
 export function formatFirst(config: BrokerConfig, given: string | undefined): void {
   if (!given && !config.isSet("process.roles")) return;
   const clusterId = given || IMAGE_CLUSTER_ID;

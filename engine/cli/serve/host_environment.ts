@@ -1,11 +1,11 @@
-/** The variables and files in which a start looks for settings. */
+/** The environment variables and files that a node reads its settings from at startup. */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import type { Variables } from "../../core/config/jvm_options.ts";
 
 export interface HostEnvironment {
   readonly variables: Variables;
   readonly exists: (path: string) => boolean;
-  /** Null: missing or unreadable. */
+  /** Returns null if the file is missing or unreadable. */
   readonly readText: (path: string) => string | null;
   /** Empty if the directory is missing or unreadable. */
   readonly list: (path: string) => readonly string[];

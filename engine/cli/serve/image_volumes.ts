@@ -18,8 +18,8 @@ const DIRECTORIES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * The value for log.dirs. `fallback` is the image's own volume, and `configured` is what the properties say.
- * Existing data decides before any setting, so that a node never starts empty beside it. Throws UsageError.
+ * Returns the value for log.dirs. `fallback` is the image's own volume, and `configured` comes from the properties.
+ * Existing data overrides any setting, so that a node with data never starts empty. Throws UsageError.
  */
 export function imageLogDirs(
   host: HostEnvironment,

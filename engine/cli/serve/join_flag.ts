@@ -1,4 +1,4 @@
-/** `serve --join HOST:PORT`: a broker of the cluster tells all that a new node has to know. */
+/** `serve --join HOST:PORT`: a new node discovers the cluster through one of its brokers. */
 import { hostname } from "node:os";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
@@ -35,10 +35,10 @@ import {
 import type { Properties, Seat } from "../../node/seat.ts";
 import { readSeat, writeSeat } from "../../node/seat_file.ts";
 
-/** A node that was in the cluster before can go on without an answer. */
+/** The timeout is short because a returning node can start without a response. */
 const RETURN_MS_MAX = 2_000;
 
-/** For a node whose own properties say nothing of a cluster. */
+/** Joins a node whose properties have no cluster settings. */
 export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Properties> {
   const { config, logger } = start;
   const dirs = directoriesOf(config);
@@ -64,7 +64,7 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   return seatProperties(config, nodeId, seat);
 }
 
-/** For a node whose properties describe its cluster: only its directory, and its vote, may be missing. */
+/** Joins a node whose properties describe its cluster. It may only need to be formatted and made a voter. */
 export async function joinByProperties(start: NodeStart, at: HostAndPort): Promise<Properties> {
   const { flags, logger } = start;
   const config = configWith(start.config, OPENED);
@@ -101,7 +101,7 @@ function patienceOf(config: BrokerConfig): number {
   return memberNumber(config, "initial.broker.registration.timeout.ms");
 }
 
-/** Finds an id and a seat for a new directory, and formats it. */
+/** Chooses the id and membership settings of a new node, and formats its directories. */
 async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
   const { config, flags, net } = start;
   const found = await target.describe();
@@ -111,7 +111,7 @@ async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
   if (replaced !== undefined) await checkReplaceable(target, found, replaced);
   await target.open(found, draft.address.port);
   const host = listeningHost(config, draft.address);
-  // Nodes of this machine that do not run now want their ports again.
+  // Stopped nodes on this machine will need their ports when they restart.
   const spared = [...found.brokers, ...found.controllers]
     .filter((each) => replaced === undefined && each.host === draft.address.host).map(({ port }) => port);
   const controllerPort = !flags.has("controller-port") && takesControllers(found)
@@ -126,7 +126,7 @@ async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
   return { nodeId, seat };
 }
 
-/** Not where several voters are fixed, or controllers have processes of their own. */
+/** False if the cluster has a static quorum of several voters, or dedicated controllers. */
 function takesControllers(found: FoundCluster): boolean {
   const { brokers, leaderId, voters } = found;
   return (voters.length === 1 || !hasFixedVoters(found)) &&
@@ -155,8 +155,8 @@ function checkUnused(found: FoundCluster, nodeId: number): void {
 }
 
 /**
- * Nodes that join at one time choose the same id. The controller registers only one of them, and the others
- * choose again, before the id stands in their directories.
+ * Nodes that join concurrently choose the same id. The controller registers only one of them, and the others retry
+ * before they write the id to their directories.
  */
 async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId: Uuid): Promise<void> {
   const leader = parseListener(found.voters.find(({ id }) => id === found.leaderId)?.endpoints[0] ?? "");
@@ -194,7 +194,7 @@ async function comeBack(start: NodeStart, target: JoinTarget, draft: Seat, befor
   return { ...draft, servers: servers.map(({ host, port }) => ({ host, port })) };
 }
 
-/** For a directory that is formatted. Null: that node is away, or its controllers are. */
+/** Describes the cluster for a formatted directory. Returns null if the target or its controllers are unavailable. */
 async function askAgain(target: JoinTarget, dir: string): Promise<FoundCluster | null> {
   const found = await target.describe(RETURN_MS_MAX).catch((error: unknown) => {
     if (error instanceof ConnectionLost || error instanceof KafkaError) return null;

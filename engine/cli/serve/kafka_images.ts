@@ -4,7 +4,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { isInImage } from "./host_environment.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 
-/** Where apache/kafka reads it. */
+/** The path where the apache/kafka image reads a mounted config. */
 const MOUNTED_CONFIG = "/mnt/shared/config/server.properties";
 const BITNAMI_FOLDERS = ["/bitnami/kafka/config", "/opt/bitnami/kafka/config"];
 const CONFIG_FOLDERS = [...BITNAMI_FOLDERS, "/opt/kafka/config", "/etc/kafka", "/etc/kafka/docker"];
@@ -20,13 +20,13 @@ export function mountedConfig(host: HostEnvironment): string | undefined {
   throw new UsageError(`${found} is not read: mount it at ${MOUNTED_CONFIG}, or name it with --config`);
 }
 
-/** bitnami/kafka uses this file without being told to. */
+/** bitnami/kafka loads this file implicitly. */
 export function mountedJaasFile(host: HostEnvironment): string | undefined {
   if (!isInImage(host)) return undefined;
   return BITNAMI_FOLDERS.map((dir) => `${dir}/kafka_jaas.conf`).find(host.exists);
 }
 
-/** Security, membership and the place of the data. Other KAFKA_CFG_ variables get a warning. */
+/** Matches security, membership and data location settings. Other KAFKA_CFG_ variables only get a warning. */
 const ESSENTIAL =
   /LISTENER|SSL|SASL|SECURITY|AUTHORIZER|ACL|SUPER|PRINCIPAL|CLASS|ZOOKEEPER|QUORUM|ROLES|_ID$|LOG_DIR/;
 
@@ -46,7 +46,7 @@ const REPLACEMENTS: readonly (readonly [variable: RegExp, replacement: string])[
   [/^CUSTOM_INIT_SCRIPT$/, "an entry point that runs the script"],
 ];
 
-/** Refuses variables whose loss could leave the node open, alone or empty. It prints names, never values. */
+/** Rejects variables that, if ignored, could leave the node unsecured, standalone or empty. Never prints values. */
 export function checkKafkaVariables(variables: Variables): void {
   const names = Object.keys(variables).filter((name) => variables[name]);
   const problems = REPLACEMENTS.flatMap(([pattern, replacement]) => {

@@ -1,7 +1,7 @@
 import type { LogFields, Logger } from "../../io/logger.ts";
 import type { Problem } from "../../core/model/problem.ts";
 
-/** Passes everything on, and keeps the warnings about settings: they hold as long as the process runs. */
+/** Forwards all log calls and retains the config warnings, which apply for the lifetime of the process. */
 export class KeptWarnings implements Logger {
   readonly problems: Problem[] = [];
   readonly #logger: Logger;

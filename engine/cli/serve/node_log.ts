@@ -11,11 +11,11 @@ import type { Store } from "../../cluster/store/store.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
-/** More than of what clients cause: a script that makes twenty topics is no flood. */
+/** Higher than the limit for client-triggered lines, so that a script that creates twenty topics is logged in full. */
 const LINES_OF_A_KIND_MAX = 30;
 const SWEEP_MS = 2_000;
 
-/** For all parts of a node, as long as the process lives. */
+/** Returns a rate-limited logger that all parts of a node share for the lifetime of the process. */
 export function withoutFloods(lines: Logger, clock: Clock): Logger {
   const logger = GatheringLogger.over(lines, clock, {
     linesMax: LINES_OF_A_KIND_MAX,
@@ -27,12 +27,12 @@ export function withoutFloods(lines: Logger, clock: Clock): Logger {
   return logger;
 }
 
-/** Before `dir` is opened. One that is only formatted has no mark of a clean stop, and had no crash. */
+/** Must run before `dir` is opened. A newly formatted directory has no clean shutdown marker, but has not crashed. */
 export function isUnused(dir: string): boolean {
   return !existsSync(join(dir, METADATA_LOG_DIRECTORY));
 }
 
-/** What was found at the start, and from then on what changes. */
+/** Logs the store's state at startup, and metadata changes from then on. */
 export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnused: boolean): void {
   const { clusterId, image, nodeId } = store;
   const native = loadNative();
@@ -56,7 +56,7 @@ export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnu
   store.onImage((next, delta) => tellChanges(logger, next, delta));
 }
 
-/** For a node that is only a controller, and so has no store that would log its start and the changes. */
+/** Logs startup and metadata changes for a controller-only node, which has no store. */
 export function tellOfController(
   { clusterId, quorum }: ControllerNode,
   config: BrokerConfig,

@@ -8,7 +8,7 @@ import type { HostAndPort } from "../../core/config/member_config.ts";
 import type { Flags } from "../shell/command.ts";
 import { isFree, namedHost, nodeListener } from "../../node/seat.ts";
 
-/** What `serve` was told, for those who find the node's place in a cluster. */
+/** The inputs of `serve` that are needed to determine the node's cluster membership. */
 export interface NodeStart {
   readonly flags: Flags;
   readonly config: BrokerConfig;
@@ -16,12 +16,12 @@ export interface NodeStart {
   readonly net: Net;
 }
 
-/** Null: the node is to be a broker only. */
+/** Returns null for a broker-only node. */
 export function controllerPortFlag(flags: Flags): number | null | undefined {
   return flags.text("controller-port") === "none" ? null : flags.port("controller-port");
 }
 
-/** What the node was told; where that is nothing, or every address, `otherwise`. */
+/** Returns the configured address, falling back to `otherwise` for parts that are unset or wildcards. */
 export function ownAddress({ config, flags }: NodeStart, otherwise: Partial<HostAndPort>): HostAndPort {
   const listener = nodeListener(config);
   const isPortTold = config.isSet("listeners");
@@ -37,7 +37,7 @@ export function ownAddress({ config, flags }: NodeStart, otherwise: Partial<Host
   return { host, port };
 }
 
-/** Before anything is made or asked for: a port in use should leave no trace. Throws UsageError. */
+/** Runs before any write or request, so that a port conflict has no side effects. Throws UsageError. */
 export function checkPorts(net: Net, { listeners }: BrokerConfig): void {
   Broker.checkAddresses(net, listeners);
   const taken = listeners.controllers.find((listener) => !isFree(net, listener));

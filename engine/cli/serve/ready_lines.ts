@@ -12,7 +12,7 @@ export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string)
   return `millrace ready as controller ${nodeId} on ${addresses.join(", ")}, data in ${dir}\n`;
 }
 
-/** What a newcomer needs: where it is, what survives, and a line to copy. */
+/** Shows a new user the node's addresses, its durability guarantee and a command to try. */
 export function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
   const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
   const mode = config.text("flush.mode");

@@ -1,4 +1,4 @@
-/** `serve --replace`: an empty directory takes the place of a node whose disk is lost. */
+/** `serve --replace`: a node with an empty directory replaces one whose disk is lost. */
 import type { Uuid } from "../../core/base/uuid.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { refuseError } from "../../cluster/client/coordinators.ts";
@@ -15,10 +15,10 @@ import { allPartitions } from "../admin/replicas/reassignments.ts";
 
 const LOOK_MS = 250;
 const CHANGE_MS_MAX = 5_000;
-/** By then a node has caught up, if nothing is wrong. */
+/** A healthy node catches up within this many attempts. */
 const WARN_AT_TURN = 60;
 
-/** Rejects with UsageError unless an empty directory can be this node now, without harm to the others. */
+/** Rejects with UsageError unless this node can now start empty without endangering the data on other nodes. */
 export async function checkReplaceable(target: JoinTarget, found: FoundCluster, nodeId: number) {
   const refuse = (why: string) => new UsageError(`--replace ${nodeId}: ${why}`);
   const broker = found.brokers.find(({ brokerId }) => brokerId === nodeId);
@@ -27,7 +27,7 @@ export async function checkReplaceable(target: JoinTarget, found: FoundCluster, 
   if (broker === undefined ? isFollowing(found, voter!) : !broker.isFenced) {
     throw refuse("that node is in service: stop it, and wait until `millrace cluster` misses it");
   }
-  // As their last leader it would lead them again, and the others would cut their logs to its empty one.
+  // As a partition's last leader it would be re-elected, and the followers would truncate to its empty log.
   const runs = (id: number) => found.brokers.some(({ brokerId, isFenced }) => brokerId === id && !isFenced);
   const waiting = (await target.ask((client) => allPartitions({ any: client.call.bind(client) })))
     .find(({ leader, replicas }) => leader < 0 && replicas.includes(nodeId) && replicas.some(runs));
@@ -36,7 +36,7 @@ export async function checkReplaceable(target: JoinTarget, found: FoundCluster, 
     throw refuse(`${waiting.topic}-${waiting.partition} has no leader, and would begin empty: ${advice}`);
   }
   if (voter === undefined || !hasFixedVoters(found)) return;
-  // The silent voter may be the only other one with records that the lost disk had.
+  // An unresponsive voter may hold the only other copy of records that were on the lost disk.
   const silent = found.voters.find((each) => each !== voter && !isFollowing(found, each));
   if (silent !== undefined) throw refuse(`start controller ${silent.id} first, or metadata could be lost`);
 }
@@ -47,7 +47,7 @@ interface Heir {
   readonly listeners: readonly Listener[];
 }
 
-/** Moves the vote of the lost directory to the new one, as soon as that has caught up (KIP-853). */
+/** Replaces the lost directory with the new one in the voter set, once the node has caught up (KIP-853). */
 export async function inheritVote(target: JoinTarget, heir: Heir, logger: Logger): Promise<void> {
   const clock = new SystemClock();
   for (let turn = 0; ; turn++) {
@@ -62,7 +62,7 @@ export async function inheritVote(target: JoinTarget, heir: Heir, logger: Logger
   }
 }
 
-/** True: there is nothing left to do. */
+/** Returns true when no further voter change is needed. */
 async function stepToVote(target: JoinTarget, { directoryId, listeners, nodeId }: Heir): Promise<boolean> {
   const found = await target.describe();
   const voter = found.voters.find(({ id }) => id === nodeId);

@@ -14,7 +14,7 @@ import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { SECURE_FOLDER } from "../shell/secure_folder.ts";
 import { systemReason } from "../shell/system_reason.ts";
 
-/** `millrace secure`: everything that a broker needs which strangers can reach. */
+/** `millrace secure`: generates everything that a broker needs on an untrusted network. */
 export const secureCommand: Command = {
   name: "secure",
   summary: "Generate certificates, an admin user and the configuration for a broker with TLS, SASL and ACLs.",
@@ -51,9 +51,9 @@ const DAYS = 825;
 const AUTHORITY_DAYS = 3650;
 const PORT = 9092;
 const PASSWORD_BYTES = 24;
-/** Of this machine: reached without a name. */
+/** Every broker certificate also covers local connections. */
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
-/** Needs no quotes or escapes anywhere. */
+/** Matches names that never need quoting or escaping. */
 const PLAIN_NAME = /^[A-Za-z0-9._-]+$/;
 const PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const PRIVATE = 0o600;
@@ -76,8 +76,8 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
   const authority = await makeIdentity({
     commonName: "Millrace authority", hosts: [], days: AUTHORITY_DAYS, nowMs, authority: null,
   });
-  // A client that sends no host name in its handshake, as Java does for a name without a dot, is told the
-  // address that it has reached.
+  // If a client sends no SNI host name, as Java does for a name without a dot, the broker advertises the address that
+  // the client connected to.
   const addresses = [...LOCAL_HOSTS, ...networkAddresses()];
   const names = [...new Set([...hosts.length > 0 ? hosts : [hostname()], ...addresses])];
   const server = await makeIdentity({ commonName: names[0]!, hosts: names, days, nowMs, authority });
@@ -93,7 +93,7 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
     ["ssl.keystore.location", files.path("server.pem")],
     ["sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN"],
     ["listener.name.sasl_ssl.plain.sasl.jaas.config", `${login} user_${user}="${password}";`],
-    // How it reaches other nodes, once one joins.
+    // The broker uses these settings to connect to nodes that join later.
     ["sasl.mechanism.inter.broker.protocol", "PLAIN"],
     ["ssl.truststore.type", "PEM"],
     ["ssl.truststore.location", files.path("ca.pem")],
@@ -152,7 +152,7 @@ function dayOf(certificate: string): string {
   return endOf(certificate).toISOString().slice(0, 10);
 }
 
-/** The files of one folder. Each is there as a whole or not at all. */
+/** Reads and atomically writes the files of one directory. */
 class Files {
   readonly #dir: string;
 

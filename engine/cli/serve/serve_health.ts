@@ -19,7 +19,7 @@ import type * as Metrics from "../../server/metrics/node_metrics.ts";
 import type { Exposition } from "../../server/metrics/exposition.ts";
 
 export interface HttpPlace extends HostAndPort {
-  /** Or the setting that asked for it. */
+  /** The flag or setting that configured this port. */
   readonly flag: string;
   /** Host names that requests may carry. */
   readonly names: readonly string[];
@@ -41,7 +41,7 @@ export function httpPlacesOf(flags: Flags, { advertised, listeners }: ListenerSe
   return flaggedPlaces(flags, flags.text("host") ?? DEFAULT_HOST, [...hosts, ...flags.list("page-name")]);
 }
 
-/** A port alone is on `host`, which clients use. */
+/** A port given without a host binds to `host`, the address that clients use. */
 export function flaggedPlaces(flags: Flags, host: string, names: readonly string[]): HttpPlace[] {
   return Object.keys(HTTP_FLAGS).flatMap((flag) => {
     const address = addressOf(flags, flag, host);
@@ -57,10 +57,10 @@ export function addressOf(flags: Flags, flag: string, host: string): HostAndPort
   return port === undefined ? null : { host, port };
 }
 
-/** What /health and /metrics say of a node. Nothing of the metrics is loaded before the first scrape. */
+/** Serves a node's /health and /metrics. The metrics module is loaded on the first scrape. */
 export class NodeStatus {
   readonly #clock: Clock;
-  /** Of a node that is only a controller, which has to be given it at its start. */
+  /** Set only for a controller-only node, which needs its request meter at startup. */
   readonly #requests: RequestTimes | null;
 
   constructor(clock: Clock, config: BrokerConfig) {

@@ -1,4 +1,4 @@
-/** The port of the page. All else of it is loaded when the first browser comes. */
+/** The web UI's listener. The rest of the web UI is loaded on the first request. */
 import { isSameData } from "../../core/base/same_data.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import { serveHttp } from "../../server/net/http.ts";
@@ -15,13 +15,13 @@ import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
-/** Far from the ports that people give to further brokers, controllers and exporters. */
+/** Avoids the ports commonly used for additional brokers, controllers and exporters. */
 const PAGE_PORT = 9480;
 const TOKEN_VARIABLE = "MILLRACE_PAGE_TOKEN";
-/** A head is long when other programs of this machine have set cookies. */
+/** Request headers can be large when other programs on this machine have set cookies. */
 const LIMITS = { connectionsMax: 64, headBytesMax: 32 * 1024, bodyBytesMax: 2 * 1024 * 1024 };
 
-/** A node opens its data anew when another joins: the address that it printed must hold then. */
+/** A node reopens its store when another node joins, and the URL that it printed must stay valid. */
 let printed: { readonly port: number; readonly token: string } | null = null;
 
 export const PAGE_FLAGS = {
@@ -35,20 +35,20 @@ export const PAGE_FLAGS = {
 
 export interface PagePlan {
   readonly host: string;
-  /** The first that is free is taken. */
+  /** The web UI binds the first free port. */
   readonly ports: readonly number[];
   readonly names: readonly string[];
-  /** Null: one is made. */
+  /** If null, a token is generated. */
   readonly token: string | null;
 }
 
 export interface ServedPage {
-  /** For whoever started the broker. */
+  /** The line to print at startup. */
   readonly line: string;
   stop(): void;
 }
 
-/** Null: no page. Throws UsageError, also for a port that was asked for and cannot be had. */
+/** Returns null if the web UI is off. Throws UsageError, including when the requested port is unavailable. */
 export function planPage(flags: Flags, probe: Net): PagePlan | null {
   const text = flags.text("page-port");
   if (text === "off") return null;
@@ -72,7 +72,7 @@ export function planPage(flags: Flags, probe: Net): PagePlan | null {
   return { host, ports: [port], names, token };
 }
 
-/** To be called when all other ports are open. Null: no port can be had, and the broker goes on without. */
+/** Must run after all other ports are bound. Returns null if no port is available; the broker then has no web UI. */
 export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage | null {
   const { host } = plan;
   const { listeners } = broker.store.config;
@@ -84,7 +84,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
     const { Page } = require("../../tools/ui/page.ts") as typeof Pages;
     const now = entranceNow(broker, host);
     if (page === null || !isSameEntrance(now, pageEntrance)) {
-      page?.stop(); // its logins and connections were let in by other rules
+      page?.stop(); // its sessions and connections were admitted under the old settings
       page = new Page({ broker, entrance: now, token, names, version: releaseVersion(), use: processUse });
       pageEntrance = now;
     }
@@ -118,20 +118,20 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   };
 }
 
-/** With the security settings that were changed at run time. */
+/** Includes security settings that were changed at run time. */
 function entranceNow({ gates, store }: Broker, host: string): Entrance {
   const security = new Map(Array.from(gates, ([name, gate]) => [name, gate.security]));
   return entranceOf({ ...store.config.listeners, security }, host);
 }
 
-/** The page never uses the listener's key as a client. */
+/** Ignores the keystore, because the web UI never uses the listener's key as a client. */
 function isSameEntrance(one: Entrance, other: Entrance): boolean {
   const keyless = ({ tls, ...rest }: Entrance) =>
     [rest, tls && { ...tls, keystore: null, keyPassword: null }];
   return isSameData(keyless(one), keyless(other));
 }
 
-/** The listener's own certificate, whichever that is at the moment. */
+/** Uses the listener's current certificate, so reloads apply to the web UI too. */
 function encrypted(listener: TlsListening): TlsListening {
   return {
     get identity() {

@@ -4,8 +4,8 @@ import type { Logger } from "../../io/logger.ts";
 const STDERR = 2;
 
 /**
- * A unit of `Type=notify` counts as started from now on. Bun has no sockets of the kind that systemd listens
- * on, so systemd's own program says it: the unit needs `NotifyAccess=all`.
+ * Reports readiness to a `Type=notify` unit. Bun lacks Unix datagram sockets, so this runs systemd-notify, and the unit
+ * needs `NotifyAccess=all`.
  */
 export function tellSystemd(status: string, logger: Logger): void {
   if (!process.env["NOTIFY_SOCKET"]) return;

@@ -42,7 +42,7 @@ async function run(flags: Flags, _positionals: readonly string[], terminal: Term
   terminal.out(`${JSON.stringify({ bootstrapServers: broker.bootstrapServers, control })}\n`);
   await Promise.race([signals.first, stop.promise]);
   input?.destroy();
-  await broker.close(); // meanwhile the answer to /stop leaves
+  await broker.close(); // the response to /stop is sent meanwhile
   await server.stop(true);
   return 0;
 }

@@ -121,7 +121,7 @@ const VOLUMES: ReadonlyMap<string, readonly string[]> = new Map([
   ["dataLogDir", ["/datalog", "/var/lib/zookeeper/log"]],
 ]);
 
-/** Refuses to pass over a mounted zoo.cfg or data volume. `given` excludes defaults. Throws UsageError. */
+/** Throws UsageError if a mounted zoo.cfg or data volume would be ignored. `given` excludes defaults. */
 export function checkZooMounts(host: HostEnvironment, hasFile: boolean, given: Properties): void {
   if (!isInImage(host)) return;
   const file = hasFile ? undefined : CONFIG_FILES.find(host.exists);

@@ -18,7 +18,7 @@ export interface JvmSetting {
   readonly origin: string;
 }
 
-/** Those of Debian's service and of zkServer.sh. */
+/** The variables that Debian's service and zkServer.sh read. */
 export const ZOO_JVM_VARIABLES: readonly string[] = ["JAVA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS"];
 
 const SETTING =
@@ -26,7 +26,7 @@ const SETTING =
 const LOGGING = /^zookeeper\.(log|root|console|tracelog|jmx)\./;
 const HIDES_OPTIONS = new RegExp(`^((-D[^=]*)?${COMPUTED}|@|-XX:VMOptionsFile=)`);
 
-/** By their names in zoo.cfg. `names` are the variables that hold options. Throws UsageError. */
+/** Returns the settings by their zoo.cfg names. `names` are the variables that hold options. Throws UsageError. */
 export function zooJvmSettings(
   configPath: string | undefined,
   names: readonly string[],

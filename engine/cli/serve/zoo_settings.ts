@@ -1,8 +1,8 @@
-/** What `zookeeper` and `serve --zookeeper-port` do alike with ZooKeeper's settings. */
+/** Settings handling shared by `zookeeper` and `serve --zookeeper-port`. */
 import type { Logger } from "../../io/logger.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
 
-/** Where there is no zoo.cfg of ZooKeeper's own. */
+/** These apply when the server does not run from a ZooKeeper zoo.cfg. */
 export const ZOO_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["tickTime", "2000"],
   ["4lw.commands.whitelist", "*"],

@@ -54,7 +54,7 @@ async function serveZooKeeper(
   const zoo = loadZooConfig(positionals[0], flags.pairs("set"));
   tellOfSettings(zoo, lines);
   const places = httpPlaces(flags, zoo);
-  // Before anything is made: a port in use should not leave a new directory behind.
+  // The ports are probed first, so that a conflict does not leave a new directory behind.
   startHttp(places, platform.netOf("broker"), () => ({ ok: false, details: {} }), {}).stop();
   const signals = new Signals(clock);
   const zookeeper = { ...zoo, dataDir: resolve(zoo.dataDir), logDir: resolve(zoo.logDir) };
@@ -67,7 +67,7 @@ async function serveZooKeeper(
   const end = await Promise.race([signals.first, node.ended]);
   const error = typeof end !== "string" && end.kind === "excluded" ? end.error : null;
   logger.info("stopping", { signal: typeof end === "string" ? end : error?.message });
-  // Without its listeners, nothing else holds the process while it writes its last snapshot.
+  // Once the listeners close, nothing else keeps the process alive while it writes its last snapshot.
   const isWhole = await keepingAlive(node.stop());
   status?.stop();
   if (error !== null) throw error;

@@ -8,7 +8,7 @@ const ADVICE =
   "for a single broker, remove zookeeper.connect (KAFKA_ZOOKEEPER_CONNECT); for several, replace it with " +
   "process.roles, controller.quorum.voters and a controller listener, or use --join (see docs/cluster.md)";
 
-/** For a start without --join. Throws UsageError. */
+/** Applies only to a node started without --join. Throws UsageError. */
 export function checkZooKeeperMode(
   properties: ReadonlyMap<string, string>,
   host: HostEnvironment,

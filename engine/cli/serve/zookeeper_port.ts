@@ -1,4 +1,4 @@
-/** `serve --zookeeper-port`. Nothing of it is loaded without that flag. */
+/** `serve --zookeeper-port`. This module is loaded only on demand. */
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -17,7 +17,7 @@ import { ZOO_DEFAULTS, tellOfSettings, textOrNull } from "./zoo_settings.ts";
 
 export interface ZnodeReport {
   readonly status: StatusPart;
-  /** For whoever started the node. */
+  /** The line to print at startup. */
   readonly line: string;
 }
 

@@ -19,7 +19,7 @@ import { configsOf } from "../topics/topic_description.ts";
 
 const REACH_MS_MAX = 3_000;
 
-/** `millrace cluster`: one screen: who leads, who is in sync, what is at risk, and what to do about it. */
+/** `millrace cluster`: shows leaders, in-sync replicas, risks and suggested fixes on one screen. */
 export const clusterCommand: Command = {
   name: "cluster",
   summary: "Show cluster health, risks and suggested fixes; remove nodes.",
@@ -60,7 +60,7 @@ function tell(flags: Flags, terminal: Terminal): Promise<number> {
 }
 
 async function stateOf(cluster: Cluster): Promise<State> {
-  // Apache Kafka before 4.0 cannot be asked for fenced brokers.
+  // Apache Kafka before 4.0 cannot list fenced brokers.
   const found = await allBrokers(cluster, true).catch(() => allBrokers(cluster));
   const metadata = await cluster.any(
     { request: metadataRequest, response: metadataResponse },
@@ -77,7 +77,7 @@ async function stateOf(cluster: Cluster): Promise<State> {
     minInSync: configs.get(topic)!.minInSync,
   })));
   const inService = found.filter(({ isFenced }) => !isFenced);
-  // Brokers that do not run are known by the replicas that they have.
+  // Replica assignments reveal the brokers that are down.
   const missing = new Set(partitions.flatMap(({ replicas }) => replicas));
   for (const { id } of inService) missing.delete(id);
   return {
@@ -100,7 +100,7 @@ async function stateOf(cluster: Cluster): Promise<State> {
   };
 }
 
-/** Only whether something answers: it may well refuse this user. */
+/** A broker that responds counts as reachable, even if it rejects this user. */
 function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   new SystemClock().after(REACH_MS_MAX, () => resolve(false));
@@ -133,7 +133,7 @@ function risksText(risks: readonly Risk[]): string {
   return risks.map(({ advice, kind, what }) => `${kind}: ${what}\n  -> ${advice}\n`).join("");
 }
 
-/** For a node that cannot simply be started again. */
+/** Returns recovery advice for a node that cannot simply be restarted. */
 export function lossText(state: State): string {
   // Both --replace and remove need an active controller.
   if (state.quorum === null && state.isQuorumHidden !== true) {

@@ -1,4 +1,4 @@
-/** `millrace cluster remove`: replicas move to others, then the votes go, then the registrations. */
+/** `millrace cluster remove`: reassigns the nodes' replicas, removes them as voters, then unregisters them. */
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { describeQuorum, mayPass } from "../../../cluster/client/described_quorum.ts";
@@ -22,7 +22,7 @@ import type { LedPartition, Removal } from "./removal_plan.ts";
 
 const LOOK_MS = 200;
 const CHANGE_MS_MAX = 60_000;
-/** A controller takes 10,000 records in one operation. */
+/** A controller accepts at most 10,000 records in one operation. */
 const MOVES_AT_ONCE = 1_000;
 const UNCLEAN = 1;
 
@@ -46,7 +46,7 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
     if (risk !== null) throw new UsageError(`${risk}, or add --lose-records`);
     let moved = await moveReplicas(cluster, removal, terminal);
     await persistently(() => takeVotes(cluster, ids));
-    moved += await moveReplicas(cluster, removal, terminal); // of topics that were made meanwhile
+    moved += await moveReplicas(cluster, removal, terminal); // topics may have been created meanwhile
     for (const id of ids) await persistently(() => unregister(cluster, id));
     terminal.out(flags.switch("json")
       ? `${JSON.stringify({ removed: ids, movedPartitions: moved })}\n`
@@ -55,7 +55,7 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
   });
 }
 
-/** Resolves to the number of partitions, when none has a replica there any more. */
+/** Resolves to the number of moved partitions once the nodes hold no replicas. */
 async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Terminal): Promise<number> {
   const progress = new Progress("moving partitions", terminal, new SystemClock());
   let most = 0;
@@ -72,21 +72,21 @@ async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Termin
   }
 }
 
-/** Starts the moves that are not under way, and returns how many partitions are still there. */
+/** Starts the missing reassignments, and returns how many partitions still have replicas on the nodes. */
 async function moveOn(cluster: Cluster, removal: Removal): Promise<number> {
   const isThere = ({ replicas }: LedPartition) => replicas.some((id) => removal.ids.includes(id));
   const before = await allPartitions(cluster);
   const left = before.filter(isThere);
   if (left.length === 0) return 0;
   const moving = new Map((await currentReassignments(cluster)).map((each) => [keyOf(each), each]));
-  // A broker hears of a finished move after the controller: old and new replicas together are no factor.
+  // Brokers see a move finish after the controller. Their stale replica lists would inflate the replication factor.
   await pause(LOOK_MS);
   const now = new Map((await allPartitions(cluster)).map((each) => [keyOf(each), each.replicas]));
   const wanted = before.filter((each) => isSameData(now.get(keyOf(each)), each.replicas)).map((each) => {
     const { removingReplicas, replicas } = moving.get(keyOf(each)) ?? { ...each, removingReplicas: [-1] };
     return { ...each, replicas: replicas.filter((id) => !removingReplicas.includes(id)) };
   });
-  // An unclean election does not complete a move: to ask for it once more does.
+  // An unclean election does not complete a reassignment, but resubmitting the reassignment does.
   const stuck = wanted.filter((each) => removal.allowsLoss && moving.has(keyOf(each)) && !isThere(each) &&
     each.replicas.every((id) => each.isr.includes(id)));
   const moves = [...planRemoval(wanted, await allBrokers(cluster), removal), ...stuck];
@@ -115,7 +115,7 @@ async function electAnybody(cluster: Cluster, partitions: readonly PartitionName
   refuseError(errorCode, "the election");
 }
 
-/** The silent ones first: then most of those that are left run, after each step. */
+/** Removes unresponsive voters first, so that a majority of the remaining voters is running after each step. */
 async function takeVotes(cluster: Cluster, ids: readonly number[]): Promise<void> {
   for (;;) {
     const quorum = await describeQuorum(cluster);
@@ -127,7 +127,7 @@ async function takeVotes(cluster: Cluster, ids: readonly number[]): Promise<void
       { request: removeRaftVoterRequest, response: removeRaftVoterResponse },
       { clusterId: quorum.clusterId, voterId: voter.id, voterDirectoryId: voter.directoryId },
     );
-    // A leader that takes its own vote away has the request passed on to the next one.
+    // When the leader removes itself, the request is forwarded to the next leader, which no longer has that voter.
     if (errorCode !== ErrorCode.VOTER_NOT_FOUND) refuseError(errorCode, `node ${voter.id}`, errorMessage);
     await pause(LOOK_MS);
   }

@@ -13,7 +13,7 @@ import { releaseVersion } from "../../../io/system/version.ts";
 
 const WAIT_MS = 30_000;
 
-/** `millrace features`: the words of kafka-features, with levels as numbers. */
+/** `millrace features`: has the subcommands of kafka-features, with numeric levels. */
 export const featuresCommand: Command = {
   name: "features",
   summary: "Describe, upgrade and downgrade the feature levels of a cluster.",

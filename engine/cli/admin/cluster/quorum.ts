@@ -12,7 +12,7 @@ import { tableText } from "../../shell/table.ts";
 
 const UNKNOWN = -1;
 
-/** `millrace quorum`: the flags and the texts of kafka-metadata-quorum. */
+/** `millrace quorum`: matches the flags and output of kafka-metadata-quorum. */
 export const quorumCommand: Command = {
   name: "quorum",
   summary: "Describe the controller quorum; add and remove controllers.",

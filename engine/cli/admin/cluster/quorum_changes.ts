@@ -15,13 +15,13 @@ import { znodeRisk } from "./removal_plan.ts";
 const WAIT_MS = 30_000;
 const UPGRADE = 1;
 
-/** `kraft.version` 1: from then on controllers can be added and removed. There is no way back. */
+/** Irreversibly upgrades to `kraft.version` 1, which allows adding and removing controllers. */
 export async function letChange(cluster: Cluster, terminal: Terminal): Promise<void> {
   await updateFeatures(cluster, [{ feature: "kraft.version", maxVersionLevel: 1, upgradeType: UPGRADE }]);
   terminal.out("controllers can be added and removed from now on\n");
 }
 
-/** On the machine of the controller that is to vote: its directory and listener are in its properties. */
+/** Must run on the new voter's machine, because it reads that node's properties and data directory. */
 export async function addController(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<void> {
   const path = flags.required("config", "the server.properties of the controller that is to be added");
   const config = readServerConfig(path);

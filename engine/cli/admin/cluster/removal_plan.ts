@@ -1,4 +1,4 @@
-/** What `millrace cluster remove` does, and when it does nothing. */
+/** Planning and safety checks for `millrace cluster remove`. */
 import { hasFixedVoters, isFollowing } from "../../../cluster/client/described_quorum.ts";
 import type { DescribedQuorum } from "../../../cluster/client/described_quorum.ts";
 import { planFactor } from "../../../cluster/metadata/plans/replication_factor.ts";
@@ -12,11 +12,11 @@ export interface Removal {
 }
 
 export interface LedPartition extends PlacedPartition {
-  /** -1: nobody. */
+  /** -1 if there is no leader. */
   readonly leader: number;
 }
 
-/** Throws UsageError unless the controllers can go on without these nodes. */
+/** Throws UsageError unless the controller quorum stays available without these nodes. */
 export function checkVotes(quorum: DescribedQuorum, ids: readonly number[]): void {
   const staying = quorum.voters.filter(({ id }) => !ids.includes(id));
   if (staying.length === quorum.voters.length) return;
@@ -32,7 +32,7 @@ export function checkVotes(quorum: DescribedQuorum, ids: readonly number[]): voi
   throw new UsageError(`too few controllers would run: start ${silent.join(", ")} first, or remove it, too`);
 }
 
-/** Why the znodes, which have a quorum of their own, would be lost with these nodes; or null. */
+/** Returns why removing these nodes endangers the znodes, which have their own quorum, or null if it is safe. */
 export function znodeRisk(quorum: DescribedQuorum, ids: readonly number[]): string | null {
   const { observers, voters, znodeVoters = [] } = quorum;
   const leaving = znodeVoters.filter((id) => ids.includes(id));
@@ -49,8 +49,8 @@ export function znodeRisk(quorum: DescribedQuorum, ids: readonly number[]): stri
 }
 
 /**
- * New replicas for the partitions that have some on these nodes: in other racks, and where the fewest are.
- * `inService`: all brokers that are. Throws UsageError.
+ * Plans replacements for the replicas on these nodes, preferring other racks and the least loaded brokers. `inService`
+ * must list all brokers in service. Throws UsageError.
  */
 export function planRemoval(
   partitions: readonly LedPartition[],

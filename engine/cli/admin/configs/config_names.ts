@@ -1,4 +1,4 @@
-/** The config names of each entity type but brokers, to answer a mistyped one. */
+/** The config names of each entity type except brokers, used to suggest corrections for typos. */
 import { didYouMean } from "../../../core/base/spelling.ts";
 import { CLIENT_METRICS_CONFIGS } from "../../../core/config/client_metrics_config.ts";
 import { GROUP_CONFIGS } from "../../../core/config/group_config.ts";
@@ -16,7 +16,7 @@ const NAMES: ReadonlyMap<string, readonly string[]> = new Map([
   ["ips", ["connection_creation_rate"]],
 ]);
 
-/** Those of `names` that no entity of the type has here. A newer Kafka may know them. */
+/** Returns the `names` that Millrace does not know for this entity type. A newer Kafka may know them. */
 export function unknownConfigs(type: string, names: readonly string[]): string[] {
   return names.filter((name) => NAMES.get(type)?.includes(name) === false);
 }
@@ -25,7 +25,7 @@ export function configHint(type: string, name: string): string {
   return didYouMean(name, NAMES.get(type) ?? []);
 }
 
-/** The broker's refusal, and the name that was meant where it is about an unknown one. */
+/** Appends a spelling suggestion to the broker's error message if that mentions an unknown config. */
 export function withConfigHint(
   refusal: string | null,
   type: string,

@@ -4,7 +4,7 @@ import { SEPARATORS, csvLine, csvRowAt, unguarded } from "../../shell/csv.ts";
 import type { CsvRow } from "../../shell/csv.ts";
 import { readTextFile } from "../../shell/text_file.ts";
 
-/** A line of the file that `groups --reset-offsets` exports and takes. */
+/** A line of the file that `groups --reset-offsets` exports and imports. */
 export interface OffsetLine {
   /** Null where the file has no such column. */
   readonly group: string | null;
@@ -15,10 +15,10 @@ export interface OffsetLine {
 
 type Column = "GROUP" | "TOPIC" | "PARTITION" | "OFFSET";
 
-/** What each cell of a row holds; null: a column of the header row that is not needed. */
+/** The column of each cell in a row. Null marks an unused column. */
 type Layout = readonly (Column | null)[];
 
-/** Its names are still spelt as in the file. */
+/** A parsed row whose group and topic are still spelled as in the file. */
 interface Row extends OffsetLine {
   readonly line: number;
   readonly refuse: (why: string) => UsageError;
@@ -27,7 +27,7 @@ interface Row extends OffsetLine {
 const WITH_GROUP: readonly Column[] = ["GROUP", "TOPIC", "PARTITION", "OFFSET"];
 const WITHOUT_GROUP: readonly Column[] = WITH_GROUP.slice(1);
 
-/** In lower case, letters only. They include the titles of the tables that `groups` prints. */
+/** Matched against lowercased titles without punctuation. They cover the tables that `groups` prints. */
 const TITLES: Readonly<Record<Column, RegExp>> = {
   GROUP: /^(consumer)?group(id|name)?$/,
   TOPIC: /^topic(name)?$/,
@@ -35,7 +35,7 @@ const TITLES: Readonly<Record<Column, RegExp>> = {
   OFFSET: /^(new|current|committed)?offset$/,
 };
 
-/** Of a line, in a message. */
+/** The maximum number of characters of a line that an error message quotes. */
 const SHOWN_MAX = 100;
 
 /**
@@ -69,14 +69,14 @@ export function readOffsetsFile(flag: string, path: string, groupIds: readonly s
   return lines;
 }
 
-/** A line for `readOffsetsFile`. Group ids may hold anything. */
+/** Formats a line for `readOffsetsFile`. Group ids may contain any character. */
 export function offsetLine(cells: readonly (string | number)[]): string {
   return csvLine(cells.map(String));
 }
 
 /**
- * In a file that Kafka's tool or a person wrote, an apostrophe in front is part of the id. The groups being
- * reset tell which is meant; if they do not, whether all ids of the file are spelt as `offsetLine` does.
+ * In a file written by Kafka's tool or by hand, a leading apostrophe is part of the id. The groups being reset resolve
+ * the ambiguity. Failing that, it is an escape if all ids in the file are spelled as by `offsetLine`.
  */
 function groupOf(cell: string, wanted: ReadonlySet<string>, isGuarded: boolean): string {
   const id = unguarded(cell) ?? cell;
@@ -111,7 +111,7 @@ function rowsOf(source: string, text: string, needsGroup: boolean): Row[] {
   return rows;
 }
 
-/** Null: this row is no header. */
+/** Returns null if the row is not a header. */
 function headerOf(readings: readonly CsvRow[], needsGroup: boolean, refuse: Row["refuse"]): Layout | null {
   const columnOf = (title: string): Column | null =>
     WITH_GROUP.find((column) => TITLES[column].test(title.toLowerCase().replace(/[^a-z\d]/g, ""))) ?? null;
@@ -125,7 +125,7 @@ function headerOf(readings: readonly CsvRow[], needsGroup: boolean, refuse: Row[
   return layout;
 }
 
-/** By whichever separator gives the cells of a layout. Empty cells after them are left out. */
+/** Picks the separator whose cells match a layout, ignoring trailing empty cells. */
 function fitOf(
   readings: readonly CsvRow[],
   layouts: readonly Layout[],
@@ -135,7 +135,7 @@ function fitOf(
     const needed = layout.findLastIndex((column) => column !== null) + 1;
     const row = readings.find(({ cells }) =>
       cells.length >= needed && cells.slice(layout.length).every((cell) => cell === ""));
-    // A layout that is only the second guess must fit well: else the message would be about the wrong one.
+    // A fallback layout must match closely, or the error message would describe the wrong layout.
     const isPlausible = layout === layouts[0] || row?.cells.slice(needed - 2, needed).every(isWhole) === true;
     if (row !== undefined && isPlausible) return { layout, row };
   }

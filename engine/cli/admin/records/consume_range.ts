@@ -18,7 +18,7 @@ type Start =
 
 export interface WantedRange {
   readonly start: Start;
-  /** The first record of that time or later is not printed. */
+  /** Output stops before the first record at or after this time. */
   readonly stop: TypedTime | null;
 }
 
@@ -34,7 +34,7 @@ export interface OffsetRange {
   readonly ends: Map<number, Offset>;
 }
 
-/** Kafka's words and kcat's. */
+/** The keywords of Kafka's console consumer and of kcat. */
 const WORDS: ReadonlyMap<string, Word> = new Map([
   ["earliest", "earliest"],
   ["beginning", "earliest"],

@@ -5,10 +5,10 @@ import { headersOfFlags, refuseUtf16, separatorOfFlags } from "./lines_to_record
 import type { LineReader, LineRecord, ProduceTarget } from "./lines_to_records.ts";
 import { parseRecordJson } from "./record_json.ts";
 
-/** Drops a byte-order mark, which no JSON starts with. */
+/** Strips a byte-order mark, which is not valid JSON. */
 const fromUtf8 = new TextDecoder("utf-8", { fatal: true });
 
-/** Makes a record of each line of JSON, for `millrace produce --from-json`. */
+/** Converts each line of JSON to a record, for `millrace produce --from-json`. */
 export class JsonToRecords implements LineReader {
   readonly #headers: readonly RecordHeader[];
   /** Numbers of the empty lines, ascending. */

@@ -6,31 +6,31 @@ import { keySeparator } from "./key_separator.ts";
 import { looksLikeRecordJson } from "./record_json.ts";
 
 export interface LineRecord extends RecordInput {
-  /** The one that the line names. */
+  /** The partition that the line specifies. */
   readonly partition?: number | null;
 }
 
 /** The topic that was written to. */
 export interface ProduceTarget {
   readonly name: string;
-  /** Those that the broker told. */
+  /** The topic configs that the broker returned. */
   readonly configs: ReadonlyMap<string, string>;
   readonly nowMs: number;
 }
 
 /** How `millrace produce` reads its lines. */
 export interface LineReader {
-  /** Records made so far. */
+  /** The number of records created so far. */
   readonly count: number;
-  /** Null: the line holds none. Throws UsageError. */
+  /** Returns null if the line holds no record. Throws UsageError. */
   recordOf(line: Uint8Array): LineRecord | null;
-  /** The number of the line, from 1, of the record at that place, from 0. */
+  /** Maps a 0-based record index to its 1-based line number. */
   lineOf(place: number): number;
-  /** What is most likely a mistake, for people. */
+  /** Returns warnings about likely mistakes in the input. */
   remarks(target: ProduceTarget): string[];
 }
 
-/** Makes a record of each line, as the flags of `millrace produce` say. */
+/** Converts each line to a record according to the flags of `millrace produce`. */
 export class LinesToRecords implements LineReader {
   readonly #headers: readonly RecordHeader[];
   readonly #separator: string | null;
@@ -49,7 +49,7 @@ export class LinesToRecords implements LineReader {
     this.#mark = this.#separator === null ? null : Buffer.from(this.#separator);
   }
 
-  /** Throws UsageError when the first line shows that none of them would be whole. */
+  /** Throws UsageError if the first line is UTF-16, which cannot be split at newline bytes. */
   recordOf(line: Uint8Array): RecordInput {
     const headers = this.#headers;
     const mark = this.#mark;
@@ -112,7 +112,7 @@ export function separatorOfFlags(flags: Flags): string | null {
 export function refuseUtf16(line: Uint8Array): void {
   const encoding = textEncodingOf(line);
   if (encoding === null || encoding.markBytes === 0) return;
-  // Any bytes may make a record, a mark among them: only with a letter behind it this is text.
+  // A binary record may start like a byte-order mark, so the input counts as text only if a character follows.
   const behind = textEncodingOf(line.subarray(encoding.markBytes));
   if (!encoding.name.startsWith("UTF-16") || behind?.name !== encoding.name) return;
   const why = `the input is ${encoding.name} text, whose lines would be cut within a character`;

@@ -4,7 +4,7 @@ import { UsageError } from "../../../core/model/errors.ts";
 import type { RecordHeader, RecordInput, StoredRecord } from "../../../core/model/records.ts";
 
 export interface JsonRecord extends RecordInput {
-  /** Where it was read from. */
+  /** The partition that the record was read from. */
   readonly partition: number | null;
 }
 
@@ -14,7 +14,7 @@ const NO_TIMESTAMP = -1;
 const utf8 = new TextEncoder();
 const fromUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Bytes that are no UTF-8 come as `{"base64": "..."}`, so that none is lost. */
+/** Encodes bytes that are not valid UTF-8 as `{"base64": "..."}`, so the output is lossless. */
 export function recordJson(topic: string, partition: number, record: StoredRecord): string {
   const { headers, key, offset, timestamp, value } = record;
   return JSON.stringify({

@@ -9,7 +9,7 @@ import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { JsonFile, isWhole } from "../../shell/json_file.ts";
 
 const TIMEOUT_MS = 30_000;
-/** Kafka's numbers. */
+/** The election type codes of the Kafka protocol. */
 const ELECTION_TYPES: ReadonlyMap<string, number> = new Map([["preferred", 0], ["unclean", 1]]);
 const FILE_EXAMPLE = '{"partitions": [{"topic": "events", "partition": 0}]}';
 
@@ -49,7 +49,7 @@ Example:
 
 type Partitions = ReadonlyMap<string, ReadonlySet<number>>;
 
-/** By topic; null: all. */
+/** Returns the selected partitions by topic, or null for all partitions. */
 function wantedPartitions(flags: Flags): Partitions | null {
   const ways = ["all-topic-partitions", "topic", "path-to-json-file"];
   if (ways.filter((name) => flags.has(name)).length !== 1) {

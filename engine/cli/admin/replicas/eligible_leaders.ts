@@ -5,7 +5,7 @@ import {
 } from "../../../core/wire/api/75_describe_topic_partitions.ts";
 import { nameOf } from "./reassignment_file.ts";
 
-/** Replicas out of sync that could lead without loss; and those that were the last such ones (KIP-966). */
+/** The replicas outside the ISR that can lead without data loss, and the last known such replicas (KIP-966). */
 export interface EligibleLeaders {
   readonly elr: readonly number[];
   readonly lastKnown: readonly number[];
@@ -13,7 +13,7 @@ export interface EligibleLeaders {
 
 type Cursor = { readonly topicName: string; readonly partitionIndex: number } | null;
 
-/** By partition; none of brokers that do not tell them. */
+/** The result is keyed by partition name, and is empty if the broker lacks DescribeTopicPartitions. */
 export async function eligibleLeaders(
   cluster: Cluster,
   topics: readonly string[],

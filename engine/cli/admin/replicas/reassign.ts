@@ -17,7 +17,7 @@ const ACTIONS = {
 
 type Action = keyof typeof ACTIONS;
 
-/** Flags, and which actions each goes with. */
+/** Each flag lists the actions that accept it. */
 const OPTIONS: Readonly<Record<string, Flag & { readonly of: readonly Action[] }>> = {
   "topics-to-move-json-file": {
     of: ["generate"],
@@ -69,7 +69,7 @@ const OPTIONS: Readonly<Record<string, Flag & { readonly of: readonly Action[] }
   },
 };
 
-/** `millrace reassign`: the flags, files and texts of kafka-reassign-partitions. */
+/** `millrace reassign`: matches the flags, file formats and output of kafka-reassign-partitions. */
 export const reassignCommand: Command = {
   name: "reassign",
   summary: "Reassign partitions to other brokers, or change their replication factor.",

@@ -65,7 +65,7 @@ export async function executeReassignment(
   try {
     await reassign(cluster, wanted, !flags.switch("disallow-replication-factor-change"));
   } catch (error) {
-    // Where nothing moves nobody would think of --verify.
+    // With no reassignment running, the user would not think to run --verify to clear the throttles.
     if ((await currentReassignments(cluster)).length === 0) await clearThrottles(cluster, wanted, () => {});
     throw error;
   }
@@ -87,8 +87,8 @@ async function replicasBefore(
 }
 
 /**
- * What is under way, too, since a topic has one list of throttled replicas. Of a partition on its way, the
- * sources are the replicas that it had before.
+ * Includes reassignments in progress, because a topic has a single list of throttled replicas. The sources of a
+ * partition that is already moving are its original replicas.
  */
 export function movesOf(
   underWay: readonly Reassignment[],

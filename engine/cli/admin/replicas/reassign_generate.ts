@@ -69,7 +69,7 @@ export function findBrokers(brokers: readonly ListedBroker[], ids: readonly numb
   return brokers.filter(({ id }) => ids.includes(id));
 }
 
-/** As many replicas as the first partition has. */
+/** Uses the replication factor of the first partition for all partitions. */
 function place(
   topic: string,
   partitions: readonly (readonly number[])[],
@@ -87,7 +87,7 @@ function place(
   });
 }
 
-/** With the directories where the replicas are, so that the text can lead back to them. */
+/** Adds each replica's current log directory, so that a rollback restores it too. */
 export async function withDirectories(
   cluster: Cluster,
   partitions: readonly Omit<Assignment, "logDirs">[],

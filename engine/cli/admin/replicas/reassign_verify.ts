@@ -63,7 +63,7 @@ export async function verifyReassignment(
   return 0;
 }
 
-/** Before throttles are cleared: the partition that a misspelt name stands for may still be moving. */
+/** Must run before throttles are cleared, because a misspelled name may refer to a partition that is still moving. */
 export async function requirePartitions(
   cluster: Cluster,
   named: readonly Assignment[],
@@ -100,7 +100,7 @@ function moveText(move: WantedDirectory & Partial<ReplicaDirectories>): string {
     : `${replica} is not being moved from log dir ${current} to ${path}.\n`;
 }
 
-/** Of every broker: nobody knows any more which ones had the replicas before. */
+/** Clears throttles on every broker, because the source brokers of a finished reassignment are no longer known. */
 export async function clearThrottles(
   cluster: Cluster,
   wanted: readonly Assignment[],

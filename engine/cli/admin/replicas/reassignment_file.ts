@@ -6,10 +6,10 @@ export interface PartitionName {
   readonly partition: number;
 }
 
-/** A partition, and where its replicas are or shall be. */
+/** The current or target replica placement of a partition. */
 export interface Assignment extends PartitionName {
   readonly replicas: readonly number[];
-  /** For each replica the log directory on its broker; null: any. */
+  /** The log directory of each replica, or null for any directory. */
   readonly logDirs: readonly (string | null)[];
 }
 
@@ -23,7 +23,7 @@ export const REASSIGNMENT_EXAMPLE =
   '{"version": 1, "partitions": [{"topic": "events", "partition": 0, "replicas": [1, 2, 3]}]}';
 export const TOPICS_EXAMPLE = '{"version": 1, "topics": [{"topic": "events"}]}';
 
-/** The partitions of a file as `--generate` prints it. */
+/** Reads a file in the format that `--generate` prints. */
 export function readReassignment(path: string): Assignment[] {
   const file = new JsonFile("reassignment-json-file", path, assignmentIn);
   const assignments = file.items("partitions", REASSIGNMENT_EXAMPLE).map((item): Assignment => {
@@ -44,7 +44,7 @@ export function readReassignment(path: string): Assignment[] {
   return assignments.sort(byName);
 }
 
-/** Of the text that `--generate` prints, the proposal; of that of `--execute`, the way back. */
+/** Extracts the proposal from `--generate` output, or the rollback assignment from `--execute` output. */
 function assignmentIn(text: string): string {
   const proposed = text.split(PROPOSED_HEADING);
   if (proposed.length > 2) throw new Error("it holds several proposals: keep one");
@@ -75,14 +75,14 @@ export function readTopicsToMove(path: string): string[] {
   return topics;
 }
 
-/** What `readReassignment` reads, and Kafka's own tool. */
+/** Formats assignments for `readReassignment` and kafka-reassign-partitions. */
 export function reassignmentText(assignments: readonly Assignment[]): string {
   const partitions = assignments.toSorted(byName).map(({ logDirs, partition, replicas, topic }) =>
     ({ topic, partition, replicas, log_dirs: logDirs.map((dir) => dir ?? ANY) }));
   return JSON.stringify({ version: 1, partitions });
 }
 
-/** Ids separated by commas, each once. */
+/** Parses comma-separated broker ids and rejects duplicates. */
 export function brokerIds(flag: string, text: string): number[] {
   const ids = text.split(",").map((id) => {
     if (!/^\s*\d+\s*$/.test(id)) throw new UsageError(`--${flag} ${text}: write broker ids as 1,2,3`);

@@ -17,14 +17,14 @@ import { byName } from "./reassignment_file.ts";
 
 const TIMEOUT_MS = 30_000;
 
-/** A partition on its way: `replicas` holds the old and the new ones. */
+/** A reassignment in progress. `replicas` holds both the old and the new replicas. */
 export interface Reassignment extends PartitionName {
   readonly replicas: readonly number[];
   readonly addingReplicas: readonly number[];
   readonly removingReplicas: readonly number[];
 }
 
-/** All of the cluster, by topic and partition. */
+/** Lists all reassignments in the cluster, sorted by topic and partition. */
 export async function currentReassignments(cluster: Cluster): Promise<Reassignment[]> {
   const answer = await cluster.any(
     { request: listPartitionReassignmentsRequest, response: listPartitionReassignmentsResponse },
@@ -38,7 +38,7 @@ export async function currentReassignments(cluster: Cluster): Promise<Reassignme
     .sort(byName);
 }
 
-/** Null replicas: back to those before. Throws UsageError, which names every partition that was refused. */
+/** Null replicas cancel a reassignment. Throws a UsageError that names every rejected partition. */
 export async function reassign(
   cluster: Cluster,
   wanted: readonly (PartitionName & { readonly replicas: readonly number[] | null })[],
@@ -64,7 +64,7 @@ export async function reassign(
   if (refused.length > 0) throw new UsageError(`the cluster refused ${refused.join("; ")}`);
 }
 
-/** By topic the replicas of each partition. Topics that are not there are left out. */
+/** Returns each partition's replicas by topic, omitting topics that do not exist. */
 export async function replicasOf(
   cluster: Cluster,
   topics: readonly string[],

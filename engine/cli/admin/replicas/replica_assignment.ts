@@ -4,7 +4,7 @@ import { repeated } from "../../shell/json_file.ts";
 
 const FLAG = "replica-assignment";
 
-/** The brokers of each partition, from `1:2,2:3`; null where the flag is not given. */
+/** Parses `1:2,2:3` into the brokers of each partition. Returns null if the flag is absent. */
 export function parseReplicaAssignment(flags: Flags): number[][] | null {
   const text = flags.text(FLAG);
   if (text === undefined) return null;

@@ -15,7 +15,7 @@ import { nameOf } from "./reassignment_file.ts";
 
 const RETRY_MS = 100;
 
-/** A replica, and the log directory where somebody wants it. */
+/** A replica and its target log directory. */
 export interface WantedDirectory extends PartitionName {
   readonly broker: number;
   readonly path: string;
@@ -40,7 +40,7 @@ export function replicaKey(partition: PartitionName, broker: number): string {
   return `${nameOf(partition)}-${broker}`;
 }
 
-/** By `replicaKey`. Brokers that are not among `inService` are left out. */
+/** The result is keyed by `replicaKey`, and omits brokers that are not in `inService`. */
 export async function findDirectories(
   cluster: Cluster,
   replicas: readonly (PartitionName & { readonly broker: number })[],
@@ -71,7 +71,7 @@ export async function findDirectories(
   return found;
 }
 
-/** A replica that its broker is still to be given can be moved when it is there: tries until the timeout. */
+/** Retries until the timeout, because a broker cannot move a newly assigned replica before it has created it. */
 export async function moveToDirectories(
   cluster: Cluster,
   moves: readonly WantedDirectory[],
@@ -98,7 +98,7 @@ export async function moveToDirectories(
   }
 }
 
-/** Returns those that are not there yet. */
+/** Returns the moves whose replica does not exist on the broker yet. */
 async function startMoves(
   cluster: Cluster,
   broker: number,

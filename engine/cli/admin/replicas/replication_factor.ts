@@ -5,7 +5,7 @@ import { UsageError } from "../../../core/model/errors.ts";
 import { allBrokers } from "../cluster/brokers.ts";
 import { reassign } from "./reassignments.ts";
 
-/** `topics --alter --replication-factor`. Returns how many partitions are on their way to it. */
+/** `topics --alter --replication-factor`. Returns the number of reassignments started. */
 export async function changeFactor(
   cluster: Cluster,
   partitions: readonly PlacedPartition[],

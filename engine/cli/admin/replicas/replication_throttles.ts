@@ -7,13 +7,13 @@ import {
 import { CONFIG_RESOURCES } from "../configs/config_entities.ts";
 import type { PartitionName } from "./reassignment_file.ts";
 
-/** One partition that moves: who has the records, and who is to copy them. */
+/** A moving partition: `destinations` replicate its records from `sources`. */
 export interface Move extends PartitionName {
   readonly sources: readonly number[];
   readonly destinations: readonly number[];
 }
 
-/** A config and its new value; null: what was set is taken away. */
+/** New config values by name. Null deletes the override. */
 type Changes = Readonly<Record<string, string | null>>;
 
 const SET = 0;
@@ -24,10 +24,7 @@ const MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second";
 const LEADER_REPLICAS = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS = "follower.replication.throttled.replicas";
 
-/**
- * So many bytes a second between brokers, for the replicas that these moves copy. Returns the brokers that
- * were left out because they are not in service.
- */
+/** Limits these moves to `rate` bytes per second. Returns the brokers skipped because they are not in service. */
 export async function throttleMoves(
   cluster: Cluster,
   moves: readonly Move[],
@@ -44,7 +41,7 @@ export async function throttleMoves(
   return [...brokers].filter((id) => !inService.includes(id));
 }
 
-/** The topic configs which say that these replicas are held back: PARTITION:BROKER,... */
+/** Returns the topic configs that mark these replicas as throttled, in the form PARTITION:BROKER,... */
 export function throttledReplicas(moves: readonly Move[]): Changes {
   const list = (brokersOf: (move: Move) => readonly number[]) =>
     moves.flatMap((move) => brokersOf(move).map((broker) => `${move.partition}:${broker}`)).join(",");
@@ -54,7 +51,7 @@ export function throttledReplicas(moves: readonly Move[]): Changes {
   };
 }
 
-/** So many bytes a second between the log directories of a broker. */
+/** Limits moves between the log directories of each broker to `rate` bytes per second. */
 export async function throttleDirectories(
   cluster: Cluster,
   brokers: ReadonlySet<number>,
@@ -73,7 +70,7 @@ export async function clearTopicThrottles(cluster: Cluster, topics: readonly str
   for (const topic of topics) await alter(cluster, "topics", topic, changes);
 }
 
-/** A broker takes changes of its own configs only. */
+/** Sends a broker config change to that broker, because a broker alters only its own configs. */
 async function alter(
   cluster: Cluster,
   type: "topics" | "brokers",

@@ -49,7 +49,7 @@ export const ACL_FLAGS: Record<string, Flag> = {
 
 export interface Resource {
   readonly type: ResourceType;
-  /** Null: of any name. */
+  /** Null matches any name. */
   readonly name: string | null;
   readonly patternType: PatternType;
 }
@@ -62,7 +62,7 @@ export interface Rule {
   readonly permissionType: Permission;
 }
 
-/** As kafka-acls writes them: `DescribeConfigs`. */
+/** Operation names as kafka-acls spells them, such as `DescribeConfigs`. */
 export const OPERATION_NAMES: ReadonlyMap<Operation, string> = new Map(
   Object.entries(Operation)
     .filter(([, code]) => code !== Operation.ANY)
@@ -75,7 +75,7 @@ export const OPERATION_NAMES: ReadonlyMap<Operation, string> = new Map(
 const { ALTER, ALTER_CONFIGS, CLUSTER_ACTION, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, READ, WRITE } =
   Operation;
 
-/** Rules for other operations would never be asked for. */
+/** The operations that apply to each resource type. An ACL for any other operation would never be checked. */
 const OPERATIONS_OF: Readonly<Partial<Record<ResourceType, readonly Operation[]>>> = {
   [ResourceType.TOPIC]: [READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS],
   [ResourceType.GROUP]: [READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS],
@@ -101,7 +101,6 @@ const NAMED_RESOURCES = [
   ["user-principal", ResourceType.USER],
 ] as const;
 
-/** What the flags name. */
 export function resourcesOf(flags: Flags): Resource[] {
   const patternType = patternOf(flags);
   const named = NAMED_RESOURCES.flatMap(([flag, type]) =>
@@ -111,7 +110,7 @@ export function resourcesOf(flags: Flags): Resource[] {
   return [...named, { type: ResourceType.CLUSTER, name: CLUSTER_NAME, patternType: PatternType.LITERAL }];
 }
 
-/** The rules to add; with `isFilter` those to remove. */
+/** Returns the rules to add or, with `isFilter`, to remove. */
 export function rulesOf(flags: Flags, isFilter: boolean): Rule[] {
   const resources = resourcesOf(flags);
   if (resources.length === 0)

@@ -43,7 +43,7 @@ Examples:
 
 type Action = (cluster: Cluster) => Promise<number>;
 
-/** Each reads its flags before anything is asked of a broker. */
+/** Each action validates its flags before any request is sent. */
 const ACTIONS: Record<string, (flags: Flags, terminal: Terminal) => Action> = { list, add, remove };
 
 const ANYTHING: Resource = { type: ResourceType.ANY, name: null, patternType: PatternType.ANY };
@@ -61,7 +61,7 @@ function list(flags: Flags, terminal: Terminal): Action {
     const found = await Promise.all(
       (named.length === 0 ? [ANYTHING] : named).map((resource) => find(cluster, resource)),
     );
-    // Two names may be met by one prefix.
+    // One prefixed ACL may match several names, so the results need deduplication.
     const all = new Map(found.flat().map((acl) => [JSON.stringify(acl), acl]));
     const acls = [...all.values()].filter(
       ({ principal }) => principals.length === 0 || principals.includes(principal),
@@ -208,7 +208,7 @@ function aclText(acl: Acl): string {
   return `(principal=${principal}, host=${host}, operation=${operation}, permissionType=${permissionType})`;
 }
 
-/** As kafka-acls prints them: scripts look for these lines. */
+/** Matches the output of kafka-acls, because scripts parse these lines. */
 function groupTexts(title: string, acls: readonly Acl[]): string[] {
   const byResource = Map.groupBy(sorted(acls), (acl) => {
     const { patternType, resourceName, resourceType } = named(acl);

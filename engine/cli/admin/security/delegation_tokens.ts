@@ -74,7 +74,7 @@ interface Output {
   readonly json: unknown;
 }
 
-/** Reads its flags at once, so that a wrong one is told without a broker. */
+/** An action parses its flags first, so that usage errors are reported without a broker. */
 type Action = (flags: Flags) => (cluster: Cluster) => Promise<Output>;
 
 const CREATE = { request: createDelegationTokenRequest, response: createDelegationTokenResponse };

@@ -17,7 +17,7 @@ import type { ConfigChanges } from "../configs/config_changes.ts";
 import type { Entity } from "../configs/config_entities.ts";
 import { isScram, scramCredential } from "../../shell/scram_text.ts";
 
-/** Sets and deletes passwords of a user, and returns the other changes: `SCRAM-SHA-256=[password=SECRET]`. */
+/** Applies a user's credential changes (`SCRAM-SHA-256=[password=SECRET]`), and returns the remaining changes. */
 export async function alterLogins(
   cluster: Cluster,
   entities: readonly Entity[],
@@ -37,7 +37,7 @@ export async function alterLogins(
   const upserted = [...set].filter(([key]) => isScram(key))
     .map(([mechanism, text]) => scramCredential("add-config", mechanism, text, name));
   const deleted = remove.filter(isScram).map((key) => ({ name, mechanism: SCRAM_NUMBERS.get(key)! }));
-  // A user is altered once in a request.
+  // A request may alter each user only once.
   for (const change of [...deleted, ...upserted]) {
     const isDeletion = !("salt" in change);
     const { results } = await cluster.any(
@@ -50,7 +50,7 @@ export async function alterLogins(
   return others;
 }
 
-/** Which mechanisms users have a password for. */
+/** Prints the SCRAM mechanisms for which each user has a credential. */
 export async function describeLogins(
   cluster: Cluster,
   entities: readonly Entity[],
@@ -66,7 +66,7 @@ export async function describeLogins(
   const names = new Map([...SCRAM_NUMBERS].map(([name, number]) => [number, name]));
   const users = [...answer.results].sort((one, other) => (one.user < other.user ? -1 : 1));
   for (const { credentialInfos, errorCode, errorMessage, user: name } of users) {
-    if (errorCode === ErrorCode.RESOURCE_NOT_FOUND) continue; // he may have quotas alone
+    if (errorCode === ErrorCode.RESOURCE_NOT_FOUND) continue; // the user may have only quotas
     refuseError(errorCode, `user ${name}`, errorMessage);
     const each = credentialInfos.map((info) => `${names.get(info.mechanism)}=iterations=${info.iterations}`);
     const principal = `user-principal '${printable(name)}'`;

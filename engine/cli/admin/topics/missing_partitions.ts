@@ -4,7 +4,7 @@ import type { PartitionName } from "../replicas/reassignment_file.ts";
 import { nameOf } from "../replicas/reassignment_file.ts";
 import { allTopics } from "./topic_names.ts";
 
-/** One line about the named partitions that `current` (of `replicasOf`) lacks; null if it has them all. */
+/** Describes the named partitions that `current` (from `replicasOf`) lacks, or returns null if it has them all. */
 export async function missingPartitionsText(
   cluster: Cluster,
   named: readonly PartitionName[],

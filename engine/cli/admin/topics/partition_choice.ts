@@ -5,13 +5,13 @@ import { UsageError } from "../../../core/model/errors.ts";
 import type { Flags } from "../../shell/command.ts";
 import type { LineRecord } from "../records/lines_to_records.ts";
 
-/** Records without a key change partition after so many, so that batches stay large. */
+/** Keyless records switch partition after this many records, so that batches stay large. */
 const STICKY_RECORDS = 1_000;
 
-/** The partition for the record of that line. Throws UsageError. */
+/** Chooses a record's partition. `line` supplies the line number for errors. Throws UsageError. */
 export type PartitionChooser = (record: LineRecord, line: () => number) => number;
 
-/** As the flags of `millrace produce` say. Throws UsageError. */
+/** Builds the partitioner from the flags of `millrace produce`. Throws UsageError. */
 export function partitionChooser(topic: TopicPlace, flags: Flags): PartitionChooser {
   const count = topic.leaders.length;
   const fixed = flags.number("partition", 0);
@@ -28,7 +28,7 @@ export function partitionChooser(topic: TopicPlace, flags: Flags): PartitionChoo
       throw new UsageError(`line ${line()}: ${why}, or leave out --keep-partitions`);
     };
   }
-  // From anywhere: many short runs should not all write to the first.
+  // A random start keeps many short runs from all writing to partition 0.
   let without = new SystemRandom().below(count) * STICKY_RECORDS;
   // Records without a key that shared a partition share one again, and so keep their order.
   return ({ key, partition }) => key == null

@@ -13,7 +13,7 @@ import { nameOf } from "../replicas/reassignment_file.ts";
 import type { Reassignment } from "../replicas/reassignments.ts";
 import { currentReassignments } from "../replicas/reassignments.ts";
 
-/** Kafka's number for configs set on the topic itself. */
+/** Kafka's config source code for topic-level overrides. */
 const TOPIC_CONFIG_SOURCE = 1;
 const MIN_IN_SYNC = "min.insync.replicas";
 
@@ -31,15 +31,15 @@ interface DescribedPartition {
   readonly isrNodes: readonly number[];
 }
 
-/** What decides whether a partition is as it should be. */
+/** The inputs to the partition health filters. */
 interface State extends DescribedPartition {
-  /** Replicas that it is to have, without those that are on their way. */
+  /** The replica count, excluding replicas that a reassignment is adding. */
   readonly wantedReplicas: number;
   readonly minInSync: number;
   readonly hasLiveLeader: boolean;
 }
 
-/** With `--describe`: only the partitions for which one of those that are given holds. */
+/** Filters for `--describe`. A partition is shown if it matches any selected filter. */
 const REPORTS: Readonly<Record<string, { readonly help: string; holds(state: State): boolean }>> = {
   "under-replicated-partitions": {
     help: "only under-replicated partitions",
@@ -150,12 +150,12 @@ function partitionText(
 }
 
 interface TopicConfigs {
-  /** Set on the topic itself. */
+  /** Topic-level overrides. */
   readonly own: Readonly<Record<string, string>>;
   readonly minInSync: number;
 }
 
-/** By topic. */
+/** Returns the configs by topic name. */
 export async function configsOf(
   cluster: Cluster,
   names: readonly string[],

@@ -4,7 +4,7 @@ import type { StateRecord } from "../runtime/state_machine.ts";
 import type { Group, GroupContext } from "./group.ts";
 import { SubscriberIndex } from "./subscriber_index.ts";
 
-/** What a coordinator keeps beside a group and does not store, above all its members' timers. */
+/** Group state that the coordinator does not persist, mainly member timers. */
 export interface TransientState {
   readonly timerCount: number;
   stopTimersOf(memberId: string): void;
@@ -12,7 +12,7 @@ export interface TransientState {
 }
 
 export interface GroupProtocol<G extends Group, T extends TransientState> {
-  /** As messages name it. */
+  /** The protocol's name in error and log messages. */
   readonly name: "Consumer" | "Share" | "Streams";
   readonly groupClass: new (groupId: string) => G;
   readonly newTransient: (groupId: string) => T;
@@ -26,17 +26,17 @@ interface GroupRecord {
   readonly value: unknown;
 }
 
-/** What a record is about, as far as its tombstone concerns the host. */
+/** The entity that a record's tombstone deletes, or null if the host has nothing to clean up. */
 export type RecordSubject = "group" | { readonly memberId: string } | null;
 
 /**
- * GroupHost: the groups of one heartbeat protocol (consumer, share or streams) in one shard: their lookup,
- * replay, writes and timers. The protocol plans; the host carries out.
+ * GroupHost handles lookup, replay, writes and timers for the groups of one heartbeat protocol (consumer, share or
+ * streams) in one shard. The protocol makes plans, and the host applies them.
  *
  * Invariants:
- *  K1  a group changes by the replay of records alone
+ *  K1  a group changes only through record replay
  *  K2  timers run only for members of groups in `context.groups`
- *  K3  what a plan was made from is what is there when its records are replayed: nothing awaits in between
+ *  K3  a plan's records are replayed on the state that it was computed from: nothing awaits in between
  *
  * Owner: ConsumerGroups, ShareGroups or StreamsGroups. Errors: KafkaError.
  */
@@ -59,7 +59,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
     return this.#isUnloaded;
   }
 
-  /** By group id, for the groups that have any. */
+  /** Keyed by group id. Not every group has transient state. */
   get transients(): ReadonlyMap<string, T> {
     return this.#transients;
   }
@@ -109,7 +109,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
     return transient;
   }
 
-  /** K1. Returns the group that the record is to be applied to; null: there is none, or no longer. */
+  /** K1. Returns the group to apply the record to, or null if the group does not exist or was just deleted. */
   prepareReplay({ key: { groupId }, value }: GroupRecord, subject: RecordSubject): G | null {
     const present = this.find(groupId);
     if (value !== null || present !== null) this.#subscribers.invalidate(groupId);
@@ -136,7 +136,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
     }
   }
 
-  /** For a change that no request waits for. */
+  /** Logs the failure of a change that no request waits for. */
   inBackground(groupId: string, work: Promise<void>): void {
     work.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;

@@ -4,8 +4,8 @@ import type { parseGroupRecord } from "./group_records.ts";
 type GroupRecord = NonNullable<ReturnType<typeof parseGroupRecord>>;
 
 /**
- * Replays a record that was just written, and returns what it meant for people; null: nothing. Groups of the
- * newer protocols change by records alone, so that one place can tell of all three kinds.
+ * Replays a newly written record and returns a log line for it, or null. Consumer, share and streams groups change only
+ * through records, so this function covers all three.
  */
 export function replayForLine(
   groups: ReadonlyMap<string, Group>,
@@ -19,7 +19,7 @@ export function replayForLine(
   return text && `group ${groupId}: ${text}`;
 }
 
-/** Numbers of members; undefined: there is no such group. */
+/** `before` and `now` are member counts, or undefined if the group does not exist. */
 function textOf({ key, kind, value }: GroupRecord, before?: number, now?: number): string | null {
   if (now === undefined) return before === undefined ? null : "deleted, expired, or changes its protocol";
   if (kind === "consumerMember" || kind === "shareMember" || kind === "streamsMember") {

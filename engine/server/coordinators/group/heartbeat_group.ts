@@ -1,9 +1,9 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { LEAVE_EPOCH } from "./consumer/member.ts";
 
-/** Of a group that no record describes yet, and of its target assignment. */
+/** The group epoch and target epoch before any record is replayed. */
 const FIRST_EPOCH = 1;
-/** The target assignment is deleted; the rest of the group follows. */
+/** Marks a deleted target assignment. The tombstones for the rest of the group follow. */
 const NO_TARGET_EPOCH = -1;
 
 export interface HeartbeatMember {
@@ -14,13 +14,13 @@ export interface HeartbeatMember {
 
 /**
  * HeartbeatGroup: the members, epochs and target assignment of a consumer, share or streams group. It changes
- * by the replay of records alone; requests are planned on it and change nothing.
+ * only through record replay; planning a request never mutates it.
  *
- *   epoch          goes up when something changes that the assignment depends on
- *   targetEpoch    the epoch whose target assignment is there      <= epoch
+ *   epoch          increases when an input of the assignment changes
+ *   targetEpoch    the epoch of the current target assignment      <= epoch
  *   member.epoch   the epoch whose target the member is moving to  <= targetEpoch
  *
- * Errors: none; records that name what is not there are ignored.
+ * Errors: none; records that refer to missing state are ignored.
  */
 export abstract class HeartbeatGroup<Member extends HeartbeatMember, Target> {
   readonly groupId: string;
@@ -56,7 +56,7 @@ export abstract class HeartbeatGroup<Member extends HeartbeatMember, Target> {
     return this.#targetEpoch;
   }
 
-  /** When the target assignment was made; 0 where that is not known. */
+  /** When the target assignment was computed, or 0 if unknown. */
   get targetTimestampMs(): number {
     return this.#targetTimestampMs;
   }
@@ -89,7 +89,7 @@ export abstract class HeartbeatGroup<Member extends HeartbeatMember, Target> {
     return this.isEmpty ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP;
   }
 
-  // What follows is for the replay of records.
+  // Only record replay may call the methods below.
 
   setEpoch(epoch: number, metadataHash: number): void {
     this.#epoch = epoch;
@@ -110,7 +110,7 @@ export abstract class HeartbeatGroup<Member extends HeartbeatMember, Target> {
     else this.#targets.set(memberId, target);
   }
 
-  /** The member's description stays, the rest of it goes. */
+  /** Resets the member's epochs and assignment, and keeps its metadata. */
   clearAssignment(memberId: string): void {
     const member = this.member(memberId);
     if (member === null) return;

@@ -1,7 +1,7 @@
 import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import { partitionOfKey } from "./key_partition.ts";
 
-/** Hashes of keys are below: modulo this they are themselves. */
+/** Key hashes are below this bound, so using it as the partition count yields the hash itself. */
 const HASHES = 2 ** 31;
 
 export interface PlacedKey {
@@ -10,9 +10,9 @@ export interface PlacedKey {
 }
 
 /**
- * How many partitions an internal topic had, by where its keys lie: with another count its coordinator would
- * look for them elsewhere. The configured count, if that fits; else the least that fits. Partitions up to
- * `highest` are there.
+ * Infers an internal topic's partition count from the placement of its keys, because with another count the coordinator
+ * would look in the wrong partitions. Prefers the configured count, then the smallest that fits. Partitions up to
+ * `highest` are known to exist.
  *
  *   hash % count = partition, so the count divides every hash - partition, and their common divisor
  */

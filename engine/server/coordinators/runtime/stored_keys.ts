@@ -10,10 +10,7 @@ import { RecordsError } from "../../../core/model/records.ts";
 
 const READ_BYTES = 1024 * 1024;
 
-/**
- * Keys of the records in one partition's files, from the first on, until `bytesMax` have been read or
- * something cannot be: for who wants to know what kind of keys there are, and needs not all.
- */
+/** Samples the record keys of one partition from its start, until `bytesMax` is read or the data is unreadable. */
 export function* storedKeys(
   options: ReadOnlyLogOptions,
   bytesMax: number,

@@ -40,13 +40,13 @@ const WRITE = { request: writeShareGroupStateRequest, response: writeShareGroupS
 const DELETE = { request: deleteShareGroupStateRequest, response: deleteShareGroupStateResponse };
 const SUMMARY = { request: readShareGroupStateSummaryRequest, response: readShareGroupStateSummaryResponse };
 
-/** While a coordinator moves to another broker, and loads there. */
+/** Retriable errors that occur while a coordinator moves to another broker and loads. */
 const PASSING: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.NOT_COORDINATOR,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 ]);
-/** As long as Kafka's brokers try. A node that is alone has nobody to wait for. */
+/** The retry timeout matches that of Kafka's brokers. A single node does not retry. */
 const PATIENCE_MS = 15_000;
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;
@@ -59,9 +59,9 @@ const GIVEN_UP: Refusal = {
 type Summary = Pick<ShareState, "deliveryCompleteCount" | "leaderEpoch" | "startOffset">;
 
 /**
- * ShareStates: what is stored of share partitions, wherever it is coordinated: at this broker, or at the one
- * that leads the partition of `__share_group_state`. While that moves from one to the other it asks again. As
- * of the coordinator itself nothing rejects for what the world does.
+ * ShareStates accesses persisted share partition state through the local coordinator, or through the broker that leads
+ * the `__share_group_state` partition. It retries while the coordinator moves. Like the coordinator, it returns
+ * operational errors instead of rejecting.
  *
  * Owner: Shares.
  */
@@ -132,7 +132,7 @@ export class ShareStates implements Persister {
     });
   }
 
-  /** Null: nothing is stored. */
+  /** Resolves to null if no state is stored. */
   readSummary(key: ShareKey): Promise<Summary | Refusal | null> {
     return this.#patiently<Summary | null>(key, (broker) => {
       if (broker === null) return this.#coordinator.readSummary(key);
@@ -167,7 +167,7 @@ export class ShareStates implements Persister {
     }
   }
 
-  /** Null: here, or nowhere, which the coordinator here tells as well. */
+  /** Returns the remote coordinator, or null if it is local or there is none. The local one reports the latter. */
   #elsewhere(key: ShareKey): number | null {
     const { nodeId, peers } = this.#store;
     if (peers === null) return null;
@@ -176,7 +176,7 @@ export class ShareStates implements Persister {
   }
 }
 
-/** A request for one share partition, in the shape that all of these have. */
+/** Builds a single-partition request in the shape common to all share state APIs. */
 function about<Asked extends object>({ groupId, partition, topicId }: ShareKey, asked: Asked) {
   return { groupId, topics: [{ topicId, partitions: [{ partition, ...asked }] }] };
 }
@@ -186,7 +186,7 @@ interface Result {
   readonly errorMessage: string | null;
 }
 
-/** What was answered about it. Throws KafkaError when it was refused. */
+/** Returns the response's only partition result. Throws KafkaError if it is missing or has an error code. */
 function checked<One extends Result>(
   { results }: { readonly results: readonly { readonly partitions: readonly One[] }[] },
 ): One {

@@ -8,7 +8,7 @@ import type { Store } from "../../../cluster/store/store.ts";
 
 /** From this transaction.version on every transaction has its own epoch, which fences late requests. */
 const EPOCH_BUMP_VERSION = 2;
-/** Beyond so many, the broker forgets the producer that has been idle for longest. */
+/** Above this many entries, the broker evicts the producer that has been idle longest. */
 const REMEMBERED_MAX = 50_000;
 const ID_CHARACTERS_MAX = 128;
 
@@ -55,7 +55,7 @@ export class LateRequests {
   /** For an EndTxn of a version that does not bump the epoch. */
   isLateEnd(transactionalId: string, producerId: number, partition: number, openedAt: MonotonicMs): boolean {
     if (openedAt < (this.#coordinatedSince.get(partition) ?? -Infinity)) return true;
-    // ACLs protect the id, not the producer id: nobody may speak for another's connections.
+    // ACLs cover only the transactional id, so the key includes it: no client can supersede another's connections.
     return this.#isSuperseded(`${producerId}:${transactionalId.slice(0, ID_CHARACTERS_MAX)}`, openedAt);
   }
 

@@ -10,7 +10,7 @@ export interface MarkerOutcome {
   readonly message: string;
 }
 
-/** A marker that is in the log, and of which its sender has not heard that it is committed. */
+/** A marker that is in the log, but whose commit has not been acknowledged to its sender. */
 interface Unconfirmed {
   readonly end: TransactionEnd;
   readonly leaderEpoch: LeaderEpoch;
@@ -28,8 +28,8 @@ const TIMED_OUT: MarkerOutcome = {
 const UNCONFIRMED = new WeakMap<Partition, Map<number, Unconfirmed>>();
 
 /**
- * Appends a marker and waits for its commit, but not beyond `deadline`: then the outcome is
- * REQUEST_TIMED_OUT, and the retry waits for the same marker, so a slow partition still gets to an end.
+ * Appends a marker and waits for its commit. At `deadline` the outcome is REQUEST_TIMED_OUT. The retry then waits for
+ * the same marker, so the transaction completes even on a slow partition.
  */
 export async function commitMarker(
   clock: Clock,

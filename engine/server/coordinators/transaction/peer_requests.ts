@@ -12,7 +12,7 @@ import {
 import type { TopicPartition } from "./transaction.ts";
 import type { ProducerIdAndEpoch } from "./transitions.ts";
 
-/** What brokers of one cluster ask each other about transactions. Neither function rejects: codes tell. */
+/** Inter-broker transaction requests. Both functions return Kafka errors as codes instead of rejecting. */
 
 const ADD_PARTITIONS = { request: addPartitionsToTxnRequest, response: addPartitionsToTxnResponse } as const;
 const WRITE_MARKERS = { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse } as const;
@@ -24,7 +24,7 @@ export interface ConfirmRequest extends ProducerIdAndEpoch {
   readonly partitions: readonly TopicPartition[];
 }
 
-/** Has the coordinator add the partitions, or only look whether they are part of the transaction. */
+/** Requests that the coordinator add the partitions to the transaction, or only verify that they are in it. */
 export async function confirmAt(
   peers: Peers,
   brokerId: number,
@@ -49,7 +49,7 @@ export async function confirmAt(
   }
 }
 
-/** Has the partitions' leader write the end of a transaction. */
+/** Requests that the partitions' leader write the transaction markers. */
 export async function writeMarkersAt(
   peers: Peers,
   brokerId: number,
@@ -74,11 +74,11 @@ export async function writeMarkersAt(
   }
 }
 
-/** A partition that the answer left out is one to ask about again. */
+/** A partition that the response omits gets a retriable error code. */
 class CodeMap {
   readonly #codes = new Map<string, ErrorCode>();
 
-  /** As it came over the wire. */
+  /** Stores the code as received, without validation. */
   set(topic: string, index: number, errorCode: number): void {
     this.#codes.set(`${index}:${topic}`, errorCode as ErrorCode);
   }

@@ -7,9 +7,9 @@ import type { TasksByKind } from "./tasks.ts";
 /** A member as the assignor sees it. */
 export interface TaskMember {
   readonly memberId: string;
-  /** Members of one process share a machine: two copies of one state there would help nobody. */
+  /** Members of one process share a machine, so a second copy of a task's state there adds no redundancy. */
   readonly processId: string;
-  /** What it was to have so far. */
+  /** The member's previous target assignment. */
   readonly tasks: TasksByKind;
 }
 
@@ -26,14 +26,13 @@ interface Task {
 }
 
 /**
- * Divides the tasks of an application among its members: even loads first, then as few moves as that allows.
+ * Assigns an application's tasks to its members. It balances load first, then minimizes task movement.
  *
- *   active    1. whoever had it        2. whoever had a standby of it    3. the process with the least load
- *   standby   1. whoever was active    2. whoever had a standby of it    3. the process with the least load
+ *   active    1. previous active owner    2. previous standby owner    3. least loaded process
+ *   standby   1. previous active owner    2. previous standby owner    3. least loaded process
  *
- * Nobody takes more in steps 1 and 2 than an even share. A standby is never in a process that has the task;
- * where there are too few processes, there are fewer standbys. Kafka's "sticky" assignor balances and sticks
- * the same.
+ * Steps 1 and 2 never exceed a member's even share. A standby never goes to a process that has the task, so too few
+ * processes means fewer standbys. Balance and stickiness match Kafka's "sticky" assignor.
  */
 export function assignSticky(
   members: readonly TaskMember[],
@@ -48,7 +47,7 @@ export function assignSticky(
   return assignment.result();
 }
 
-/** An even share, for those who have none yet: whoever reaches it no longer counts, nor does what he has. */
+/** The task quota per member. When a member reaches it, it is recomputed without that member and its tasks. */
 class Share {
   #tasks: number;
   #members: number;
@@ -64,7 +63,7 @@ class Share {
     return this.#size;
   }
 
-  /** Somebody has so many tasks now. */
+  /** Records that a member now has `count` tasks. */
   reached(count: number): void {
     if (count !== this.#size || this.#members === 0) return;
     this.#members--;
@@ -81,11 +80,11 @@ class StickyAssignment {
   readonly #members: readonly TaskMember[];
   readonly #subtopologies: readonly SubtopologyTasks[];
   readonly #standbyReplicas: number;
-  /** By member. */
+  /** Indexed by member. */
   readonly #loads: number[];
   readonly #tasks: { active: Map<string, Set<number>>; standby: Map<string, Set<number>> }[];
   readonly #processOf: number[];
-  /** By process: its members, how many tasks these have together, and which. */
+  /** The members, total task count and tasks of each process. */
   readonly #processes: { members: number[]; load: number; tasks: Map<string, Set<number>> }[] = [];
   readonly #formerActive = new Map<string, Map<number, number>>();
   readonly #formerStandbys = new Map<string, Map<number, number[]>>();
@@ -97,7 +96,7 @@ class StickyAssignment {
     subtopologies: readonly SubtopologyTasks[],
     standbyReplicas: number,
   ) {
-    // What comes out depends on who is there, not on the order in which they came.
+    // Sorting makes the result independent of join order.
     this.#members = [...members].sort((one, other) => (one.memberId < other.memberId ? -1 : 1));
     this.#subtopologies = subtopologies;
     this.#standbyReplicas = standbyReplicas;
@@ -164,7 +163,7 @@ class StickyAssignment {
   assignStandbys(): void {
     if (this.#standbyReplicas === 0) return;
     const tasks = this.#tasksOf(this.#subtopologies.filter(({ isStateful }) => isStateful));
-    // From the last on: active tasks were given from the first on, so both meet in the middle.
+    // Standbys are assigned in the reverse order of active tasks, so the two meet in the middle.
     const left: Task[] = [];
     for (const task of tasks.sort(byPartition).reverse()) {
       for (let replica = 0; replica < this.#standbyReplicas; replica++) {
@@ -233,8 +232,8 @@ class StickyAssignment {
   }
 
   /**
-   * Gives, at each call, the least loaded member of the least loaded process that is possible, or null.
-   * Whoever it gives must be given one task before the next call, and nobody else anything.
+   * Returns a function that picks the least loaded member of the least loaded eligible process, or null. Between calls,
+   * the caller must assign exactly one task, to the picked member.
    */
   #spreader(): (isPossible: (process: { tasks: Map<string, Set<number>> }) => boolean) => number | null {
     const processes = new MemberHeap([...this.#processes.keys()], (index) => this.#loadOfProcess(index));

@@ -3,7 +3,7 @@ import { inJavaOrder } from "./java_order.ts";
 import { inputsOf, invalidTopology } from "./topology.ts";
 import type { Subtopology, Topology } from "./topology.ts";
 
-/** What a heartbeat tells besides its assignment. By the numbers of the protocol. */
+/** The protocol's status codes for heartbeat responses. */
 export const Status = {
   STALE_TOPOLOGY: 0,
   MISSING_SOURCE_TOPICS: 1,
@@ -25,38 +25,38 @@ export interface ConfiguredSubtopology extends Subtopology {
   readonly taskCount: number;
 }
 
-/** A topology held against the topics that there are. */
+/** A topology resolved against the existing topics. */
 export interface ConfiguredTopology {
-  /** Null: tasks can be assigned. */
+  /** Null if tasks can be assigned. */
   readonly problem: StatusAnswer | null;
-  /** By id, ascending. Empty where partition counts could not be worked out. */
+  /** Sorted by id. Empty if the partition counts could not be derived. */
   readonly subtopologies: ReadonlyMap<string, ConfiguredSubtopology>;
-  /** Internal topics that are to be created. */
+  /** Internal topics that must be created. */
   readonly missing: readonly InternalTopic[];
 }
 
-/** Undefined: there is no such topic. */
+/** Returns undefined if the topic does not exist. */
 type PartitionCountOf = (topic: string) => number | undefined;
 
-/** As below, with the topics of a metadata image. */
+/** Calls `configureTopology` with the topics of a metadata image. */
 export function configuredTopology(topology: Topology, topics: Topics): ConfiguredTopology {
   return configureTopology(topology, (name) => topics.topic(name)?.partitions.length);
 }
 
-/** Topics named in one sentence; the rest is counted. */
+/** A status message names at most this many topics and counts the rest. */
 const NAMED_MAX = 3;
 
 /**
- * Works out how many partitions the internal topics of a topology have, and compares with what is there.
+ * Derives the partition counts of a topology's internal topics, and validates them against the existing topics.
  *
  *   1. External topics must exist.
  *   2. A repartition topic has as many partitions as the largest input of the subtopology that writes it,
- *      unless the application says how many.
- *   3. Topics that are read together, partition by partition, have as many partitions each.
+ *      unless the application sets the count.
+ *   3. Copartitioned topics have equal partition counts.
  *   4. A changelog has as many partitions as its subtopology has tasks.
- *   5. Internal topics that exist must have the number that came out; the others are missing.
+ *   5. Existing internal topics must have the derived count; the others are reported as missing.
  *
- * Throws KafkaError STREAMS_INVALID_TOPOLOGY where no count can be found.
+ * Throws KafkaError STREAMS_INVALID_TOPOLOGY if a count cannot be derived.
  */
 export function configureTopology(topology: Topology, existing: PartitionCountOf): ConfiguredTopology {
   const subtopologies = inJavaOrder(topology.subtopologies, ({ subtopologyId }) => subtopologyId);
@@ -84,7 +84,7 @@ function repartitionCounts(
   const counts = new Map<string, number>();
   const read = subtopologies.flatMap(({ repartitionSourceTopics }) => repartitionSourceTopics);
   for (const { name, partitions } of read) if (partitions !== 0) counts.set(name, partitions);
-  // What one round finds out may be what the next one needs.
+  // Counts depend on each other, so the loop runs until all are resolved.
   for (let isOver = false; !isOver;) {
     const known = counts.size;
     isOver = true;
@@ -110,7 +110,7 @@ function repartitionCounts(
   return counts;
 }
 
-/** Gives repartition topics that are read together one count; the text says why that is not possible. */
+/** Gives copartitioned repartition topics the same count. Returns an error message on conflict, otherwise null. */
 function copartition(
   subtopologies: readonly Subtopology[],
   counts: Map<string, number>,
@@ -127,8 +127,8 @@ function copartition(
       ]);
       if (topics.size === 0) continue;
       const external = [...topics].filter((topic) => !all.has(topic));
-      // Who says how many partitions: external topics; else what the application fixed, wherever in the
-      // topology, as with Kafka; else the largest.
+      // External topics determine the count. Without them, counts that the application fixed anywhere in the topology
+      // do, as in Kafka. Otherwise the largest count wins.
       const deciding = external.length > 0 ? external : [...fixed];
       const wanted = [...(deciding.length > 0 ? deciding : topics)].map(countOf);
       const count = largest(wanted);

@@ -9,14 +9,14 @@ export interface TopicPartitionsByName {
   readonly partitions: number[];
 }
 
-/** Whom to ask for the state that belongs to a partition. */
+/** An interactive query endpoint and the partitions whose state it serves. */
 export interface EndpointPartitions {
   readonly userEndpoint: UserEndpoint;
   readonly activePartitions: TopicPartitionsByName[];
   readonly standbyPartitions: TopicPartitionsByName[];
 }
 
-/** Of the members that can be asked. */
+/** Skips members that have no endpoint. */
 export function endpointPartitions(
   members: Iterable<StreamsMember>,
   configured: ConfiguredTopology,
@@ -41,7 +41,7 @@ function partitionsRead(
     const subtopology = subtopologies.get(subtopologyId);
     const inputs = subtopology === undefined ? [] : inputsOf(subtopology);
     return inputs.map((topic) => {
-      // A subtopology has tasks for its largest input; a smaller one has no partition for each.
+      // The largest input determines the task count, so a smaller input has no partition for some tasks.
       const count = topics.topic(topic)?.partitions.length ?? 0;
       const partitions = [...epochs.keys()].filter((partition) => partition < count).sort((a, b) => a - b);
       return { topic, partitions };

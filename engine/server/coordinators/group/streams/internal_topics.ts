@@ -13,14 +13,14 @@ interface Failure {
   readonly untilMs: number;
 }
 
-/** 0 stands for the default of the brokers. */
+/** Selects the broker default in CreateTopics. A topology uses 0 for this. */
 const DEFAULT_REPLICATION = -1;
-/** Of how many topics a status says why they could not be created. */
+/** The maximum number of creation failures that a status message lists. */
 const TOLD_MAX = 3;
 
 /**
- * Creates the topics in which applications repartition records and keep their state. Nobody waits for them:
- * the heartbeats that follow find them, or are told why there are none.
+ * Creates the repartition and changelog topics of applications in the background. Later heartbeats either find the
+ * topics or report why creation failed.
  */
 export class InternalTopics {
   readonly #create: CreateTopics;
@@ -35,7 +35,7 @@ export class InternalTopics {
     this.#logger = logger;
   }
 
-  /** Those that failed less than `pauseMs` ago are not tried again yet; the text says why they failed. */
+  /** Starts creating the topics, except those that failed within `pauseMs`. Returns their failure reasons, or null. */
   ensure(topics: readonly InternalTopic[], pauseMs: number, create = this.#create): string | null {
     const nowMs = this.#clock.monotonicMs();
     for (const [name, { untilMs }] of this.#failures) if (untilMs <= nowMs) this.#failures.delete(name);
@@ -60,7 +60,7 @@ export class InternalTopics {
     }
   }
 
-  /** In any order: a controller elsewhere has its own. */
+  /** A remote controller may return the results in any order. */
   async #outcomes(topics: readonly InternalTopic[], create: CreateTopics): Promise<readonly Created[]> {
     try {
       return await create(topics.map(({ name, partitions, replicationFactor, topicConfigs }) => ({

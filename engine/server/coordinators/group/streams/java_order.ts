@@ -1,16 +1,15 @@
-/** A table of Java's HashMap begins with so many buckets, and doubles when it is three quarters full. */
+/** Java's HashMap starts with this many buckets, and doubles when it is three quarters full. */
 const BUCKETS_MIN = 16;
 
 /**
- * Texts in the order in which a HashMap of Java's gives keys that were put into it in this order. Kafka works
- * partition counts out in that order, and the result may depend on it: another order could find topics that
- * Kafka created to be wrong.
+ * Sorts items into the iteration order of a Java HashMap filled in the given order. Kafka derives partition counts in
+ * that order and the result may depend on it, so another order could reject topics that Kafka created.
  */
 export function inJavaOrder<Item>(items: readonly Item[], keyOf: (item: Item) => string): Item[] {
   let buckets = BUCKETS_MIN;
   while (items.length > 0.75 * buckets) buckets *= 2;
   const bucketOf = (item: Item): number => spreadHash(keyOf(item)) & (buckets - 1);
-  // A sort leaves items of one bucket as they came.
+  // The sort is stable, so each bucket keeps insertion order.
   return [...items].sort((one, other) => bucketOf(one) - bucketOf(other));
 }
 

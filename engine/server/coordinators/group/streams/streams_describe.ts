@@ -9,7 +9,7 @@ import type { Subtopology } from "./topology.ts";
 
 export type StreamsDescription = ReturnType<typeof describeStreamsGroup>;
 
-/** What StreamsGroupDescribe tells, in its field names. */
+/** Describes the group with the field names of the StreamsGroupDescribe response. */
 export function describeStreamsGroup(group: StreamsGroup, topics: Topics) {
   const { epoch, groupId, members, stateName, targetEpoch } = group;
   return {
@@ -22,7 +22,7 @@ export function describeStreamsGroup(group: StreamsGroup, topics: Topics) {
   };
 }
 
-/** With the partition counts that were worked out, once all topics are there. */
+/** Includes the derived partition counts once all topics exist. */
 function describeTopology({ topology }: StreamsGroup, topics: Topics) {
   if (topology === null) return null;
   const { problem, subtopologies } = configuredTopology(topology, topics);

@@ -13,36 +13,36 @@ import { inputsOf } from "./topology.ts";
 import type { Topology } from "./topology.ts";
 
 const NOT_VALIDATED = -1;
-/** Members learn of epochs, so they must use a version that can tell STALE_MEMBER_EPOCH. */
+/** Members have epochs, so they must use an OffsetCommit version that supports STALE_MEMBER_EPOCH. */
 const COMMIT_VERSION_MIN = 9;
 
 /**
- * StreamsGroup: the members of one Kafka Streams application (KIP-1071). It changes by the replay of records
- * alone; requests are planned on it and change nothing.
+ * StreamsGroup: the members of one Kafka Streams application (KIP-1071). It changes only through record replay;
+ * planning a request never mutates it.
  *
- *   epoch                    goes up when members, topics or what assignments are made with change
- *   validatedTopologyEpoch   the topology whose internal topics were all there when that was decided
- *   targetEpoch              the epoch whose target assignment is there      <= epoch
+ *   epoch                    increases when members, topics or assignment configs change
+ *   validatedTopologyEpoch   the topology epoch whose internal topics all existed at validation
+ *   targetEpoch              the epoch of the current target assignment      <= epoch
  *   member.epoch             the epoch whose target the member is moving to  <= targetEpoch
  *
  *   Empty        no members
- *   NotReady     topics of the topology are missing, or wrong
+ *   NotReady     topics of the topology are missing or incorrectly partitioned
  *   Assigning    epoch > targetEpoch
  *   Reconciling  some member is not STABLE at targetEpoch
  *   Stable       otherwise
  *
- * Owner: a StreamsGroups. Errors: none; records that name what is not there are ignored.
+ * Owner: a StreamsGroups. Errors: none; records that refer to missing state are ignored.
  */
 export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> implements Group {
   readonly type = "streams";
   readonly protocolType = "streams";
   protected readonly emptyTarget: TasksByKind = NO_TASKS;
-  /** By subtopology and partition: ids of members that own the task, in whatever kind. */
+  /** The ids of the members that own each task in any role, by subtopology and partition. */
   readonly #owners = new Map<string, Map<number, Set<string>>>();
   #validatedTopologyEpoch = NOT_VALIDATED;
   #assignmentConfigs: ReadonlyMap<string, string> = new Map();
   #topology: Topology | null = null;
-  /** By topic, the subtopology that reads it. */
+  /** Maps each topic to the subtopology that reads it. */
   #readers = new Map<string, string>();
 
   get validatedTopologyEpoch(): number {
@@ -68,8 +68,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   }
 
   /**
-   * Whether the member may have the task: nobody else processes it, and no other thread of its process has
-   * it, because both would use one directory.
+   * Whether the member may take the task. An active task must have no other active owner. No other thread of the
+   * member's process may own the task in any role, because both would use the same state directory.
    */
   isFree(member: StreamsMember, kind: TaskKind, subtopologyId: string, partition: number): boolean {
     for (const ownerId of this.#owners.get(subtopologyId)?.get(partition) ?? []) {
@@ -88,14 +88,14 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   }
 
   /**
-   *   who commits                                     answer
-   *   a  nobody in particular, to an empty group      NONE
-   *   b  a transaction that names nobody              NONE
-   *   c  nobody that is a member                      UNKNOWN_MEMBER_ID
-   *   d  a member, in a version too old for it        UNSUPPORTED_VERSION
+   *   committer                                       result
+   *   a  no member epoch, and the group is empty      NONE
+   *   b  a transaction without member information     NONE
+   *   c  an unknown member                            UNKNOWN_MEMBER_ID
+   *   d  a member using too old an API version        UNSUPPORTED_VERSION
    *   e  a member at its epoch                        NONE
    *   f  a member at a later epoch than it has        STALE_MEMBER_EPOCH
-   *   g  a member at an older epoch                   each partition whose task it was given by then
+   *   g  a member at an older epoch                   NONE for partitions whose task it was assigned by that epoch
    */
   judgeOffsetCommit(claim: OffsetCommitClaim): ErrorCode | PartitionJudge {
     const { apiVersion, epoch, groupInstanceId, isTransactional, memberId } = claim;
@@ -135,7 +135,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     return groupTombstones(this.groupId, this.members.keys());
   }
 
-  // What follows is for the replay of records.
+  // Only record replay may call the methods below.
 
   setMetadata(value: GroupRecordValue<"streamsGroup">): void {
     this.setEpoch(value.epoch, value.metadataHash);

@@ -42,21 +42,21 @@ export interface StreamsHeartbeatAnswer {
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
   readonly statuses: readonly StatusAnswer[];
-  /** Null: what it was told last is still right. */
+  /** Null if the assignment is unchanged since the last response. */
   readonly tasks: OwnedTasks | null;
   readonly endpointEpoch: number;
-  /** Null: it knows them. */
+  /** Null if the member already has the current endpoints. */
   readonly endpoints: readonly EndpointPartitions[] | null;
 }
 
-/** What belongs to a group and is not stored. */
+/** Group state that is not persisted. */
 class StreamsTransient implements TransientState {
   readonly upkeep: Upkeep;
-  /** Null: topics may have changed since. */
+  /** The cached result, reset to null when topics may have changed. */
   configured: ConfiguredTopology | null = null;
   /** Runs while the group waits for more members before its first assignment. */
   cancelDelay: Cancel | null = null;
-  /** Who asked the whole application to end. */
+  /** The member that requested application shutdown. */
   shutDownBy: string | null = null;
   endpointEpoch = 0;
 
@@ -78,13 +78,13 @@ class StreamsTransient implements TransientState {
   }
 }
 
-/** Topics that could not be created are tried again after so many heartbeats. */
+/** Failed topic creation is retried after this many heartbeat intervals. */
 const HEARTBEATS_BEFORE_RETRY = 2;
 
 /**
- * StreamsGroups: the groups of Kafka Streams applications of one shard at work (KIP-1071).
+ * StreamsGroups: coordinates the Kafka Streams groups of one shard (KIP-1071).
  *
- *   heartbeat -> plan -> records -> replay -> (durable) -> answer
+ *   heartbeat -> plan -> records -> replay -> (durable) -> response
  *             `-> internal topics that are missing are created
  *
  * Owner: a GroupShard. Errors: requests reject with a KafkaError that says why.
@@ -106,7 +106,7 @@ export class StreamsGroups {
     });
   }
 
-  /** Timers that run, of all groups. */
+  /** The number of running timers across all groups. */
   get timerCount(): number {
     return this.#host.timerCount;
   }
@@ -115,7 +115,7 @@ export class StreamsGroups {
     return this.#host.find(groupId);
   }
 
-  /** GROUP_ID_NOT_FOUND, also for a group of another protocol. */
+  /** Throws GROUP_ID_NOT_FOUND, also for a group of another protocol. */
   get(groupId: string): StreamsGroup {
     return this.#host.get(groupId);
   }
@@ -126,7 +126,7 @@ export class StreamsGroups {
 
   // Members
 
-  /** StreamsGroupHeartbeat: a member joins, is alive, changes, leaves. */
+  /** Handles StreamsGroupHeartbeat, with which a member joins, renews its session, reports changes or leaves. */
   async heartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatAnswer> {
     checkStreamsHeartbeat(request);
     const { groupId, memberEpoch, memberId } = request;
@@ -156,7 +156,7 @@ export class StreamsGroups {
     return answer;
   }
 
-  /** What is told beside the plan, and what is to be done because of it. */
+  /** Builds the response from the plan, updates transient state and starts creating missing internal topics. */
   #answer(
     groupId: string,
     request: StreamsHeartbeatRequest,
@@ -224,7 +224,7 @@ export class StreamsGroups {
     return this.#host.write(planStreamsRemoval(group, members, this.#context.image()));
   }
 
-  /** Until nobody is left, every member is told to end. */
+  /** Heartbeat responses carry SHUTDOWN_APPLICATION from now until the group is empty. */
   #shutDown(groupId: string, memberId: string): void {
     const transient = this.#host.transientOf(groupId);
     if (transient.shutDownBy !== null) return;
@@ -233,11 +233,11 @@ export class StreamsGroups {
     this.#context.logger.info("a member asks its whole application to end", fields);
   }
 
-  /** The group, and the records that make it one of this protocol where it is not. GROUP_ID_NOT_FOUND. */
+  /** Returns the group and any records needed to convert it to a streams group. Throws GROUP_ID_NOT_FOUND. */
   #groupFor(groupId: string, joins: boolean): { group: StreamsGroup; records: readonly StateRecord[] } {
     const present = this.#context.groups.get(groupId);
     if (joins && present === undefined) return { group: new StreamsGroup(groupId), records: [] };
-    // An empty classic group makes way; what it has committed belongs to the group id, and stays.
+    // An empty classic group is replaced. Its committed offsets belong to the group id and are kept.
     if (joins && present instanceof ClassicGroup && present.isEmpty) {
       return { group: new StreamsGroup(groupId), records: present.tombstones() };
     }
@@ -288,7 +288,7 @@ export class StreamsGroups {
     this.#host.unload();
   }
 
-  // What happens by itself
+  // Timers and metadata changes
 
   #newTransient(groupId: string): StreamsTransient {
     return new StreamsTransient(new Upkeep(
@@ -298,7 +298,7 @@ export class StreamsGroups {
     ));
   }
 
-  /** A member did not give up what it should, and is still at the same epoch. */
+  /** Removes a member that has not revoked its tasks within the rebalance timeout and is still at the same epoch. */
   #passed(groupId: string, timer: TimerKind, memberId: string, epoch: number | null): void {
     if (timer !== "rebalance" || this.find(groupId)?.member(memberId)?.epoch !== epoch) return;
     this.#removeAll(groupId, timer, [memberId], "they did not give up their tasks in time");

@@ -49,16 +49,16 @@ export interface StreamsHeartbeatRequest {
   readonly processId: string | null;
   readonly userEndpoint: UserEndpoint | null;
   readonly clientTags: ReadonlyMap<string, string> | null;
-  /** The whole application is to end. */
+  /** The member requests shutdown of the whole application. */
   readonly shutsDown: boolean;
-  /** Of what it knows about the endpoints of others. */
+  /** The epoch of the endpoint information that the member has. */
   readonly endpointEpoch: number;
   readonly clientId: string;
-  /** As Kafka writes addresses: "/127.0.0.1". */
+  /** Uses Kafka's address format: "/127.0.0.1". */
   readonly clientHost: string;
-  /** Internal topics are created for whoever may do so himself; absent: for everybody. */
+  /** Whether the client has permission to create an internal topic. If absent, creation is always allowed. */
   readonly mayCreate?: (topic: string) => boolean;
-  /** Creates internal topics as the member's client. Absent: as this node. */
+  /** Creates internal topics on behalf of the member's client. If absent, this node creates them as itself. */
   readonly createTopics?: CreateTopics;
 }
 
@@ -67,22 +67,22 @@ export interface StreamsPlanContext {
   readonly nowMs: number;
   readonly topics: Topics;
   readonly rules: StreamsRules;
-  /** Null: topics may have changed since it was worked out. */
+  /** The cached result, or null if topics may have changed since it was computed. */
   readonly configured: ConfiguredTopology | null;
   /** The group is new, and waits for more members before its first assignment. */
   readonly isDelayed: boolean;
 }
 
-/** What a member is told once the plan's records are durable. */
+/** The content of the response, which is sent once the plan's records are durable. */
 export interface PlannedHeartbeat {
   readonly member: StreamsMember;
-  /** Null: what it was told last is still right. */
+  /** Null if the assignment is unchanged since the last response. */
   readonly tasks: OwnedTasks | null;
   readonly statuses: readonly StatusAnswer[];
   readonly configured: ConfiguredTopology;
 }
 
-/** Refuses what could never be right, whatever the group is. */
+/** Rejects requests that are invalid regardless of group state. */
 export function checkStreamsHeartbeat(request: StreamsHeartbeatRequest): void {
   const { groupId, memberEpoch, memberId, rackId, rebalanceTimeoutMs, reported, topology } = request;
   const invalid = (message: string): never => refuse(ErrorCode.INVALID_REQUEST, message);
@@ -103,13 +103,13 @@ export function checkStreamsHeartbeat(request: StreamsHeartbeatRequest): void {
 }
 
 /**
- * A member joins, or says that it is alive and what changed.
+ * Plans a join or a regular heartbeat.
  *
- *   1. The member is described anew, if it changed.
- *   2. The first member tells the topology; all others must run the same.
- *   3. The topology is held against the topics that there are.
- *   4. The group's epoch goes up if any of these changed, or what assignments are made with.
- *   5. A target assignment is made if the epoch is ahead of it, unless it is to wait.
+ *   1. The member's metadata is rewritten if it changed.
+ *   2. The first member supplies the topology; all others must run the same one.
+ *   3. The topology is validated against the existing topics.
+ *   4. The group epoch increases if any of these or the assignment configs changed.
+ *   5. A target assignment is computed if the epoch is ahead of it, unless assignment is delayed.
  *   6. The member takes a step towards its target.
  */
 export function planStreamsHeartbeat(
@@ -132,7 +132,7 @@ export function planStreamsHeartbeat(
   const target = planTarget(group, updated, epoch, configured, context, records, statuses); // 5
   const { settled, timers } = planStep(group, updated, target, request.reported, records); // 6
   if (configured.problem !== null) statuses.push(configured.problem);
-  // Who reports other tasks than it was given has not got our last answer. Kafka leaves it without them.
+  // A member whose reported tasks differ from its assignment missed the last response. Kafka does not resend them.
   const isBehind = request.reported !== null && !isReported(settled.assigned, request.reported);
   const tells = request.memberEpoch === JOIN_EPOCH || isBehind ||
     !sameOwnedTasks(member.assigned, settled.assigned);
@@ -140,7 +140,7 @@ export function planStreamsHeartbeat(
   return { records, timers, answer };
 }
 
-/** Members go. What they owned is free; the epoch goes up once. */
+/** Removes the members, which releases their tasks, and bumps the group epoch once. */
 export function planStreamsRemoval(
   group: StreamsGroup,
   members: readonly StreamsMember[],
@@ -159,11 +159,11 @@ export function planStreamsRemoval(
 }
 
 /**
- *   a  anybody new, and the group is full         GROUP_MAX_SIZE_REACHED
- *   b  epoch 0                                    joins, or joins again
- *   c  a later epoch of somebody unknown          UNKNOWN_MEMBER_ID
- *   d  its epoch                                  right
- *   e  the one before it, and no task but its own right: it has not got our last answer
+ *   a  a new member, and the group is full        GROUP_MAX_SIZE_REACHED
+ *   b  epoch 0                                    joins or rejoins
+ *   c  an unknown member with a later epoch       UNKNOWN_MEMBER_ID
+ *   d  the current epoch                          accepted
+ *   e  the previous epoch, only assigned tasks    accepted: the member missed the last response
  *   f  any other epoch                            FENCED_MEMBER_EPOCH
  */
 function findSender(
@@ -210,7 +210,7 @@ function described(member: StreamsMember, request: StreamsHeartbeatRequest): Str
   };
 }
 
-/** The topology that the group has from now on. Who comes with an older one is served, and told so. */
+/** Returns the group's topology from now on. A member with an older one is accepted and gets STALE_TOPOLOGY. */
 function planTopology(group: StreamsGroup, told: Topology | null, records: StateRecord[]): Topology {
   const { groupId, topology } = group;
   if (topology === null) {

@@ -1,42 +1,41 @@
 import { NO_OWNED_TASKS, sameOwnedTasks } from "./tasks.ts";
 import type { OwnedTasks } from "./tasks.ts";
 
-/** By the numbers in records. Any other is one that a later release invented. */
+/** The state codes stored in records. Any other value comes from a later release. */
 export const MemberState = {
   STABLE: 1,
   UNREVOKED_TASKS: 2,
   UNRELEASED_TASKS: 3,
 } as const;
 
-/** Where other instances of the application can ask for the state that a member keeps. */
+/** The address where other instances of the application can query a member's state. */
 export interface UserEndpoint {
   readonly host: string;
   readonly port: number;
 }
 
-/** What a member is: its StreamsGroupMemberMetadata record. */
+/** The contents of a StreamsGroupMemberMetadata record. */
 export interface StreamsMemberDescription {
   readonly instanceId: string | null;
   readonly rackId: string | null;
   readonly clientId: string;
-  /** As Kafka writes addresses: "/127.0.0.1". */
+  /** Uses Kafka's address format: "/127.0.0.1". */
   readonly clientHost: string;
   readonly rebalanceTimeoutMs: number;
-  /** Of the topology that it runs. */
   readonly topologyEpoch: number;
-  /** Threads of one process are members of their own. */
+  /** Each thread of a process is a separate member. */
   readonly processId: string;
   readonly userEndpoint: UserEndpoint | null;
   readonly clientTags: ReadonlyMap<string, string>;
 }
 
 /**
- * StreamsMember: one thread of a Kafka Streams application, as a value that never changes (KIP-1071).
+ * StreamsMember: an immutable value that describes one thread of a Kafka Streams application (KIP-1071).
  *
- *   what it owns = assigned + revoking
+ *   owned tasks = assigned + revoking
  *
- *   STABLE             it has all of its target of `epoch`
- *   UNREVOKED_TASKS    `revoking` must be given up first; `epoch` stays until then
+ *   STABLE             it owns its whole target assignment for `epoch`
+ *   UNREVOKED_TASKS    it must revoke `revoking` before `epoch` advances
  *   UNRELEASED_TASKS   it is at the target's epoch, and waits for tasks that others still own
  */
 export interface StreamsMember extends StreamsMemberDescription {

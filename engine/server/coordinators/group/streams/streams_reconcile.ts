@@ -7,29 +7,29 @@ import type { StreamsMember } from "./streams_member.ts";
 import { NO_OWNED_TASKS, TASK_KINDS, byKind, hasTasks, ownsAny } from "./tasks.ts";
 import type { OwnedTasks, ReportedTasks, TaskKind, TasksByKind } from "./tasks.ts";
 
-/** Where a member is to get to, and what is known on the way. */
+/** A member's target assignment and the other inputs of reconciliation. */
 export interface TaskGoal {
   readonly targetEpoch: number;
   readonly target: TasksByKind;
   /** See StreamsGroup.isFree. */
   isFree(kind: TaskKind, subtopologyId: string, partition: number): boolean;
-  /** What the member says it owns; null where it says nothing, which is as if it had changed nothing. */
+  /** The tasks that the member reports owning. Null means unchanged. */
   readonly reported: ReportedTasks | null;
 }
 
 /**
- * One step of a member towards its target assignment.
+ * Moves a member one step towards its target assignment.
  *
  *   state              condition                                   step
  *   A  STABLE          at the target epoch                          none
  *   B  STABLE          at another epoch                             advance
- *   C  UNREVOKED       still has what it is to give up              none
- *   D  UNREVOKED       has given it up                              advance, an epoch later
+ *   C  UNREVOKED       still owns tasks that it must revoke         none
+ *   D  UNREVOKED       has revoked them                             advance, an epoch later
  *   E  UNRELEASED      -                                            advance
  *   F  another state   reports that it owns nothing                 advance, from the target epoch
  *   G  another state   otherwise                                    FENCED_MEMBER_EPOCH
  *
- * Gives the very same member where nothing changes.
+ * Returns the same object if no step is taken.
  */
 export function reconcileTasks(member: StreamsMember, goal: TaskGoal): StreamsMember {
   const { reported, targetEpoch } = goal;
@@ -56,11 +56,10 @@ function stillHas(revoking: OwnedTasks, reported: ReportedTasks | null): boolean
 }
 
 /**
- *   what there is                              then
- *   H  tasks that are not in the target,       UNREVOKED at its epoch: they are to be given up
- *      and that it still has
- *   I  otherwise                               what is free is its own, at the target epoch; UNRELEASED while
- *                                              something is missing, else STABLE
+ *   condition                                  result
+ *   H  it still owns tasks outside the target  UNREVOKED at its epoch: it must revoke them
+ *   I  otherwise                               it gets the free tasks at the target epoch; UNRELEASED while
+ *                                              tasks are missing, otherwise STABLE
  */
 function advance(member: StreamsMember, epoch: number, goal: TaskGoal): StreamsMember {
   const parts = byKind((kind) => divide(member, kind, goal));
@@ -86,9 +85,9 @@ interface Division {
   readonly kept: MutableOwned<string>;
   /** Owned, and not in the target. */
   readonly surplus: MutableOwned<string>;
-  /** What is kept, and what of the target is free. */
+  /** The kept tasks plus the free tasks of the target. */
   readonly settled: MutableOwned<string>;
-  /** Some of the target is not free. */
+  /** Another member still owns a task of the target. */
   readonly hasUnreleased: boolean;
 }
 

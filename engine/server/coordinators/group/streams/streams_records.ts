@@ -12,17 +12,17 @@ import type { Topology } from "./topology.ts";
 
 type OwnedEntries = GroupRecordValue<"streamsCurrentMember">["activeTasks"];
 
-/** What a group's epoch is stored with. */
+/** The contents of a StreamsGroupMetadata record. */
 export interface GroupEpoch {
   readonly epoch: number;
   readonly metadataHash: MetadataHash;
-  /** The topology whose topics were found to be right; -1: none. */
+  /** The epoch of the topology whose topics passed validation, or -1. */
   readonly validatedTopologyEpoch: number;
-  /** With which the assignment is made: other ones ask for another assignment. */
+  /** The assignor's configs. A change triggers a new assignment. */
   readonly assignmentConfigs: ReadonlyMap<string, string>;
 }
 
-/** The version of the record, and the epoch. */
+/** The hash follows the record version and the epoch. */
 const HASH_AT = 2 + 4;
 
 export function groupEpochRecord(groupId: string, group: GroupEpoch): StateRecord {
@@ -37,7 +37,7 @@ export function groupEpochRecord(groupId: string, group: GroupEpoch): StateRecor
       lastAssignmentConfigs: keyValues(group.assignmentConfigs),
     },
   );
-  // A hash uses all its 64 bits, which a number cannot carry.
+  // The hash uses all 64 bits, which a JavaScript number cannot represent.
   const { buffer, byteLength, byteOffset } = record.value!;
   new DataView(buffer, byteOffset, byteLength).setBigInt64(HASH_AT, group.metadataHash);
   return record;
@@ -111,12 +111,12 @@ export function currentRecord(groupId: string, member: StreamsMember): StateReco
   );
 }
 
-/** All of one member, in the order in which they must go: who owns something has a description. */
+/** Deletes a member. Its metadata goes last, because a member with an assignment must have metadata. */
 export function memberTombstones(key: MemberKey): StateRecord[] {
   return [currentTombstone(key), targetTombstone(key), memberTombstone(key)];
 }
 
-/** All of a group, in the order that Kafka asks for. */
+/** Deletes all records of a group, in the order that Kafka requires. */
 export function groupTombstones(groupId: string, memberIds: Iterable<string>): StateRecord[] {
   const keys = [...memberIds].map((memberId) => ({ groupId, memberId }));
   return [
@@ -169,7 +169,7 @@ function ownedEntries(owned: OwnedPartitions<string>): OwnedEntries {
   });
 }
 
-/** By key, ascending. */
+/** Returns the entries sorted by key. */
 export function keyValues(texts: ReadonlyMap<string, string>): { key: string; value: string }[] {
   return [...texts].sort(([one], [other]) => (one < other ? -1 : 1)).map(([key, value]) => ({ key, value }));
 }

@@ -7,8 +7,8 @@ import { tasksFrom } from "./tasks.ts";
 type OwnedEntries = GroupRecordValue<"streamsCurrentMember">["activeTasks"];
 
 /**
- * Applies one record to its group. The tombstone of the group itself is the caller's affair. A compacted log
- * may hold tombstones of what is not there any more, and show parts of a member in any order.
+ * Applies one record to its group. The caller handles the group's own tombstone. A compacted log may hold tombstones
+ * for state that no longer exists, and a member's records in any order.
  */
 export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupRecord): void {
   switch (record.kind) {
@@ -60,7 +60,7 @@ export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupReco
   }
 }
 
-/** Records of before 4.3 know no epoch of each task: it counts as given in the member's epoch. */
+/** Records from Kafka before 4.3 have no per-task epochs, so their tasks get the `fallback` epoch. */
 function ownedFrom(entries: OwnedEntries, fallback: number): OwnedPartitions<string> {
   const owned = new Map<string, Map<number, number>>();
   for (const { assignmentEpochs, partitions, subtopologyId } of entries) {

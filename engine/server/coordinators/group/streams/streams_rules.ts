@@ -2,13 +2,13 @@ import { groupConfig } from "../../../../cluster/metadata/configs/group_configs.
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { BrokerConfig } from "../../../../core/config/broker_config.ts";
 
-/** What the operator decided, for one group. */
+/** The effective configuration of one group. */
 export interface StreamsRules {
   readonly membersMax: number;
   readonly sessionTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
   readonly assignmentIntervalMs: number;
-  /** How long a group that begins waits for more members before it assigns tasks. */
+  /** How long a new or empty group waits for more members before it assigns tasks. */
   readonly initialDelayMs: number;
   readonly standbyReplicas: number;
 }
@@ -25,7 +25,7 @@ export function streamsRulesOf(config: BrokerConfig, image: MetadataImage, group
   };
 }
 
-/** With which assignments are made, in the names that are stored: another value asks for another one. */
+/** Returns the assignor's configs under their stored names. A change triggers a new assignment. */
 export function assignmentConfigsOf({ standbyReplicas }: StreamsRules): ReadonlyMap<string, string> {
   return new Map([["num.standby.replicas", String(standbyReplicas)]]);
 }

@@ -9,15 +9,15 @@ import type { StreamsRules } from "./streams_rules.ts";
 import { sameTasks } from "./tasks.ts";
 import type { TasksByKind } from "./tasks.ts";
 
-/** What a member is to be reconciled to. */
+/** The assignment that a member reconciles towards. */
 export interface MemberTarget {
   readonly epoch: number;
   readonly tasks: TasksByKind;
 }
 
 /**
- * The target assignment of `members` for `epoch`; records are added for what changes. Null: the present one
- * is of that epoch, or was made less than the interval ago. While topics are missing, nobody has tasks.
+ * Computes the target assignment for `epoch` and appends records for the changes. Returns null if the current one has
+ * that epoch or is newer than the assignment interval. No tasks are assigned while topics are missing.
  */
 export function planStreamsTarget(
   group: StreamsGroup,

@@ -2,8 +2,8 @@ import { hasPartition, sameOwned, samePartitions } from "../consumer/partitions.
 import type { OwnedPartitions, Partitions } from "../consumer/partitions.ts";
 
 /**
- * What a member does with a task: process records, keep a copy of its state for the case that another member
- * fails, or build that copy up because the task is to move to it.
+ * An active task processes records. A standby keeps a copy of the task's state for failover. A warmup builds that copy
+ * before the task moves to the member.
  */
 export const TASK_KINDS = ["active", "standby", "warmup"] as const;
 export type TaskKind = (typeof TASK_KINDS)[number];
@@ -12,10 +12,10 @@ export type TaskKind = (typeof TASK_KINDS)[number];
 export type Tasks = Partitions<string>;
 export type TasksByKind = Readonly<Record<TaskKind, Tasks>>;
 
-/** Active tasks with the epoch in which their owner was given them; all others with 0. */
+/** Maps active tasks to the epoch in which they were assigned, and all other tasks to 0. */
 export type OwnedTasks = Readonly<Record<TaskKind, OwnedPartitions<string>>>;
 
-/** What requests and records carry. */
+/** The representation of tasks in requests and records. */
 export interface TaskIds {
   readonly subtopologyId: string;
   readonly partitions: readonly number[];
@@ -41,13 +41,13 @@ export function sameOwnedTasks(one: OwnedTasks, other: OwnedTasks): boolean {
   return TASK_KINDS.every((kind) => sameOwned(one[kind], other[kind]));
 }
 
-/** Whether `owned` holds all that is reported. */
+/** Whether every reported task is in `owned`. */
 export function ownsAll(owned: OwnedTasks, reported: ReportedTasks): boolean {
   return TASK_KINDS.every((kind) => reported[kind].every(({ partitions, subtopologyId }) =>
     partitions.every((partition) => hasPartition(owned[kind], subtopologyId, partition))));
 }
 
-/** Whether exactly what `owned` holds is reported. */
+/** Whether the reported tasks equal `owned`. */
 export function isReported(owned: OwnedTasks, reported: ReportedTasks): boolean {
   return ownsAll(owned, reported) && TASK_KINDS.every((kind) => {
     const told = tasksFrom(reported[kind]);
@@ -55,13 +55,13 @@ export function isReported(owned: OwnedTasks, reported: ReportedTasks): boolean 
   });
 }
 
-/** Whether `owned` holds anything that is reported. */
+/** Whether any reported task is in `owned`. */
 export function ownsAny(owned: OwnedTasks, reported: ReportedTasks): boolean {
   return TASK_KINDS.some((kind) => reported[kind].some(({ partitions, subtopologyId }) =>
     partitions.some((partition) => hasPartition(owned[kind], subtopologyId, partition))));
 }
 
-/** By subtopology, ascending, so that what is written depends on the content alone. */
+/** Sorts by subtopology and partition, so that the encoding is deterministic. */
 export function listTasks(
   tasks: Tasks | OwnedPartitions<string>,
 ): { subtopologyId: string; partitions: number[] }[] {

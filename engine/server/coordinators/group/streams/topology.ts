@@ -5,21 +5,20 @@ import { streamsGroupTopologyValue } from "../../../../core/wire/records/streams
 import type { GroupRecordValue } from "../group_records.ts";
 
 /**
- * What an application is made of, as its first member told it:
+ * An application's processing graph, as supplied by its first member:
  *
  *   source topics, repartition topics -> subtopology -> repartition topics of others, output topics
  *                                                    -> changelog topics: the state that it keeps
  *
- * A subtopology has as many tasks as its largest input has partitions. A topic with 0 partitions is one whose
- * number is to be worked out.
+ * A subtopology has one task per partition of its largest input. A partition count of 0 must be derived.
  */
 export type Topology = GroupRecordValue<"streamsTopology">;
 export type Subtopology = Topology["subtopologies"][number];
 
-/** Far more than any application has; partition counts may go through all of them once for each. */
+/** Bounds the derivation of partition counts, which is quadratic. Real applications have far fewer. */
 export const SUBTOPOLOGIES_MAX = 1000;
 
-/** External topics and repartition topics that it reads. */
+/** Returns the external and repartition topics that the subtopology reads. */
 export function inputsOf({ repartitionSourceTopics, sourceTopics }: Subtopology): string[] {
   return [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)];
 }
@@ -30,7 +29,7 @@ export function topicsOf({ subtopologies }: Topology): Set<string> {
     [...inputsOf(subtopology), ...subtopology.stateChangelogTopics.map(({ name }) => name)]));
 }
 
-/** Throws KafkaError for a topology that nobody could run. */
+/** Throws KafkaError for a structurally invalid topology. */
 export function checkTopology({ epoch, subtopologies }: Topology): void {
   if (epoch < 0) invalidTopology(`The epoch ${epoch} of the topology must not be negative.`);
   if (subtopologies.length > SUBTOPOLOGIES_MAX) {
@@ -61,7 +60,7 @@ export function invalidTopology(message: string): never {
   throw new KafkaError(ErrorCode.STREAMS_INVALID_TOPOLOGY, message);
 }
 
-/** Whether both describe one application; in which order the subtopologies come does not matter. */
+/** Compares two topologies, ignoring the order of subtopologies. */
 export function sameTopology(one: Topology, other: Topology): boolean {
   return one === other || Buffer.compare(bytesOf(one), bytesOf(other)) === 0;
 }
