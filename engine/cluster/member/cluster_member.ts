@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
 import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
@@ -125,6 +126,7 @@ export class ClusterMember {
 
   /** For openMember. */
   async join({ directories, directory, directoryId, previousEpoch }: Joining): Promise<Joined> {
+    assert(this.#registration === null, "a member joins twice", this.#epoch);
     const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
     const incarnationId = random.uuid();
     this.#registration = {
@@ -246,6 +248,7 @@ export class ClusterMember {
     this.#hasNews = this.#isBeating;
     if (this.#isBeating || this.#lifetime.isStopped) return;
     this.#isBeating = true;
+    assert(this.#metadata !== null, "a heartbeat before the member has joined");
     this.#cancelBeat();
     const { clock, controller, nodeId, settings } = this.#options;
     // A frozen broker closes nothing, and transactions would wait for it long after others have taken over.
@@ -263,7 +266,7 @@ export class ClusterMember {
       const answer = await controller.heartbeat({
         brokerId: nodeId,
         brokerEpoch: this.#epoch,
-        metadataOffset: this.#metadata!.image.position.offset,
+        metadataOffset: this.#metadata.image.position.offset,
         wantsFence: this.#wantsFence || this.#mustStandBack(),
         wantsShutdown: this.#wantsShutdown,
         impairedReplicas: this.#impairedReplicas(),

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { IsrProposal } from "../controller/alter_partition.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -58,6 +59,7 @@ export class EpochRepair {
   }
 
   async #repair(stuck: readonly IsrProposal[]): Promise<void> {
+    assert(!this.#isRepairing, "concurrent epoch repairs would raise epochs twice");
     const { logger, rebuild, source } = this.#options;
     const own = source.image;
     this.#isRepairing = true;

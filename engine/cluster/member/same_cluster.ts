@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
@@ -80,6 +81,7 @@ export class SameCluster {
     const advice = "format a new directory with that id, or correct controller.quorum.*";
     const text = `${who} data directory, ${clusterId}: ${advice}`;
     this.#strangers++;
+    assert(this.#strangers <= others.length, "a foreign controller is counted twice", address);
     const votersLeft = others.length + 1 - this.#strangers;
     if (2 * votersLeft > others.length + 1) logger.warn(text);
     else this.#failure.reject(new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text));

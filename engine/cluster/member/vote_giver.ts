@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -118,6 +119,7 @@ export class VoteGiver {
   }
 
   async #carryOut({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
+    assert(this.#isBusy, "a voter change is not serialized", kind, id);
     const { clusterId, logger, quorum: { requests }, rules } = this.#options;
     const voter = { clusterId, voterId: id, voterDirectoryId: directoryId };
     const listeners = [...rules.endpointsOf(id)];

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -243,6 +244,7 @@ export class ChunkCache {
   ): Promise<void> {
     await writing?.catch(onlyKafkaErrors);
     this.usedBytes -= bytes;
+    assert(this.usedBytes >= this.#storedBytes, "a reservation is released twice", this.usedBytes, this.#storedBytes);
     if (writing !== undefined) folder.removeFile(file);
   }
 
@@ -250,6 +252,7 @@ export class ChunkCache {
     for (const key of entry.keys) this.#byKey.set(key, entry);
     this.#unfinished.set(entry.chunk.file, entry);
     this.#storedBytes += entry.chunk.readableBytes;
+    assert(this.#storedBytes <= this.usedBytes, "a chunk has no reservation", this.#storedBytes, this.usedBytes);
   }
 
   #dropAll(): void {
@@ -258,6 +261,7 @@ export class ChunkCache {
   }
 
   #drop({ chunk: { file, readableBytes }, keys }: Entry): void {
+    assert(this.#unfinished.has(file) !== this.#finished.has(file), "a chunk is not in exactly one LRU list");
     for (const key of keys) this.#byKey.delete(key);
     this.#unfinished.delete(file);
     this.#finished.delete(file);

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { PendingRead } from "../../storage/segment/pending_read.ts";
 import type { ByteRange } from "../../io/object_store.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
@@ -185,6 +186,7 @@ export class Downloads {
     room: Promise<void>,
   ): Promise<void> {
     const keys = Array.from({ length: end - first }, (_, at) => sliceKey(outline, first + at));
+    assert(!keys.some((key) => this.#arriving.has(key)), "concurrent downloads of one slice", first, end);
     const load = async (): Promise<void> => {
       await room;
       await this.#loadChunk(outline, outline.slices.place(first, end), keys);

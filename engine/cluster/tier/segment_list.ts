@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { SegmentEvent } from "./metadata_records.ts";
@@ -85,6 +86,7 @@ export class SegmentList {
 
   /** Returns the finished segments of any lineage that contain `offset`. */
   covering(offset: number): RemoteSegment[] {
+    assert(this.#reach.length === this.finished.length, "the search index does not match the segments");
     const first = countWhile(this.#reach, (reach) => reach <= offset);
     const near = this.finished.slice(first, this.#countUpTo(offset));
     return near.filter(({ nextOffset }) => nextOffset > offset);

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { isOffloaded } from "../../core/config/log_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -207,6 +208,8 @@ export class TieredReplica {
   }
 
   #upload(uncopied: Uncopied, leads: () => boolean): Promise<RemoteSegment> {
+    assert(this.history.survey !== null, "an upload without a survey in this leader epoch");
+    assert(uncopied.nextOffset <= this.partition.lastStableOffset, "an upload past the last stable offset");
     const { log } = this;
     return uploadSegment(this.#context, this.#catalog, {
       ...uncopied,
