@@ -10,15 +10,15 @@ import type { Dialer } from "../../io/tcp_stream.ts";
 import type { Credentials } from "./sasl_login.ts";
 import { tokenSource } from "./token_source.ts";
 
-/** How a client reaches a listener that is not PLAINTEXT: what `Client.connect` takes of it. */
+/** The TLS and SASL options of `Client.connect`. */
 export interface ClientSecurity {
   readonly dialer?: Dialer;
   readonly login?: Credentials;
 }
 
 /**
- * Reads what Kafka's clients have in a client.properties: `security.protocol`, `sasl.*`, `ssl.*`. What else
- * is there is about other things. Throws UsageError with one line, which holds no password.
+ * Reads `security.protocol`, `sasl.*` and `ssl.*` from a Kafka client.properties and ignores other keys. Throws a
+ * one-line UsageError that contains no password.
  */
 export function readClientSecurity(textOf: SettingText): ClientSecurity {
   const named = (textOf("security.protocol") ?? "PLAINTEXT").trim();

@@ -9,7 +9,7 @@ const CLIENT_FILE = "the file of --command-config";
 export const LOGIN_ADVICE =
   `its listener may require SASL: set security.protocol and the sasl properties in ${CLIENT_FILE}`;
 
-/** One line for the failures at all bootstrap servers. A server that answered says more than a dead one. */
+/** One line for the failures at all bootstrap servers. A server that responded says more than a dead one. */
 export function connectFailureText(failures: readonly ConnectionLost[], security: ClientSecurity): string {
   const failure = failures.find((one) => one instanceof HandshakeFailed || one instanceof ConnectionClosed) ??
     failures.at(-1)!;

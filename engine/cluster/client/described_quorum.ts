@@ -12,7 +12,7 @@ const METADATA_TOPIC = "__cluster_metadata";
 
 type DescribedPartition = ValueOf<typeof describeQuorumResponse>["topics"][number]["partitions"][number];
 
-/** The controllers, and who else follows the metadata log. */
+/** Describes the voters and observers of the metadata log. */
 export async function describeQuorum(cluster: Pick<Cluster, "any">) {
   const about = await cluster.any(
     { request: describeClusterRequest, response: describeClusterResponse },
@@ -56,13 +56,13 @@ export type DescribedQuorum = Awaited<ReturnType<typeof describeQuorum>>;
 /** A voter fetches several times a second. */
 const SILENCE_MS_MAX = 5_000;
 
-/** Whether the voter leads, or takes what the leader writes. */
+/** Whether the voter is the leader or has recently fetched from it. */
 export function isFollowing(quorum: DescribedQuorum, voter: DescribedQuorum["voters"][number]): boolean {
   const leader = quorum.voters.find(({ id }) => id === quorum.leaderId);
   return leader !== undefined && leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX;
 }
 
-/** The voters stand in everybody's properties (kraft.version 0). */
+/** Whether the voters are statically configured (kraft.version 0). */
 export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
   return voters.some(({ directoryId }) => directoryId === ZERO_UUID);
 }
@@ -70,7 +70,7 @@ export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
 const PASSING: readonly ErrorCode[] =
   [ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT];
 
-/** A node is away, another controller takes over, or the last change of voters is on its way. */
+/** Whether the error is transient: a node is down, or a controller failover or a voter change is in progress. */
 export function mayPass(error: unknown): error is Error {
   return error instanceof ConnectionLost || error instanceof KafkaError && PASSING.includes(error.errorCode);
 }

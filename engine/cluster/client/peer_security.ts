@@ -9,8 +9,8 @@ import type { ClientSecurity } from "./client_security.ts";
 import { ConnectionLost, HostUnknown } from "./connection_lost.ts";
 
 /**
- * How this node reaches the other brokers: by their listener of the same name, with the key of its own, as
- * the user that this one's `sasl.jaas.config` names. Throws UsageError.
+ * The security for connections to other brokers. It uses the key and the `sasl.jaas.config` of this node's inter-broker
+ * listener. Throws UsageError.
  */
 export function securityTowardsBrokers(config: ConfigTexts): ClientSecurity {
   const { interBrokerListener } = quorumPlace(config);
@@ -24,8 +24,8 @@ export function securityTowardsControllers(config: ConfigTexts): ClientSecurity 
 }
 
 /**
- * For each new connection, the security under the configuration of the moment. While the values that were set
- * at run time do not work, those before them stay. Throws UsageError for those of the start.
+ * Returns a getter for the security under the current configuration. If dynamic values are invalid, the previous ones
+ * stay in effect. Throws UsageError if the startup values are invalid.
  */
 export function followSecurity(
   towards: (config: ConfigTexts) => ClientSecurity,
@@ -47,7 +47,7 @@ export function followSecurity(
 function securityTowards(config: ConfigTexts, listener: string, mechanismSetting: string): ClientSecurity {
   const prefix = `listener.name.${listener.toLowerCase()}.`;
   const mechanism = config.effectiveText(mechanismSetting) ?? "GSSAPI";
-  // A controllers' listener that the map does not name is in the clear, as for Kafka.
+  // As in Kafka, a controller listener that is missing from the map is PLAINTEXT.
   const protocol = protocolOf(listener, config.effectiveText("listener.security.protocol.map") ?? "");
   const own = new Map<string, string | null>([
     ["security.protocol", protocol ?? "PLAINTEXT"],
@@ -64,7 +64,7 @@ function securityTowards(config: ConfigTexts, listener: string, mechanismSetting
   }
 }
 
-/** Rejects with ConnectionLost, also when the node does not let this one in: its settings may change. */
+/** Rejects with ConnectionLost even if authentication fails, because the peer's settings may change. */
 export async function connectPeer(options: ClientOptions, security: ClientSecurity): Promise<Client> {
   try {
     return await Client.connect({ ...options, ...security });

@@ -15,7 +15,6 @@ import type { MechanismName } from "../../core/config/listener_security.ts";
 import { escapedName, readServerFinal, readServerFirst } from "../../core/model/scram_message.ts";
 import type { TokenSource } from "./token_source.ts";
 
-/** Who logs in, and how. */
 export type Credentials = PasswordCredentials | TokenCredentials;
 
 interface PasswordCredentials {
@@ -31,7 +30,7 @@ interface TokenCredentials {
   readonly token: TokenSource;
 }
 
-/** Sends one token and gives the answer to it. Rejects when the server refuses. */
+/** Sends one SASL token and returns the response. Rejects if the server refuses it. */
 type SendToken = (token: Uint8Array) => Promise<Uint8Array>;
 
 /** Throws when the server cannot prove that it knows the password, too. */
@@ -67,11 +66,11 @@ function loginFailed(reason: string): KafkaError {
   return new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, reason);
 }
 
-/** RFC 7628: who is refused is told so in JSON, and hears the error once he has answered with a byte. */
+/** RFC 7628: the server rejects a token with JSON, and sends the error once the client replies with one byte. */
 async function sendToken(token: string, send: SendToken): Promise<void> {
   const answer = await send(Buffer.from(`n,,\x01auth=Bearer ${token}\x01\x01`));
   if (answer.length > 0) await send(Buffer.from([1]));
 }
 
-/** More would keep this process busy for a server that nobody has come to trust. */
+/** Limits the CPU time that an unauthenticated server can demand of this process. */
 const ITERATIONS_MAX = 1_000_000;

@@ -15,7 +15,7 @@ const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]/]+))(?::(\d{1,5}))?\/?$/;
 /** Digits alone are a port without its host, which the resolver would take for an IPv4 address. */
 const HOST_ALONE = /^(?!\d+$)[\w.-]+$/;
 
-/** The addresses in `[SCHEME://]HOST[:PORT],...`; an IPv6 host stands in brackets. Throws UsageError. */
+/** The addresses in `[SCHEME://]HOST[:PORT],...`; an IPv6 host is in brackets. Throws UsageError. */
 export function parseServers(text: string): ServerAddress[] {
   return text.split(",").map((item) => {
     const [match, bracketed, name, digits] = HOST_AND_PORT.exec(item.trim().replace(SCHEME, "")) ?? [];
@@ -34,8 +34,8 @@ export function protocolOfServers(text: string): SecurityProtocol | undefined {
 }
 
 /**
- * Throws UsageError unless `security` protects at least as much as each scheme asks for. More is fine:
- * Kafka's Java client ignores the scheme, so PLAINTEXT:// stands in files that set another protocol.
+ * Throws UsageError unless `security` protects at least as much as each scheme asks for. More is fine: Kafka's Java
+ * client ignores the scheme, so PLAINTEXT:// appears in files that set another protocol.
  */
 export function checkSchemes(text: string, { dialer, login }: ClientSecurity): void {
   for (const scheme of schemesOf(text)) {

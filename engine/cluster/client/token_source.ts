@@ -3,13 +3,13 @@ import type { SettingText } from "../../core/config/tls_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { askProvider, readFileAt } from "../../io/runtime/web.ts";
 
-/** Gives a token of now: an identity provider makes one for whoever has the secret of a client. */
+/** Returns a current token, from a file or from an identity provider that accepts the client secret. */
 export type TokenSource = () => Promise<string>;
 
 /**
- * What Kafka's `sasl.oauthbearer.token.endpoint.url` says, with the id and the secret from
- * `sasl.oauthbearer.client.credentials.*`, or from the login module's options as older clients have them.
- * Throws UsageError, and the source rejects with it.
+ * Gets tokens from `sasl.oauthbearer.token.endpoint.url`, with the id and the secret from
+ * `sasl.oauthbearer.client.credentials.*`, or from the login module's options as older clients have them. Throws
+ * UsageError, and the source rejects with it.
  */
 export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, string>): TokenSource {
   const key = "sasl.oauthbearer.token.endpoint.url";

@@ -10,14 +10,14 @@ import type { MetadataImage } from "./image.ts";
 import type { ImageDelta } from "./image_delta.ts";
 import { decodeMetadataRecord } from "./records.ts";
 
-/** Of the partitions that one line is about. */
+/** How many partitions one log line lists by name. */
 const NAMED_MAX = 5;
 
 type Line = readonly [level: LogLevel, message: string, fields: LogFields];
 
 /**
- * Tells an operator what a change of the metadata means. Records carry no reasons: these are read from what
- * else the image says, so that every node tells them, whoever's controller decided.
+ * Logs what a metadata change means. Records carry no reasons, so these are inferred from the image. That works on
+ * every node and with any controller implementation.
  */
 export function tellChanges(logger: Logger, image: MetadataImage, delta: ImageDelta): void {
   for (const linesOf of [ofFeatures, ofBrokers, ofTopics, ofConfigs, ofPartitions, ofAccess]) {
@@ -34,7 +34,7 @@ function* ofFeatures(image: MetadataImage, { base }: ImageDelta): Generator<Line
 }
 
 function* ofBrokers(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
-  if (image.brokers.size === 1 && base.brokers.size === 1) return; // it says itself when it starts and stops
+  if (image.brokers.size === 1 && base.brokers.size === 1) return; // it logs its own start and shutdown
   for (const [brokerId, now] of image.brokers) {
     const before = base.brokers.get(brokerId);
     if (before?.incarnationId !== now.incarnationId) {
@@ -86,7 +86,7 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
   }
 }
 
-/** A broker that dies changes thousands of partitions in a few ways: each way is one line. */
+/** A broker failure changes thousands of partitions, so identical changes share one line. */
 function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line> {
   const ways = new Map<string, { line: Line; count: number; names: string[] }>();
   for (const changed of changedPartitions(image, delta)) {
@@ -139,7 +139,7 @@ function whyAway(image: MetadataImage, { now }: ChangedPartition, brokerId: numb
   return broker?.fenced === false ? undefined : `broker ${brokerId} is out of service`;
 }
 
-/** Who may do what. No secret is told. */
+/** Describes changes to credentials, quotas and ACLs, without secrets. */
 function* ofAccess(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
   for (const { before, now } of image.parts.preserved.differencesFrom(base.parts.preserved)) {
     const { kind, value } = decodeMetadataRecord((now ?? before)!);

@@ -8,7 +8,7 @@ export interface ChangedPartition {
   readonly now: PartitionImage;
 }
 
-/** Those that were there before `delta`, and are different now. */
+/** The existing partitions that `delta` changed. */
 export function* changedPartitions(image: MetadataImage, delta: ImageDelta): Generator<ChangedPartition> {
   for (const id of delta.changedTopics) {
     const { name: topic, partitions } = image.topicById(id)!;

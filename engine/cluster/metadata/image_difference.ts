@@ -1,10 +1,7 @@
 import type { MetadataImage } from "./image.ts";
 import { ImageDelta } from "./image_delta.ts";
 
-/**
- * What changed from one image to a later one of the same cluster, when the records between them are not to be
- * had: a snapshot took their place.
- */
+/** The delta between two images of one cluster, for when a snapshot has replaced the records between them. */
 export function imageDifference(before: MetadataImage, after: MetadataImage): ImageDelta {
   const delta = new ImageDelta(before);
   for (const topic of before.topics()) {

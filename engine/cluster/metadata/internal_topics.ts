@@ -15,7 +15,7 @@ export function internalGrowthRefusal(topic: string): string | null {
   );
 }
 
-/** The state is about other topics, so it may go with the last of them. */
+/** An internal topic holds state about other topics, so it may be deleted with the last of them. */
 export function internalDeletionRefusal(
   { config, image }: PlanContext,
   topic: string,
@@ -33,7 +33,7 @@ export function internalDeletionRefusal(
   return `${topic} cannot be deleted while tiered storage is in use: ${state} would be lost.`;
 }
 
-/** What is harmful already does not block other changes, or a repair in steps. */
+/** Rejects only newly harmful configs, so that existing ones block neither other changes nor a stepwise repair. */
 export function internalConfigRefusal(topic: string, before: LogConfig, after: LogConfig): string | null {
   const known = harmfulConfigs(topic, before);
   const added = harmfulConfigs(topic, after).find((each) => !known.includes(each));

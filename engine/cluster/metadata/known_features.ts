@@ -1,17 +1,17 @@
 import type { FeatureRange, MetadataImage } from "./image.ts";
 import { SERVED_FEATURES } from "./record_versions.ts";
 
-/** A node need not know more of the quorum's own feature than the records of its voters. */
+/** To support this feature, a node only has to understand the voter records. */
 export const QUORUM_FEATURE = { name: "kraft.version", minSupportedVersion: 0, maxSupportedVersion: 1 };
 
-/** What a node of a cluster tells of itself. */
+/** The features that a cluster node advertises. */
 export const KNOWN_FEATURES: readonly FeatureRange[] = [
   QUORUM_FEATURE,
   ...Array.from(SERVED_FEATURES, ([name, { max, min }]) =>
     ({ name, minSupportedVersion: min, maxSupportedVersion: max })),
 ];
 
-/** The first node, other than this one, that does not know the feature at this level; for people. */
+/** A message about the first other node that does not support this feature level, or null. */
 export function strangerTo(image: MetadataImage, nodeId: number, name: string, level: number): string | null {
   const nodes = [
     ...Array.from(image.brokers.values(), (node) => ({ ...node, kind: "Broker" })),

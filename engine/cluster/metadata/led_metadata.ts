@@ -13,7 +13,7 @@ import type { MetadataRecord } from "./records.ts";
 export interface LedMetadataOptions {
   readonly clock: Clock;
   readonly crc32c: Crc32c;
-  /** `image`: what is committed. */
+  /** `image` is the committed state. */
   readonly log: { readonly image: MetadataImage; readonly endOffset: Offset };
   readonly epoch: LeaderEpoch;
   /** Puts a batch at the end of the log, and returns its last offset. May throw KafkaError. */
@@ -24,24 +24,24 @@ export interface LedMetadataOptions {
 export interface Change {
   readonly image: MetadataImage;
   readonly delta: ImageDelta;
-  /** Of its batch. */
+  /** The size of the operation's batch. */
   readonly bytes: number;
 }
 
 interface Operation {
   readonly image: MetadataImage;
-  /** Null: somebody only waits for those before. */
+  /** Null if the caller only waits for earlier operations. */
   readonly change: Change | null;
   readonly resolve: (image: MetadataImage) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /**
- * LedMetadata: operations of the active controller on their way through the quorum, be it one of one.
+ * LedMetadata: the active controller's uncommitted operations, also in a quorum of one.
  *
- *   append -> one batch, `latest` -> on the devices of a majority -> resolved, in order
+ *   append -> one batch, `latest` -> durable on a majority -> resolved, in order
  *
- * Owner: the leader, for its epoch; `end` when it leads no more. Errors: KafkaError from `append`.
+ * Owner: the leader, for its epoch; `end` when it loses leadership. Errors: KafkaError from `append`.
  */
 export class LedMetadata {
   readonly #options: LedMetadataOptions;
@@ -84,7 +84,7 @@ export class LedMetadata {
     return new Promise((resolve, reject) => this.#pending.push({ image, change: null, resolve, reject }));
   }
 
-  /** All up to `lastOffset` is committed. `apply` brings a change into `log.image`, if that lacks it. */
+  /** Everything up to `lastOffset` is committed. `apply` brings a change into `log.image`, if that lacks it. */
   committed(lastOffset: Offset, apply?: (change: Change) => void): void {
     for (const { change, image, reject, resolve } of this.#pending.splice(0, this.#countUpTo(lastOffset))) {
       try {
@@ -96,7 +96,7 @@ export class LedMetadata {
     }
   }
 
-  /** The log has lost the batch that ends there. Later operations go with it: they were planned on it. */
+  /** Rejects the operation whose batch the log has lost, and all later ones, which were planned on top of it. */
   takeBack(lastOffset: Offset, error: unknown): void {
     for (const { reject } of this.#pending.splice(this.#countUpTo(lastOffset - 1))) reject(error);
   }

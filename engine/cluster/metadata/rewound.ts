@@ -14,7 +14,7 @@ import type { MetadataRecord } from "./records.ts";
 export const PRODUCER_IDS_SKIPPED = 1_000_000_000;
 export const EPOCHS_SKIPPED = 1000;
 
-/** A file that says that no controller has been active since. The first one appends `skipAhead`. */
+/** A marker file: no controller has been active since the rewind. The first one appends `skipAhead`. */
 export class RewoundMark {
   readonly #disk: Disk;
   readonly #path: string;

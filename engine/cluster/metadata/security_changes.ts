@@ -4,12 +4,12 @@ import { listenerSettingHint } from "../../core/config/ineffective_security.ts";
 import { securityInForce } from "../../core/config/stored_security.ts";
 import type { PlanContext } from "./plans/plan.ts";
 
-/** A null value takes the config back. */
+/** A null value deletes the config. */
 type Changes = ReadonlyMap<string, string | null>;
 
 /**
- * Why this node cannot take these changes of its security settings, or null. `then` is its configuration
- * with them. Key stores and trust stores are loaded for a trial.
+ * Why this node rejects these security changes, or null. `then` is the resulting configuration. Key stores and trust
+ * stores are validated by loading them.
  */
 export function securityChangesRefusal(
   { config, tryTls }: PlanContext,
@@ -32,7 +32,7 @@ export function securityChangesRefusal(
     if (tls === null || tryTls === undefined) continue;
     const touches = (store: RegExp) =>
       changed.some((name) => name.startsWith(prefix) && store.test(name.slice(prefix.length)));
-    // Each by itself: a store that is broken already must not keep the other from being replaced.
+    // Each store is tested separately, so that a broken one does not block replacing the other.
     const problem = (touches(/^ssl\.key/) ? tryTls({ ...tls.settings, truststore: null }) : null) ??
       (touches(/^ssl\.truststore/) ? tryTls({ ...tls.settings, keystore: null }) : null);
     if (problem !== null) return `Listener ${listener} cannot use this: ${problem}`;

@@ -16,7 +16,7 @@ export interface ChannelOptions {
   readonly leader: QuorumLeader;
   /** Rejects with ConnectionLost. */
   readonly connect: (address: ServerAddress) => Promise<Client>;
-  /** A question is given up after this time, whoever should have answered it. */
+  /** The timeout of a request, across all retries and controllers. */
   readonly answerMsMax: number;
   /**
    * While no leader is known, an open connection to the last one is still used. Only for requests that are
@@ -31,22 +31,22 @@ interface Line {
   readonly dialedMs: MonotonicMs;
   /** Null until the connection is established. */
   connected: Client | null;
-  /** Who waits for the connection, or for an answer on it, gets ConnectionLost. */
+  /** Fails the pending connect and all pending requests with ConnectionLost. */
   end(): void;
 }
 
-/** Before a controller is asked again that is not there, or not the active one any more. */
+/** The retry backoff when a controller is unreachable or no longer active. */
 const ASK_AGAIN_MS = 50;
 /** A connect outlives requests with a shorter timeout, or a slow handshake or login could never finish. */
 const CONNECT_MS_MIN = 2_000;
 
 /**
- * ControllerChannel: questions to the active controller, over one connection, in their order. When another
- * controller takes over, what is unanswered is asked there.
+ * ControllerChannel: sends requests to the active controller, in order, over one connection. After a failover it
+ * resends pending requests to the new controller.
  *
- * Owner: whoever has a kind of question: a controller answers a connection's requests one by one, and a
- * heartbeat must not wait for the making of a thousand topics. Errors: KafkaError REQUEST_TIMED_OUT when no
- * controller answers in time; what was asked may or may not have happened then, but is not sent later.
+ * Owner: the sender of one kind of request, because a controller handles a connection's requests one by one, and a
+ * heartbeat must not wait for the creation of a thousand topics. Errors: KafkaError REQUEST_TIMED_OUT when no
+ * controller responds in time; the request may or may not have taken effect, but is not sent later.
  */
 export class ControllerChannel {
   readonly #options: ChannelOptions;
@@ -57,13 +57,13 @@ export class ControllerChannel {
   constructor(options: ChannelOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
-    // One that is frozen or cut off closes nothing.
+    // A frozen or partitioned controller does not close its connections.
     options.leader.onConfirmed((address) => {
       if (this.#line !== null && !isSame(this.#line.address, address)) this.#hangUp();
     });
   }
 
-  /** By API key, what the controller that was asked last serves; null before the first request. */
+  /** The API versions of the last controller used, by API key; null before the first request. */
   get lastVersions(): ReadonlyMap<number, VersionRange> | null {
     return this.#lastVersions;
   }
@@ -151,7 +151,7 @@ export class ControllerChannel {
     if (known !== null && isSame(known.address, address)) {
       const client = await known.client.catch(ignore);
       if (client?.isLost === false) return client;
-      // Another may have connected meanwhile, or hung up.
+      // Another caller may have connected or disconnected meanwhile.
       if (this.#line !== known) return this.#client();
     }
     this.#hangUp();

@@ -31,12 +31,12 @@ export class FollowedLog extends RaftLog {
     this.#state = state;
   }
 
-  /** All that is known to be committed. */
+  /** The committed metadata. */
   get image(): MetadataImage {
     return this.#state.image;
   }
 
-  /** What is committed ends inside a metadata transaction. */
+  /** Whether the committed log ends inside a metadata transaction. */
   get isInTransaction(): boolean {
     return this.#state.replay.isInTransaction;
   }
@@ -49,8 +49,8 @@ export class FollowedLog extends RaftLog {
   }
 
   /**
-   * Keeps who led the quorum last, as Kafka's observers do. It also tells whoever opens the directory later
-   * that this log has other owners. False: there is no log yet.
+   * Persists the latest quorum leader, as Kafka's observers do. The file also shows a later start that this log belongs
+   * to a quorum. Returns false if there is no log yet or the disk has failed.
    */
   noteLeader(leaderId: number, leaderEpoch: number, voterIds: readonly number[]): boolean {
     return this.storeFile(QUORUM_STATE_FILE, formatQuorumState({

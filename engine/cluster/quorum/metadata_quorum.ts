@@ -8,21 +8,21 @@ import type { LeaderListener, Predecessor } from "../raft/raft_voter.ts";
 import type { ImageListener } from "./followed_log.ts";
 import type { QuorumRequests } from "../raft/quorum_requests.ts";
 
-/** The metadata log as the leader of the quorum has it. */
+/** The quorum leader's view of the metadata log. */
 export interface LedLog {
-  /** All operations so far, those on their way included: what the next one is planned on. */
+  /** The image including uncommitted operations. The next operation is planned on it. */
   readonly latest: MetadataImage;
   readonly nextOffset: Offset;
   /**
-   * One operation, one batch. Resolves when a majority has it on its devices; rejects with KafkaError
-   * NOT_CONTROLLER when this node leads no more, and the records may be committed or not.
+   * Appends one operation as one batch, and resolves when it is durable on a majority. Rejects with KafkaError
+   * NOT_CONTROLLER if this node loses leadership; the records may or may not be committed then.
    */
   append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
   /** The same for all operations so far. */
   settled(): Promise<MetadataImage>;
 }
 
-/** Who decides for the cluster while this node leads. */
+/** Acts as the active controller while this node leads the quorum. */
 export interface LeadershipListener {
   /** Everything committed before is in `log.latest`. */
   begin(epoch: number, log: LedLog, predecessor?: Predecessor): void;
@@ -31,26 +31,26 @@ export interface LeadershipListener {
 
 /** The quorum that keeps the metadata log, as one of its voters sees it; that may be the only one. */
 export interface MetadataQuorum {
-  /** Who leads, as far as is known here; -1: nobody. */
+  /** The leader id is -1 if no leader is known. */
   readonly leaderId: number;
   readonly epoch: number;
-  /** All that is known to be committed. */
+  /** The committed metadata. */
   readonly image: MetadataImage;
   /** Bytes of the log. */
   readonly sizeBytes: number;
-  /** What other voters, and those who follow without a vote, ask of this one. */
+  /** Handles requests from other voters and from observers. */
   readonly requests: QuorumRequests;
-  /** Rejects when this node can be no part of the quorum any more, with the reason. */
+  /** Rejects, with the reason, when this node has to leave the quorum. */
   readonly failed: Promise<never>;
-  /** Those who have a vote, by their ids, and where they listen. */
+  /** The voters' addresses, by node id. */
   readonly controllers: ReadonlyMap<number, ServerAddress>;
-  /** The same with their directories. */
+  /** The voters' node ids and directory ids. */
   readonly voters: readonly ReplicaKey[];
-  /** Null: nobody leads, or it is not known where. */
+  /** Null if the leader or its address is unknown. */
   readonly leaderAddress: ServerAddress | null;
-  /** The level of the feature kraft.version: from 1 on the log says who has a vote. */
+  /** The level of kraft.version. From 1 on, the log defines the voters. */
   readonly kraftVersion: number;
-  /** Raises it to 1, for good. Rejects with KafkaError. */
+  /** Raises kraft.version to 1, irreversibly. Rejects with KafkaError. */
   makeVotersChangeable(): Promise<void>;
   /** See MetadataSource. No effect on the leader, whose epochs are the reference. */
   raiseEpochs(lags: readonly EpochLag[]): void;
@@ -59,6 +59,6 @@ export interface MetadataQuorum {
   /** Called after each change of `leaderId` or `epoch`. */
   onLeader(listener: LeaderListener): void;
   start(): void;
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if a write failed. */
   close(): Promise<boolean>;
 }

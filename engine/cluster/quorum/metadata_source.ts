@@ -2,12 +2,9 @@ import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 
-/**
- * Where a broker has the metadata of its cluster from: fetched from the controllers (QuorumObserver), or kept
- * in this process by one of them.
- */
+/** A broker's source of cluster metadata: a QuorumObserver, or a controller in the same process. */
 export interface MetadataSource {
-  /** All that is known to be committed. */
+  /** The committed metadata. */
   readonly image: MetadataImage;
   readonly sizeBytes: number;
   /** The level of the feature kraft.version, which is in no image. */
@@ -18,10 +15,10 @@ export interface MetadataSource {
   start(): void;
   /** Called after every commit from now on. One listener. */
   onCommit(listener: (image: MetadataImage, delta: ImageDelta) => void): void;
-  /** Resolves when the image is as wanted. */
+  /** Resolves when the local image satisfies `isWanted`. */
   until(isWanted: (image: MetadataImage) => boolean): Promise<void>;
   /** Corrects partition epochs that are lower here than at the active controller. */
   raiseEpochs(lags: readonly EpochLag[]): void;
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if a write failed. */
   close(): Promise<boolean>;
 }

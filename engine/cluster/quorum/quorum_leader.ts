@@ -1,10 +1,10 @@
 import type { ServerAddress } from "../raft/peers.ts";
 
 /**
- * QuorumLeader: which controller is the active one, as far as this node has heard.
+ * QuorumLeader: this node's view of which controller is active.
  *
- * Owner: the connection to one cluster; the observer of the metadata log finds out, everybody else waits
- * for that. Errors: none.
+ * Owner: the connection to one cluster; the observer of the metadata log updates it, and other users wait for it.
+ * Errors: none.
  */
 export class QuorumLeader {
   #epoch = 0;
@@ -14,29 +14,29 @@ export class QuorumLeader {
   #waiting: ((address: ServerAddress) => void)[] = [];
   readonly #listeners: ((address: ServerAddress) => void)[] = [];
 
-  /** The highest epoch of the quorum that was heard of. */
+  /** The highest quorum epoch seen. */
   get epoch(): number {
     return this.#epoch;
   }
 
-  /** For people, while nobody is known to lead. */
+  /** Explains in error messages why no leader is known. */
   get whyUnknown(): string {
     return this.#whyUnknown;
   }
 
-  /** Null: nobody is known to lead. */
+  /** Null if no leader is known. */
   get address(): ServerAddress | null {
     return this.#known;
   }
 
-  /** Returns whether that is news: a later epoch, or the leader of the current one. */
+  /** Returns whether the information is new: a later epoch, or the leader of the current one. */
   heard(epoch: number, leaderId: number): boolean {
     const isNews = epoch > this.#epoch || (epoch === this.#epoch && this.#leaderId < 0 && leaderId >= 0);
     if (isNews) [this.#epoch, this.#leaderId] = [epoch, leaderId];
     return isNews;
   }
 
-  /** It answers as the leader does. */
+  /** Records that the controller at `address` responded as the leader. */
   confirm(address: ServerAddress): void {
     this.#known = address;
     this.#whyUnknown = `the one at ${address.host}:${address.port} takes too long`;
@@ -46,18 +46,18 @@ export class QuorumLeader {
     for (const listener of this.#listeners) listener(address);
   }
 
-  /** Called whenever one answers as the leader, be it the same as before. */
+  /** The listener runs on every `confirm`, even if the leader is unchanged. */
   onConfirmed(listener: (address: ServerAddress) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Who was asked last does not answer: neither is it known who leads, nor where. */
+  /** Forgets the leader's address until the next `confirm`. */
   lose(why: string): void {
     this.#whyUnknown = why;
     this.#known = null;
   }
 
-  /** Resolves once there is one. */
+  /** Resolves once a leader is confirmed. */
   found(): Promise<ServerAddress> {
     if (this.#known !== null) return Promise.resolve(this.#known);
     return new Promise((resolve) => this.#waiting.push(resolve));

@@ -32,7 +32,7 @@ export interface ObserverSettings {
 export interface ObserverOptions extends RaftLogOptions {
   readonly clock: Clock;
   readonly leader: QuorumLeader;
-  /** The controllers that may be asked, and the voters among them if those are static. */
+  /** The controllers to query, and the voters among them if those are static. */
   readonly servers: readonly ServerAddress[];
   readonly voters: ReadonlyMap<number, ServerAddress>;
   readonly clusterId: string;
@@ -48,7 +48,7 @@ interface Waiting {
   readonly resolve: () => void;
 }
 
-/** What a controller responds that does not lead, or leads in another epoch. */
+/** The errors of a controller that is not the leader, or leads in another epoch. */
 const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.FENCED_LEADER_EPOCH,
@@ -57,11 +57,10 @@ const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * QuorumObserver: a broker's replica of the metadata log, which has no vote (KIP-595, KIP-630). It follows
- * the latest leader that it has heard of, and asks all controllers for as long as that one does not respond.
+ * QuorumObserver: a broker's replica of the metadata log, which has no vote (KIP-595, KIP-630). It follows the latest
+ * known leader, and queries all controllers for as long as that one does not respond.
  *
- * Owner: a broker on its way into a cluster, from `start` to `close`. Errors: `failed`; whatever
- * may pass is tried again.
+ * Owner: a broker that joins a cluster, from `start` to `close`. Errors: `failed`; transient errors are retried.
  */
 export class QuorumObserver implements MetadataSource {
   readonly #options: ObserverOptions;
@@ -88,7 +87,7 @@ export class QuorumObserver implements MetadataSource {
     const failed = (error: Error): void => this.#giveUp(error);
     this.#guard = new HistoryGuard({ ...options, log, failed, voterCount: () => servers.length });
     options.leader.heard(log.lastEpoch, NOBODY);
-    this.failed.catch(() => {}); // it is logged, whether or not somebody waits
+    this.failed.catch(() => {}); // the failure is logged even if no caller awaits it
   }
 
   get image(): MetadataImage {
@@ -117,7 +116,7 @@ export class QuorumObserver implements MetadataSource {
     this.#listener = listener;
   }
 
-  /** Resolves when the image is as wanted. */
+  /** Resolves when the local image satisfies `isWanted`. */
   until(isWanted: (image: MetadataImage) => boolean): Promise<void> {
     if (isWanted(this.image)) return Promise.resolve();
     const here = new Promise<void>((resolve) => this.#waiting.push({ isWanted, resolve }));
@@ -128,7 +127,7 @@ export class QuorumObserver implements MetadataSource {
     if (!this.#isStopped) this.#log.raiseEpochs(lags);
   }
 
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if a write failed. */
   async close(): Promise<boolean> {
     this.#stop();
     await this.#logWork;

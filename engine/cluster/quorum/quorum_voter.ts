@@ -61,10 +61,10 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
     };
   }
 
-  /** The last leader has left its changes half done. */
+  /** Aborts the transaction that the previous leader left open. */
   #abortTransaction(metadata: LedMetadata): void {
     const value = { reason: "the active controller was replaced" };
     const aborted = metadata.append([{ kind: "abortTransaction", version: 0, value }]);
-    aborted.catch((error: Error) => this.#options.logger.warn(error.message)); // the next leader does it
+    aborted.catch((error: Error) => this.#options.logger.warn(error.message)); // the next leader aborts it
   }
 }

@@ -14,7 +14,7 @@ import type { SnapshotId } from "../raft/snapshot_file.ts";
 import { takeSnapshot } from "../raft/take_snapshot.ts";
 
 export interface Rebuilding {
-  /** To the active controller. */
+  /** A connection to the active controller. */
   readonly client: Client;
   readonly clusterId: string;
   readonly leaderEpoch: number;

@@ -8,13 +8,13 @@ import { NOBODY } from "./election.ts";
 import type { Ballot } from "./election.ts";
 import { ReplacedFile } from "./replaced_file.ts";
 
-/** How the quorum is written down beside the ballot. */
+/** The file version and voter list that are stored with the ballot. */
 export interface BallotFormat {
   readonly version: 0 | 1;
   readonly voterIds: readonly number[];
 }
 
-/** Null: there is none. Throws DataDirectoryError. */
+/** Returns null if the file is missing. Throws DataDirectoryError. */
 export function readBallotFile(disk: Disk, dir: string): QuorumState | null {
   const path = `${dir}/${QUORUM_STATE_FILE}`;
   const bytes = disk.readAll(path);
@@ -28,10 +28,10 @@ export function readBallotFile(disk: Disk, dir: string): QuorumState | null {
 }
 
 /**
- * BallotBox: the ballot of one voter on its device. Whatever follows from a ballot is told to others when
- * `settled` has resolved: after a loss of power the node would vote anew.
+ * BallotBox: persists one voter's ballot. Messages that depend on the ballot must wait for `settled`, or the node could
+ * vote twice after a power loss.
  *
- * Owner: one RaftVoter. Errors: `settled` rejects with a DiskFault, for good.
+ * Owner: one RaftVoter. Errors: `settled` rejects with a DiskFault from the first failure on.
  */
 export class BallotBox {
   readonly #disk: Disk;
@@ -44,7 +44,7 @@ export class BallotBox {
     this.#file = new ReplacedFile(disk, `${dir}/${QUORUM_STATE_FILE}`);
   }
 
-  /** `lastEpoch`: that of the log, which may have been written where the file was lost. */
+  /** `lastEpoch` is the log's last epoch, which applies if the file is missing or older. */
   read(lastEpoch: number): Ballot {
     const stored = readBallotFile(this.#disk, this.#dir);
     if (stored === null || stored.leaderEpoch < lastEpoch) {
@@ -70,7 +70,7 @@ export class BallotBox {
     return this.#file.isWriting;
   }
 
-  /** Resolves when the last ballot that was given is on the device. */
+  /** Resolves when the latest ballot is durable. */
   async settled(): Promise<void> {
     await this.#file.settled();
   }

@@ -14,7 +14,7 @@ export interface CampaignOptions {
   readonly self: ReplicaKey;
   readonly epoch: number;
   readonly isPreVote: boolean;
-  /** Of this node's log. */
+  /** The last epoch and end offset of this node's log. */
   readonly lastEpoch: number;
   readonly endOffset: number;
   /** The other voters. */
@@ -26,11 +26,11 @@ export interface CampaignOptions {
 }
 
 const VOTE = { request: voteRequest, response: voteResponse };
-/** Before that nobody is asked beforehand whether he would vote. */
+/** The first version of Vote that supports pre-vote. */
 const PRE_VOTE_SINCE = 2;
 
 /**
- * Campaign: one voter asks the others for their votes, each until it has answered.
+ * Campaign: requests the other voters' votes, and retries each request until it gets a decision.
  *
  * Owner: one RaftVoter, for one epoch, until `end`. Errors: none.
  */
@@ -65,7 +65,7 @@ export class Campaign {
     }
   }
 
-  /** Null: it cannot say now. */
+  /** Returns null if the voter gave no decision. */
   async #votes(voter: ReplicaKey): Promise<boolean | null> {
     const { clusterId, endOffset, epoch, guard, isPreVote, lastEpoch, peers, self, take } = this.#options;
     const client = await peers.connected(voter.id, "elections");

@@ -16,12 +16,12 @@ export function readCommitMark(disk: Disk, folder: string): number {
 }
 
 /**
- * CommitMark: records an offset below which the log is committed and fsynced. The next start then knows that
- * an unreadable batch below it is damage and not a torn write.
+ * CommitMark: records an offset below which the log is committed and fsynced. The next start then knows that an
+ * unreadable batch below it is damage and not a torn write.
  *
  * The file is overwritten in place and never fsynced, because an older value is still true.
  *
- * Owner: one log, until `close`. Errors: none; the log meets a failing disk by itself.
+ * Owner: one log, until `close`. Errors: none; the log detects a failing disk itself.
  */
 export class CommitMark {
   readonly #file: DiskFile;

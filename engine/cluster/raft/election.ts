@@ -7,21 +7,21 @@ import type { Uuid } from "../../core/base/uuid.ts";
 /** One data directory of one node: a node whose disk was replaced is another replica. */
 export interface ReplicaKey {
   readonly id: number;
-  /** ZERO_UUID where voters are known by their numbers alone. */
+  /** ZERO_UUID if voters are identified by node id only. */
   readonly directoryId: Uuid;
 }
 
-/** What a voter must never forget: it is on the device before anybody hears of it. */
+/** A voter's persistent state. It is durable before any peer learns of it. */
 export interface Ballot {
   readonly epoch: number;
-  /** Who leads in this epoch; NOBODY: it is not known. */
+  /** The leader of this epoch, or NOBODY if unknown. */
   readonly leaderId: number;
-  /** Whom this node gave its vote in this epoch. */
+  /** The candidate that this node voted for in this epoch. */
   readonly voted: ReplicaKey | null;
 }
 
 /**
- * The part that one node has in the quorum (KIP-595, KIP-996).
+ * A node's role in the quorum (KIP-595, KIP-996).
  *
  *   unattached, follower -- silence --> prospective -- most would vote --> candidate -- most do --> leader
  *        ^        ^-------- most would not ---'   ^-------- too few do -------'                       |
@@ -31,53 +31,53 @@ export type Role = "unattached" | "prospective" | "candidate" | "follower" | "le
 
 export interface Election extends Ballot {
   readonly role: Role;
-  /** A prospective's or candidate's voters that have answered, itself among them. */
+  /** The voters that have responded to a prospective or candidate, including itself. */
   readonly granting: readonly number[];
   readonly refusing: readonly number[];
-  /** A follower that has reached its leader keeps faith with it. */
+  /** Whether this follower has reached its leader. If so, it rejects pre-votes. */
   readonly isServed: boolean;
 }
 
-/** Whose decisions these are, and who has a vote. */
+/** The local replica and the current voters. */
 export interface Electorate {
   readonly self: ReplicaKey;
   readonly voters: readonly ReplicaKey[];
   /**
-   * Also of a node that has lost its vote, as long as that may not be committed: it can be the only one whose
-   * log says so, and nobody else could win.
+   * Whether this node may be a candidate. A removed voter may while its removal is possibly uncommitted: its log can be
+   * the only one with that record, and then no other node could win.
    */
   readonly mayStand: boolean;
 }
 
 export interface VoteRequest {
   readonly candidate: ReplicaKey;
-  /** Only whether it would get the vote: nothing is promised. */
+  /** A pre-vote is not binding. */
   readonly isPreVote: boolean;
-  /** Its log has all that this one has. */
+  /** Whether the candidate's log is at least as up to date as the local one: by epoch, then by offset. */
   readonly isUpToDate: boolean;
 }
 
 export type ElectionEvent =
-  /** Any message tells the epoch of its sender, and who leads there. */
+  /** Every message carries its sender's epoch and the leader of that epoch. */
   | { readonly kind: "heard"; readonly epoch: number; readonly leaderId: number }
-  /** An answer to this node's own request, of this epoch. */
+  /** A response to this node's vote request in this epoch. */
   | { readonly kind: "vote"; readonly from: number; readonly isGranted: boolean; readonly isPreVote: boolean }
-  /** The leader has answered a fetch. */
+  /** The leader has responded to a fetch. */
   | { readonly kind: "served" }
   /** The follower's leader is dead for certain. */
   | { readonly kind: "deserted" }
-  /** What the role waits for did not come: a leader, votes, or as the leader the fetches of a majority. */
+  /** The role timed out waiting for a leader, for votes or, as the leader, for fetches from a majority. */
   | { readonly kind: "timeout" }
-  /** The leader is to stop. */
+  /** The leader must step down. */
   | { readonly kind: "resign" };
 
 export const NOBODY = -1;
 
 const NO_VOTES = { granting: [], refusing: [], isServed: false } as const;
 
-/** Where a node begins that knows what it has voted. */
+/** The initial state of a node with this stored ballot. */
 export function restored(ballot: Ballot, { self }: Electorate): Election {
-  // It may have told others records that its device has not, and must write no others under the same epoch.
+  // The node may have replicated records that its disk lost, so it must not write again in that epoch.
   if (ballot.leaderId === self.id) return { ...ballot, ...NO_VOTES, role: "resigned" };
   return { ...ballot, ...NO_VOTES, role: ballot.leaderId === NOBODY ? "unattached" : "follower" };
 }
@@ -168,7 +168,7 @@ function heard(before: Election, epoch: number, leaderId: number, { self }: Elec
     case "stay": return before;
     case "unknown leader": return { ...NO_VOTES, role: "unattached", epoch, leaderId: NOBODY, voted };
     case "follow": return { ...NO_VOTES, role: "follower", epoch, leaderId, voted };
-    // Its disk was lost with the vote for itself.
+    // The node lost its disk, and with it the vote for itself.
     case "forgotten lead": return { ...NO_VOTES, role: "resigned", epoch, leaderId, voted: self };
   }
 }
@@ -181,11 +181,11 @@ interface VoteFacts extends Readonly<Record<string, boolean>> {
   readonly hasVoted: boolean;
   readonly hasVotedForIt: boolean;
   readonly knowsLeader: boolean;
-  /** It leads, or has reached who does. */
+  /** This node is the leader or has reached it. */
   readonly isContent: boolean;
 }
 
-/** One vote an epoch, and only for a log that has all that may be committed. */
+/** A node votes once per epoch, and only for a log that has every possibly committed record. */
 export const VERDICTS: readonly Row<Verdict, VoteFacts>[] = [
   { name: "would", when: { isPreVote: true, isUpToDate: true, isContent: false } },
   { name: "refuse", when: { isPreVote: true, isUpToDate: true, isContent: true } },
@@ -197,7 +197,7 @@ export const VERDICTS: readonly Row<Verdict, VoteFacts>[] = [
   { name: "vote", when: { isPreVote: false, hasVoted: false, knowsLeader: false, isUpToDate: true } },
 ];
 
-/** For a request of this node's own epoch: a later one was heard before. */
+/** The request must be of this node's epoch: the caller has already applied a later one. */
 export function answerVote(
   before: Election,
   { candidate, isPreVote, isUpToDate }: VoteRequest,
@@ -215,7 +215,7 @@ export function answerVote(
   return { isGranted: verdict !== "refuse", next };
 }
 
-/** Files of older formats know the number only. */
+/** Older file formats have only the node id, so an unknown directory id matches any. */
 export function isSameReplica(one: ReplicaKey, other: ReplicaKey): boolean {
   const isKnown = one.directoryId !== ZERO_UUID && other.directoryId !== ZERO_UUID;
   return one.id === other.id && (!isKnown || one.directoryId === other.directoryId);
@@ -223,21 +223,21 @@ export function isSameReplica(one: ReplicaKey, other: ReplicaKey): boolean {
 
 type Move = "stay" | "look around" | "ask whether" | "give way" | "resign" | "next epoch";
 
-/** By role: of a node that may stand, and of one that may not. */
+/** By role: the transition if the node may be a candidate, and the one if it may not. */
 const AFTER_TIMEOUT: Readonly<Record<Role, readonly [Move, Move]>> = {
   unattached: ["ask whether", "stay"],
   follower: ["ask whether", "look around"],
   prospective: ["give way", "give way"],
   candidate: ["ask whether", "give way"],
   leader: ["resign", "resign"],
-  // In its old epoch it could follow nobody but itself.
+  // The node led its old epoch, so it cannot follow another node in it.
   resigned: ["next epoch", "next epoch"],
 };
 
 function moved(before: Election, move: Move, electorate: Electorate): Election {
   switch (move) {
     case "stay": return before;
-    // Nobody tells it of another leader.
+    // A new leader may not notify this node, so the node has to search.
     case "look around": return { ...before, ...NO_VOTES, role: "unattached", leaderId: NOBODY };
     case "ask whether":
       return advanced({ ...before, ...ownVote(electorate), role: "prospective" }, electorate);
@@ -252,7 +252,7 @@ function ownVote(electorate: Electorate) {
   return { granting: hasVote(electorate) ? [electorate.self.id] : [], refusing: [], isServed: false };
 }
 
-/** Back to the leader that it knows, who may be there again. */
+/** Returns to the known leader, if any, which may be reachable again. */
 function withdrawn(before: Election): Election {
   return { ...before, ...NO_VOTES, role: before.leaderId === NOBODY ? "unattached" : "follower" };
 }
@@ -270,7 +270,7 @@ function counted(
   return advanced({ ...before, granting, refusing }, electorate);
 }
 
-/** Who has a majority goes on. A prospective that cannot have one gives way; a candidate waits its time. */
+/** Advances on a majority. A prospective that cannot get one withdraws; a candidate waits for its timeout. */
 function advanced(election: Election, electorate: Electorate): Election {
   const { self, voters } = electorate;
   const isWon = isMajority(election.granting.length, voters);

@@ -23,7 +23,7 @@ export interface LogFetch {
   readonly history?: Uint8Array | null;
 }
 
-/** The leader counts the fetch offset of this replica for nothing. */
+/** The leader does not treat this replica's fetch offset as an acknowledgement. */
 export const NO_REPLICA: ReplicaKey = { id: -1, directoryId: ZERO_UUID };
 
 const FETCH = { request: fetchRequest, response: fetchResponse };

@@ -41,42 +41,42 @@ export interface FollowingOptions {
   readonly fetchBytesMax: number;
   readonly snapshotBytesMax: number;
   readonly retryMs: number;
-  /** Nobody else touches the log until this is done. */
+  /** Runs `work` with exclusive access to the log. */
   readonly exclusively: (work: () => Promise<void>) => Promise<void>;
-  /** The leader has answered as one. */
+  /** Called when the peer responds as the leader. */
   readonly served: () => void;
-  /** True: it has applied all that the leader had committed. False: it needs a snapshot. */
+  /** True: the replica has applied all that the leader had committed. False: it needs a snapshot. */
   readonly caughtUp: (isCaughtUp: boolean) => void;
   /** A fetch has failed, and is retried. `isDead`: the leader's process has just been found dead. */
   readonly interrupted: (error: Error, isDead: boolean) => void;
   readonly heard: (epoch: number, leaderId: number) => void;
-  /** This node cannot follow that leader, whatever it does. */
+  /** Called on an error that no retry can fix. */
   readonly failed: (error: Error) => void;
 }
 
-/** How long the leader may hold an answer back while nothing happens. */
+/** How long the leader may park an idle fetch. */
 const WAIT_MS_MAX = 500;
-/** A leader that was there and turns away so many connections in a row is dead. */
+/** A previously reachable leader counts as dead after this many refused connections in a row. */
 const REFUSALS_MIN = 2;
 /** How often a response that is still arriving counts as a sign of life. */
 const PROGRESS_MS = 300;
 
 /**
- * Following: a replica, with or without a vote, that copies the log of its leader.
+ * Following: a voter or observer that copies the log of its leader.
  *
- *   Fetch -> on the device -> the next Fetch says so -> the leader counts it
+ *   Fetch -> durable -> the next Fetch acknowledges it -> the leader counts it
  *
  * Invariants:
- *  F1  a fetch offset acknowledges everything below it: it is on this device
+ *  F1  a fetch offset acknowledges everything below it: it is durable
  *  F2  nothing is taken from a leader after its epoch
  *  F3  nothing is taken on a connection before the leader has compared both histories on it
  *  F4  a replica is durably "copying" while it has part of the log, and a "member" before a commit counts it
  *
- * While the disk is stalled the voter fetches without its id, which acknowledges nothing. Its broker then
- * still learns who leads its partitions, and does not send clients back to itself.
+ * While the disk is stalled the voter fetches without its id, which acknowledges nothing. Its broker then still learns
+ * who leads its partitions, and does not send clients back to itself.
  *
- * Owner: one RaftVoter or QuorumObserver, for one leader, until `end`. Errors: whatever may pass is tried
- * again until the owner has waited long enough.
+ * Owner: one RaftVoter or QuorumObserver, for one leader, until `end`. Errors: transient errors are retried until the
+ * owner times out.
  */
 export class Following {
   readonly #options: FollowingOptions;
@@ -115,7 +115,7 @@ export class Following {
     }
   }
 
-  /** Once for each leader: what is wrong with its answers will not pass, most likely. */
+  /** Warns once per leader, because invalid responses are likely to repeat. */
   #warn({ message }: Error): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
@@ -191,7 +191,7 @@ export class Following {
       if (batches.length > 0) log.append(batches);
       if (batches.length > 0 && this.#mayVote) {
         this.#store(this.#storing);
-        // Clients of this node may wait for what is committed: that need not wait for the new batches.
+        // Local clients may be waiting for committed records, so apply those before the fsync of the new batches.
         log.commitTo(Math.min(highWatermark, log.syncedOffset) as Offset);
         await this.#storedOrStalled();
       }
@@ -219,19 +219,19 @@ export class Following {
     const storing = this.#storing = Promise.all([earlier, this.#options.log.flush()]).then(() => {
       if (this.#storing === storing) this.#storing = null;
     });
-    storing.catch(() => {}); // the next fetch meets the fault
+    storing.catch(() => {}); // the next fetch rethrows the fault
   }
 
   async #storedOrStalled(): Promise<void> {
     if (this.#storing !== null) await this.#options.stall.unlessStalled(this.#storing);
   }
 
-  /** What may be appended. Throws RaftBatchError. */
+  /** The prefix of `records` that may be appended. Throws RaftBatchError. */
   #wholeBatches(records: Uint8Array): Uint8Array {
     const { crc32c, epoch, log } = this.#options;
     let length = 0;
     for (const { end, start } of batchesIn(records, 0, records.length)) {
-      if (leaderEpochOf(records, start) > epoch) break; // F2: its log was replaced while it answered
+      if (leaderEpochOf(records, start) > epoch) break; // F2: the leader's log was replaced during the fetch
       length = end;
     }
     if (length === 0) return NO_RECORDS;
@@ -240,7 +240,7 @@ export class Following {
       throw new RaftBatchError(0, text);
     }
     const whole = records.subarray(0, length);
-    // Only checked: they are read when they are committed.
+    // This only validates the batches. They are decoded on commit.
     for (const _ of readRawBatches(whole, crc32c, { from: Infinity }));
     return whole;
   }

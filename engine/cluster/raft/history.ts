@@ -95,7 +95,7 @@ export function latestVoterIds(spans: readonly EpochSpan[]): readonly number[] |
   return spans.findLast(({ voterIds }) => voterIds.length > 0)?.voterIds ?? null;
 }
 
-/** What both lists know together: one span for each epoch, oldest first. */
+/** The union of both lists: one span for each epoch, oldest first. */
 export function mergeSpans(ones: readonly EpochSpan[], others: readonly EpochSpan[]): EpochSpan[] {
   const byEpoch = new Map<number, EpochSpan>();
   for (const span of [...ones, ...others]) {

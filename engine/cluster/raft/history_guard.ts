@@ -72,7 +72,7 @@ export class HistoryGuard {
     return relation;
   }
 
-  /** Checks the sender of a request who leads or wants to. */
+  /** Validates the history of a leader or candidate that sent a request. */
   checkLeader(theirs: History | null): ErrorCode {
     const relation = this.compare(theirs);
     if (relation === "foreign") return FOREIGN_HISTORY;

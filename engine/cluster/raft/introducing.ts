@@ -22,7 +22,7 @@ export interface IntroducingOptions {
   readonly leaderId: number;
   readonly peers: Peers;
   readonly voters: () => VoterSet;
-  /** Whether it asks for a vote that it does not have. */
+  /** Whether the node requests to be added as a voter. */
   readonly joinsAlone: boolean;
   readonly periodMs: number;
 }
@@ -35,10 +35,10 @@ const CHANGE_MS_MAX = 30_000;
 type Step = "nothing" | "add" | "remove the old one" | "update";
 
 /**
- * Introducing: a follower tells its leader who it is and where it listens, and asks for a vote if it is to
- * have one (KIP-853). A leader that does not know the request need not be told.
+ * Introducing: a follower reports its identity and endpoint to its leader, and requests to become a voter if so
+ * configured (KIP-853). A leader that does not support the request needs no report.
  *
- * Owner: one RaftVoter, for one leader, until `end`. Errors: none; it tries again.
+ * Owner: one RaftVoter, for one leader, until `end`. Errors: none; it retries.
  */
 export class Introducing {
   readonly #options: IntroducingOptions;
@@ -90,7 +90,7 @@ export class Introducing {
     const listeners = [listener];
     switch (step) {
       case "add":
-        // Its own log must take the change before a majority has it: it cannot wait for that here.
+        // The commit may need this node to replicate the change, so the request does not wait for it.
         return (await peers.call(leaderId, "elections", ADD, {
           ...own, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: false,
         })).errorCode;

@@ -23,15 +23,15 @@ export interface LeadingOptions {
   readonly log: RaftLog;
   readonly self: ReplicaKey;
   readonly epoch: LeaderEpoch;
-  /** Those of the moment: they are in force when they are written. */
+  /** The current voters. A change takes effect when it is appended. */
   readonly voters: () => VoterSet;
   readonly grantingIds: readonly number[];
-  /** The others are told of the new leader again when they were silent for so long. */
+  /** The leader announces its epoch again to voters that are silent for this long. */
   readonly silenceMs: number;
   readonly announce: (voter: ReplicaKey) => void;
   /** A majority of the voters has fetched. */
   readonly confirmed: () => void;
-  /** It is committed that this node has no vote any more. */
+  /** Called when this node's removal from the voters is committed. */
   readonly excluded: () => void;
   readonly lead: (epoch: LeaderEpoch, write: WriteBatch) => Leader;
 }
@@ -41,21 +41,20 @@ export type WriteBatch = (batch: Uint8Array) => Offset;
 
 /** What the state machine does while this node leads. */
 export interface Leader {
-  /** All that earlier leaders have committed is applied: it may write from now on. */
+  /** Called once all commits of earlier leaders are applied. The state machine may write from then on. */
   begin(): void;
-  /** More may have been applied. */
+  /** Called when more records may have been applied. */
   committed(): void;
-  /** Also without `begin`. */
+  /** May be called without a preceding `begin`. */
   end(): void;
 }
 
-/** A replica that asks for more of the log. */
 export interface FollowerFetch {
   readonly replica: ReplicaKey;
   readonly endOffset: Offset;
-  /** Of its last record; 0 when it has none. */
+  /** The epoch of the replica's last record; 0 if it has none. */
   readonly lastEpoch: LeaderEpoch;
-  /** What it knows to be committed: it hears at once of more. */
+  /** The replica's high watermark. The leader responds at once if its own is higher. */
   readonly highWatermark: number;
   readonly maxBytes: number;
   readonly maxWaitMs: number;
@@ -71,17 +70,16 @@ const NO_RECORDS = new Uint8Array(0);
 const CHANGE_LOOK_MS = 1000;
 
 /**
- * Leading: one epoch of the quorum, as its leader has it.
+ * Leading: the leader's state for one quorum epoch.
  *
- *   batch -> written -> others fetch it -> on the devices of a majority -> committed, seen and answered
+ *   batch -> written -> others fetch it -> durable on a majority -> committed, applied, acknowledged
  *
  * Invariants:
  *  E1  nothing is committed before a record of this epoch is, the leader change at its start
- *  E2  the leader sees of what is committed only what is on its own device, too: below a snapshot its log
- *      is deleted
- *  E3  an operation is answered when it is committed, or when this node leads no more
+ *  E2  the leader applies only commits that are also durable locally, because the log below a snapshot is deleted
+ *  E3  an operation completes when it is committed, or when this node loses leadership
  *
- * Owner: one RaftVoter, until `end`. Errors: a fault of the disk is told by the log.
+ * Owner: one RaftVoter, until `end`. Errors: the log reports disk faults.
  */
 export class Leading {
   readonly progress: ReplicaProgress;
@@ -92,7 +90,7 @@ export class Leading {
   #highWatermark: Offset = NO_OFFSET;
   #isFlushDue = false;
   #hasBegun = false;
-  /** Of the voters that were written last. */
+  /** The offset of the latest voter change. */
   #votersOffset: Offset = NO_OFFSET;
   readonly #lifetime: Lifetime;
 
@@ -105,7 +103,7 @@ export class Leading {
     this.progress = new ReplicaProgress(clock, self, () => keysOf(voters()), this.#epochStart);
     this.#leader = options.lead(epoch, (batch) => this.#write(batch));
     const voterIds = keysOf(voters()).map(({ id }) => id);
-    // What a directory was formatted with is in no log yet; nor is it when the node was alone so far.
+    // The log does not have the voters yet after formatting, or if the node has run alone so far.
     const isFirst = (log.endOffset === 0 || voterIds.length === 1) && voters().version === 1;
     const change = leaderChange(self.id, voterIds, options.grantingIds);
     this.#writeControls(isFirst ? [change, ...voterControls(voters())] : [change]);
@@ -118,7 +116,7 @@ export class Leading {
     return this.#highWatermark;
   }
 
-  /** Waits for more as long as the follower wants to. Null: this node leads no more. */
+  /** Parks the fetch for up to `maxWaitMs`. Returns null if this node loses leadership. */
   async fetch(fetch: FollowerFetch): Promise<FollowerAnswer | null> {
     const { clock, log } = this.#options;
     const untilMs = clock.monotonicMs() + fetch.maxWaitMs;
@@ -136,18 +134,18 @@ export class Leading {
     }
   }
 
-  /** A replica takes a snapshot, and cannot fetch meanwhile. */
+  /** Counts a replica as alive while it downloads a snapshot and cannot fetch. */
   heardOf(replica: ReplicaKey): void {
     this.progress.heard(replica);
     if (this.progress.hasQuorum()) this.#options.confirmed();
   }
 
-  /** One change at a time, and none before all that earlier leaders have changed is known to be committed. */
+  /** Voters change one at a time, and only after all changes of earlier leaders are known to be committed. */
   get mayChangeVoters(): boolean {
     return this.#hasBegun && this.#votersOffset < this.#highWatermark;
   }
 
-  /** Resolves when the change is committed. Rejects with KafkaError when this node leads no more. */
+  /** Resolves when the change is committed. Rejects with KafkaError when this node loses leadership. */
   async changeVoters(next: VoterSet): Promise<void> {
     assert(this.mayChangeVoters, "two voter changes overlap", this.#votersOffset, this.#highWatermark);
     const offset = this.#votersOffset = this.#writeControls(voterControls(next));
@@ -198,7 +196,7 @@ export class Leading {
     return lastOffsetOf(batch, 0);
   }
 
-  /** All batches of one tick. Others may have them before this device does. */
+  /** Fsyncs all batches of one tick. Followers may fetch them before that completes. */
   #flush(): void {
     this.#isFlushDue = false;
     const { log } = this.#options;
@@ -208,7 +206,7 @@ export class Leading {
       if (this.#lifetime.isStopped) return;
       this.progress.stored(log.syncedOffset);
       this.#advance();
-    }, () => {}); // the log has told of its fault
+    }, () => {}); // the log has reported the fault
   }
 
   #advance(): void {

@@ -3,25 +3,25 @@ import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
 
 /**
- * How far a majority of the voters has the log on its devices; null while that holds nothing of the leader's
- * own epoch. What earlier leaders wrote may still be replaced by others, even if a majority has it.
+ * The offset below which the log is durable on a majority; null until that includes a record of the leader's own epoch.
+ * Records of earlier leaders can still be replaced, even if a majority has them.
  */
 export function commitPoint(ends: readonly Offset[], epochStart: Offset): Offset | null {
   const held = ends.toSorted((one, other) => other - one)[Math.floor(ends.length / 2)]!;
   return held > epochStart ? held : null;
 }
 
-/** The log of the leader, as far as it decides where a follower's ends. */
+/** The parts of the leader's log that are needed to validate a follower's position. */
 export interface LedLogView {
   readonly epochs: EpochHistory;
   readonly startOffset: Offset;
   readonly endOffset: Offset;
   readonly lastEpoch: LeaderEpoch;
-  /** Those that may be given away. */
+  /** The snapshots that may be sent to followers. */
   readonly snapshots: readonly SnapshotId[];
 }
 
-/** How a follower goes on: with the records from its end on, with a snapshot, or after a cut. */
+/** How a follower continues: from its end offset, from a snapshot, or after a truncation. */
 export type FollowerPlace =
   | { readonly kind: "same" }
   | { readonly kind: "snapshot"; readonly id: SnapshotId }
@@ -42,8 +42,8 @@ export function placeOfFollower(log: LedLogView, endOffset: Offset, epoch: Leade
 }
 
 /**
- * Where a follower cuts its log, whose epochs are `epochs`, when the leader's has other records from some
- * place on: `theirs` is its last epoch at or below the follower's, and where it ends there.
+ * The offset at which a diverged follower with `epochs` truncates its log. `theirs` is the leader's last epoch at or
+ * below the follower's, with its end offset on the leader.
  */
 export function cutOffset(epochs: EpochHistory, endOffset: Offset, theirs: EpochEnd): Offset {
   const own = epochs.endOffsetFor(theirs.epoch, endOffset);
@@ -51,7 +51,7 @@ export function cutOffset(epochs: EpochHistory, endOffset: Offset, theirs: Epoch
   return Math.min(own?.endOffset ?? Infinity, isShared ? theirs.endOffset : Infinity, endOffset) as Offset;
 }
 
-/** Whether a candidate's log has all that this one has: the epoch counts first. */
+/** Whether the candidate's log is at least as up to date as the local one: by epoch, then by offset. */
 export function isUpToDate(
   candidate: { readonly lastEpoch: number; readonly endOffset: number },
   own: { readonly lastEpoch: number; readonly endOffset: number },

@@ -28,11 +28,11 @@ export interface MetadataFiles {
   readonly partition?: number;
   readonly settings: { readonly segmentBytes: number; readonly segmentMs: number };
   readonly flushMode: FlushMode;
-  /** What a clean stop wrote is checked by its CRCs as it is replayed. */
+  /** After a clean shutdown, the replay validates the batches by their CRCs. */
   readonly cleanStop: boolean;
 }
 
-/** As Kafka's: nothing is deleted by age or size, but only below a snapshot. */
+/** As in Kafka, nothing is deleted by age or size, but only below a snapshot. */
 export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset): Log {
   const { cleanStop, dir, environment, flushMode, settings: { segmentBytes, segmentMs } } = files;
   repairTopicId(environment.disk, dir);

@@ -16,7 +16,7 @@ import type { EpochSpan } from "./history.ts";
 import { ControlType, readRawBatches } from "./raft_batch.ts";
 import type { ControlRecord } from "./raft_batch.ts";
 
-/** LogOutline: the epochs and voters of a log's batches, which it is shown in their order. */
+/** LogOutline: collects the epochs and voters of a log's batches, which must be added in order. */
 export class LogOutline {
   spans: EpochSpan[] = [];
   /** No CRC covers a batch's epoch. This says that one is out of place. */

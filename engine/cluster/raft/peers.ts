@@ -11,18 +11,15 @@ export interface ServerAddress {
   readonly port: number;
 }
 
-/**
- * What a connection is for: a controller answers the requests of one in their order, and a vote must not wait
- * for news of the log.
- */
+/** The purpose of a connection. Responses come in order, and a vote must not queue behind a parked fetch. */
 export type Lane = "elections" | "log" | "writes";
 
-/** Whether the fault is the other side's, or that of the way there: it is asked again. */
+/** Whether the peer or the network caused the error, so that the request should be retried. */
 export function isOfPeer(error: unknown): error is Error {
   return error instanceof ConnectionLost || error instanceof KafkaError || error instanceof WireError;
 }
 
-/** Nobody listens there, says the system of that machine, which lives: the process is gone. */
+/** A refused connection means that the host is up but the process is gone. */
 export function isRefused(error: unknown): boolean {
   for (let each = error; isError(each); each = each.cause) {
     if ("code" in each && each.code === "ECONNREFUSED") return true;
@@ -38,7 +35,7 @@ export function isRefused(error: unknown): boolean {
 export class Peers {
   readonly #connect: (address: ServerAddress) => Promise<Client>;
   readonly #knownAddress: (id: number) => ServerAddress | null;
-  /** What others have said; it counts where nobody knows better. */
+  /** Addresses that peers reported, used if `#knownAddress` has none. */
   readonly #heardOf = new Map<number, ServerAddress>();
   readonly #clients = new Map<string, Promise<Client>>();
   /** Why the latest connection to each address has failed. */
@@ -57,12 +54,12 @@ export class Peers {
     return this.#knownAddress(id) ?? this.#heardOf.get(id) ?? null;
   }
 
-  /** Answers and leaders say where nodes listen. */
+  /** Records endpoints from responses and leader announcements. */
   learn(nodes: readonly (ServerAddress & { readonly nodeId: number })[]): void {
     for (const { host, nodeId, port } of nodes) this.#heardOf.set(nodeId, { host, port });
   }
 
-  /** For the log. */
+  /** The connection errors, for log messages. */
   get failures(): string {
     return [...this.#failures.values()].join("; ");
   }
@@ -82,7 +79,7 @@ export class Peers {
     if (this.#isClosed) throw new ConnectionLost("this node is stopping");
     const address = this.addressOf(id);
     if (address === null) throw new ConnectionLost(`it is not known where node ${id} listens`);
-    // Another may have connected meanwhile.
+    // Another caller may have connected meanwhile.
     if (this.#clients.get(name) === known) this.#clients.set(name, this.dial(address));
     return this.#clients.get(name)!;
   }

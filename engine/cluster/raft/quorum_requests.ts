@@ -19,25 +19,25 @@ import type {
 } from "../../core/wire/api/82_update_raft_voter.ts";
 import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
 
-/** The body of an answer, without the throttle time, which is the listener's to say. */
+/** A response body without the throttle time, which the listener sets. */
 export type QuorumAnswer<Response> = Omit<InputOf<Response>, "throttleTimeMs">;
 
-/** An answer must not have fields that `version` cannot carry. It may come later; it never rejects. */
+/** A handler may be async, but must not reject or return fields that `version` cannot carry. */
 type Answers<Request, Response> = (
   request: ValueOf<Request>,
   version: number,
 ) => QuorumAnswer<Response> | Promise<QuorumAnswer<Response>>;
 
-/** The requests of the quorum's own protocol (KIP-595, KIP-630), as the controllers' listener has them. */
+/** The handlers of the Raft protocol (KIP-595, KIP-630) on the controller listener. */
 export interface QuorumRequests {
-  /** Of voters and of observers. Waits for news as long as the request allows. */
+  /** Serves voters and observers. Waits for new data as long as the request allows. */
   readonly fetch: Answers<typeof fetchRequest, typeof fetchResponse>;
   readonly fetchSnapshot: Answers<typeof fetchSnapshotRequest, typeof fetchSnapshotResponse>;
   readonly vote: Answers<typeof voteRequest, typeof voteResponse>;
   readonly beginQuorumEpoch: Answers<typeof beginQuorumEpochRequest, typeof beginQuorumEpochResponse>;
   readonly endQuorumEpoch: Answers<typeof endQuorumEpochRequest, typeof endQuorumEpochResponse>;
   readonly describeQuorum: Answers<typeof describeQuorumRequest, typeof describeQuorumResponse>;
-  /** Who has a vote, where that can change (KIP-853). */
+  /** These change the voters of a dynamic quorum (KIP-853). */
   readonly addRaftVoter: Answers<typeof addRaftVoterRequest, typeof addRaftVoterResponse>;
   readonly removeRaftVoter: Answers<typeof removeRaftVoterRequest, typeof removeRaftVoterResponse>;
   readonly updateRaftVoter: Answers<typeof updateRaftVoterRequest, typeof updateRaftVoterResponse>;

@@ -1,4 +1,4 @@
-/** The quorums that one listener serves, and the requests that name theirs by its cluster id. */
+/** Routes requests by cluster id to the quorums that one listener serves. */
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";

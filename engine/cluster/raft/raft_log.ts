@@ -44,8 +44,7 @@ export interface RaftLogOptions {
   readonly cleanStop: boolean;
   readonly settings: MetadataLogSettings;
   /**
-   * For a voter, on whose device others count: called once, when that has refused something. Absent: the log
-   * goes on in memory.
+   * Set by voters, whose disks the quorum relies on: called once, on a fault. If absent, the log continues in memory.
    */
   readonly onFault?: (error: Error) => void;
   /** Absent for a broker, which never votes. */
@@ -54,12 +53,12 @@ export interface RaftLogOptions {
 
 /** A part of a snapshot file. */
 export interface SnapshotPiece {
-  /** Of the whole file. */
+  /** The size of the whole file. */
   readonly size: number;
   readonly bytes: Uint8Array;
 }
 
-/** Batches that lie in the log, but may not be committed. */
+/** A batch that is in the log but not known to be committed. */
 interface Uncommitted {
   readonly bytes: Uint8Array;
   readonly span: BatchSpan;
@@ -73,14 +72,13 @@ interface Uncommitted {
  *
  * Invariants:
  *  O1  the state holds committed records only, and never goes back
- *  O2  batches are kept as they came, so that an Apache Kafka can go on with the directory
- *  O3  without a vote the files may lag behind, or fail: what is missing at the next start is fetched again
+ *  O2  batches are stored unchanged, so that Apache Kafka can take over the directory
+ *  O3  an observer's files may lag behind, or fail: what is missing at the next start is fetched again
  *  O4  no record that was known to be committed is truncated or replaced, even after a restart
  *
- * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `cutAt`, `beginWith` and `close`
- * are awaited.
- * Errors: DataDirectoryError for metadata that cannot be understood; a broken disk is told, and the log goes
- * on in memory.
+ * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `cutAt`, `beginWith` and `close` are
+ * awaited.
+ * Errors: DataDirectoryError for unreadable metadata; a disk fault is reported, and the log continues in memory.
  */
 export class RaftLog {
   readonly history: HistoryKeeper;
@@ -94,9 +92,9 @@ export class RaftLog {
   #uncommitted: Uncommitted[] = [];
   #endOffset: Offset;
   #lastEpoch: LeaderEpoch;
-  /** Null: to be gathered anew. */
+  /** A cache; null when invalidated. */
   #controls: readonly ControlRecord[] | null = null;
-  /** What the disk has refused: nothing more is written. */
+  /** The first disk fault. Nothing is written after it. */
   #fault: Error | null = null;
 
   constructor(options: RaftLogOptions, state: ReplicatedState) {
@@ -122,7 +120,7 @@ export class RaftLog {
     this.#log = this.#openLog(0 as Offset, options.cleanStop && !recovered.isChanged);
     this.#dropOtherHistory(state.position.epoch);
     if (endOffset > this.#log.logEndOffset) {
-      // The snapshot reaches beyond the log, and says all that the log did.
+      // The snapshot extends beyond the log and supersedes it.
       this.#log.discard();
       this.#log = this.#openLog(endOffset, options.cleanStop);
     }
@@ -152,12 +150,12 @@ export class RaftLog {
     return (this.#state.position.offset + 1) as Offset;
   }
 
-  /** What is fetched next. */
+  /** The next offset to fetch. */
   get endOffset(): Offset {
     return this.#endOffset;
   }
 
-  /** Of the last batch; 0 while there is none. */
+  /** The epoch of the last batch; 0 if there is none. */
   get lastEpoch(): LeaderEpoch {
     return this.#lastEpoch;
   }
@@ -170,7 +168,7 @@ export class RaftLog {
     return this.#log.logStartOffset;
   }
 
-  /** Everything below is on the device. */
+  /** Everything below is durable. */
   get syncedOffset(): Offset {
     return this.#log.syncedOffset;
   }
@@ -179,14 +177,14 @@ export class RaftLog {
     return this.#log.epochs;
   }
 
-  /** Whole ones, oldest first. */
+  /** The complete snapshots, oldest first. */
   get snapshots(): readonly SnapshotFile[] {
     return this.#keeper.snapshots;
   }
 
   /**
-   * Raft's kraft.version and voters: the latest of each that are known to be committed, then all that follow.
-   * One array while they stay.
+   * Raft's kraft.version and voters: the latest of each that are known to be committed, then all that follow. The array
+   * keeps its identity until they change.
    */
   get controls(): readonly ControlRecord[] {
     return (this.#controls ??= [...this.#state.controls, ...this.#uncommittedControls()]);
@@ -198,11 +196,11 @@ export class RaftLog {
 
   /** Whole batches from `from` on, committed or not; at least one, if there is any. */
   read(from: Offset, maxBytes: number): Uint8Array {
-    // An I/O thread may still be writing the newest ones, and followers are not to wait for that.
+    // An I/O thread may still be writing the newest ones, and followers should not wait for that.
     if (from >= this.appliedOffset) return this.#readUncommitted(from, maxBytes);
     const plan = this.#log.planRead(from, this.#log.writtenOffset, maxBytes, true);
     assert(!isOutOfRange(plan), "a read outside of the metadata log", from);
-    // Copied: what is not committed may be cut off while it is sent.
+    // The bytes are copied, because uncommitted records may be truncated while they are being sent.
     const bytes = new Uint8Array(plan.byteCount);
     let at = 0;
     for (const { file, length, position } of plan.ranges) at += file.read(bytes, at, length, position);
@@ -224,13 +222,13 @@ export class RaftLog {
     }
   }
 
-  /** Resolves when everything appended so far is on the device. Rejects with what the disk refused. */
+  /** Resolves when everything appended so far is durable. Rejects with the disk fault. */
   async flush(): Promise<void> {
     if (this.#fault === null) await this.#log.flush().catch((error: unknown) => this.#failed(error));
     if (this.#fault !== null) throw this.#fault;
   }
 
-  /** Takes the whole batches in `bytes`, which belong to the log from then on. */
+  /** Appends the whole batches in `bytes` and takes ownership of the array. */
   append(bytes: Uint8Array): void {
     for (const { end, start } of batchesIn(bytes, 0, bytes.length)) {
       this.#store(bytes.subarray(start, end));
@@ -239,7 +237,7 @@ export class RaftLog {
     this.#remember(bytes, Infinity as Offset);
   }
 
-  /** Everything below is committed, as far as it is here. */
+  /** Applies the local batches below `highWatermark` to the state. */
   commitTo(highWatermark: Offset): void {
     const batches: Uint8Array[] = [];
     let bytes = 0;
@@ -263,12 +261,12 @@ export class RaftLog {
     this.#keeper.grow(bytes);
   }
 
-  /** For a change of the state that is in no record, so that it survives a restart. */
+  /** Persists a state change that is in no record, so that it survives a restart. */
   protected snapshotSoon(): void {
     if (this.#fault === null && this.#log.isOpen) this.#keeper.grow(this.#options.settings.snapshotBytes);
   }
 
-  /** Replaces a file beside the log. False: there is no log yet, or the disk has failed. */
+  /** Replaces a file in the log's directory. False: there is no log yet, or the disk has failed. */
   protected storeFile(name: string, bytes: Uint8Array): boolean {
     if (this.#endOffset === 0 || this.#fault !== null) return false;
     const stored = this.#options.environment.disk.replaceFileLater(`${this.#dir}/${name}`, bytes);
@@ -277,8 +275,8 @@ export class RaftLog {
   }
 
   /**
-   * The leader has other records than this log from somewhere on: of `epoch`, its last one at or below ours,
-   * up to `endOffset`. Rejects with DataDirectoryError when committed ones would go.
+   * Truncates a diverged log. `theirs` is the leader's last epoch at or below the local one, with its end offset.
+   * Rejects with DataDirectoryError if committed records would be lost.
    */
   async cutAt(theirs: EpochEnd): Promise<void> {
     const offset = cutOffset(this.#log.epochs, this.#endOffset, theirs);
@@ -287,7 +285,7 @@ export class RaftLog {
     this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) < offset);
     this.#controls = null;
     this.#endOffset = offset;
-    // At once, for a voter may be asked meanwhile how far its log goes.
+    // Update this before any await, because a vote request may read the log's end meanwhile.
     const lastEpoch = offset > 0 ? this.#log.epochs.epochAt((offset - 1) as Offset) : 0;
     this.#lastEpoch = Math.max(lastEpoch, this.#state.position.epoch, 0) as LeaderEpoch;
     const { disk, scanner } = this.#options.environment;
@@ -295,8 +293,8 @@ export class RaftLog {
   }
 
   /**
-   * Goes on from a snapshot of the leader, whose history is `theirs` if it has sent one. Throws
-   * DataDirectoryError when the snapshot is not whole, or would undo committed records.
+   * Restarts from a snapshot of the leader, whose history is `theirs` if it has sent one. Throws DataDirectoryError
+   * when the snapshot is incomplete, or would undo committed records.
    */
   async beginWith(id: SnapshotId, bytes: Uint8Array, theirs: History | null = null): Promise<void> {
     const replaceState = this.#state.prepare(bytes, id);
@@ -337,12 +335,12 @@ export class RaftLog {
     await this.history.settled();
   }
 
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if a write failed. */
   async close(): Promise<boolean> {
     this.#cancelWatch();
     try {
       if (this.#fault === null) await this.#keeper.close();
-      if (this.#log.isOpen) await this.#log.close(); // a cut that failed leaves it closed
+      if (this.#log.isOpen) await this.#log.close(); // a failed truncation leaves it closed
       await this.history.close();
       return this.#fault === null;
     } catch (error) {
@@ -351,7 +349,7 @@ export class RaftLog {
     }
   }
 
-  /** A death within `beginWith` leaves the leader's snapshot beside the records that it replaces. */
+  /** A crash in `beginWith` leaves both the leader's snapshot and the records that it replaces. */
   #dropOtherHistory(snapshotEpoch: LeaderEpoch): void {
     const { epochs: { latestEpoch }, logEndOffset, logStartOffset } = this.#log;
     if (logEndOffset === logStartOffset || latestEpoch < 0 || latestEpoch >= snapshotEpoch) return;
@@ -390,7 +388,7 @@ export class RaftLog {
     return this.#uncommitted.flatMap(({ bytes, span }) => controlsOf(bytes, span.start).filter(isOfVoters));
   }
 
-  /** Keeps batches for the time when they are committed. Returns how many bytes they have. */
+  /** Buffers batches until they are committed. Returns their size in bytes. */
   #remember(bytes: Uint8Array, upTo: Offset): number {
     let count = 0;
     for (const span of batchesIn(bytes, 0, bytes.length)) {

@@ -55,11 +55,11 @@ export interface VoterOptions extends Omit<RaftLogOptions, "onFault" | "replica"
   readonly clusterId: string;
   readonly nodeId: number;
   readonly directoryId: Uuid;
-  /** Where each voter listens, this one included; empty where the log says it (kraft.version 1). */
+  /** The address of each voter, including this one; empty if the log defines them (kraft.version 1). */
   readonly voters: ReadonlyMap<number, ServerAddress>;
-  /** Controllers that a node without a vote may ask for the leader, beside the voters. */
+  /** Controllers, in addition to the voters, that a non-voter may query for the leader. */
   readonly servers?: readonly ServerAddress[];
-  /** The same, as far as they become known later. */
+  /** Like `servers`, for those discovered later. */
   readonly moreServers?: () => readonly ServerAddress[];
   /** Where this node listens, for a quorum whose voters can change. */
   readonly address?: ServerAddress;
@@ -69,20 +69,20 @@ export interface VoterOptions extends Omit<RaftLogOptions, "onFault" | "replica"
   readonly mayFound?: boolean;
   /** A leader whose port refuses connections is not taken for dead. */
   readonly waitsForSilence?: boolean;
-  /** The listener by which controllers are reached. */
+  /** The name of the controller listener. */
   readonly listenerName: string;
   readonly quorum: QuorumSettings;
   /** Rejects with ConnectionLost. */
   readonly connect: (address: ServerAddress) => Promise<Client>;
 }
 
-/** The leader that a node has followed last, and when that one answered last. */
+/** The last leader that a node followed, and the time of its last response. */
 export interface Predecessor {
   readonly id: number;
   readonly heardMs: MonotonicMs;
 }
 
-/** -1: nobody leads, as far as is known. */
+/** The leader id is -1 if no leader is known. */
 export type LeaderListener = (leaderId: number, epoch: number) => void;
 
 /** What a node does in one role of one epoch. */
@@ -90,25 +90,25 @@ interface Part {
   end(): void;
 }
 
-/** A leader gives up when no majority has fetched for so many times what its followers would wait for it. */
+/** A leader resigns when no majority has fetched for this multiple of the fetch timeout. */
 export const QUORUM_TIMES = 1.5;
 
-/** Where it is certain that nobody leads, the first tries of an election are so many times shorter. */
+/** Divides the first election timeouts when it is certain that there is no leader. */
 const HASTE = 4;
 
-/** How long a leader that stops waits until others know of it. */
+/** How long a leader waits at shutdown for the voters to acknowledge its resignation. */
 const GOODBYE_MS_MAX = 1000;
 
 /**
  * RaftVoter: one of the nodes that keep a log together (KRaft: KIP-595, KIP-630, KIP-996).
  *
- *   messages, time -> election.ts: the next state -> its ballot on the device -> what the role does
+ *   messages, time -> election.ts: the next state -> fsync of the ballot -> what the role does
  *
  * Invariants:
- *  V1  an epoch and a vote are on the device before anybody hears of them, or of what follows from them
- *  V2  the log is changed by one part at a time: a leader begins when the follower it was has finished
- *  V3  a node whose disk has refused something has no part in the quorum any more
- *  V4  a node votes and stands only as standing.ts allows, and hears no epoch of another history
+ *  V1  an epoch and a vote are durable before a peer learns of them, or of anything that depends on them
+ *  V2  one role at a time changes the log: a leader begins only after its work as a follower has finished
+ *  V3  a node whose disk has failed leaves the quorum
+ *  V4  a node votes and campaigns only as standing.ts allows, and accepts no epoch of another history
  *
  * Owner: a controller, from `start` to `close`. Errors: `failed`.
  */
@@ -131,12 +131,12 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #election: Election;
   #part: Part | null = null;
   #leading: Leading | null = null;
-  /** Resolves when the part of now has begun; never rejects. */
+  /** Resolves when the current role has started; never rejects. */
   #begun: Promise<void> = Promise.resolve();
-  /** The others know that this node leads no more. */
+  /** Resolves when the EndQuorumEpoch requests have completed. */
   #goodbye: Promise<void> = Promise.resolve();
   #logWork: Promise<void> = Promise.resolve();
-  /** For the time of one election: after that a slow network or disk gets all that it is allowed. */
+  /** Timeouts are shortened for one election only, so that a slow network or disk then gets the full time. */
   #hastyUntilMs = -Infinity;
   #predecessor: Predecessor | undefined;
   #hasCaughtUp = false;
@@ -152,7 +152,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     const { connect, directoryId, environment: { disk }, nodeId, voters } = options;
     this.#options = options;
     this.#crc32c = scans().crc32c;
-    this.#failure.promise.catch(() => {}); // it is logged, whether or not somebody waits
+    this.#failure.promise.catch(() => {}); // the failure is logged even if no caller awaits it
     this.#self = { id: nodeId, directoryId };
     const failed = (error: Error): void => this.#fail(error);
     const replica = { ...this.#self, configuredVoterIds: [...voters.keys()] };
@@ -186,7 +186,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#log.sizeBytes;
   }
 
-  /** Rejects, with the reason, when this node can be no part of the quorum any more. */
+  /** Rejects, with the reason, when this node has to leave the quorum. */
   get failed(): Promise<never> {
     return this.#failure.promise;
   }
@@ -206,7 +206,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return isVoter(this.#voters, this.#self);
   }
 
-  /** With a leader, at some time since its start or the last snapshot that it had to fetch. */
+  /** Whether this node has caught up with a leader since its start or its last snapshot download. */
   get hasCaughtUp(): boolean {
     return this.#hasCaughtUp;
   }
@@ -222,10 +222,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#voters.version;
   }
 
-  /**
-   * Raises kraft.version to 1, for good: the voters are changed by requests from then on. Rejects with
-   * KafkaError.
-   */
+  /** Raises kraft.version to 1, irreversibly, so that requests can change the voters. Rejects with KafkaError. */
   makeVotersChangeable(): Promise<void> {
     return this.#changes.makeChangeable();
   }
@@ -254,7 +251,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#election.role === "leader";
   }
 
-  /** Tells of each one once. */
+  /** Returns each predecessor only once. */
   protected takePredecessor(): Predecessor | undefined {
     const predecessor = this.#predecessor;
     this.#predecessor = undefined;
@@ -267,7 +264,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   start(): void {
     this.#state = "running";
-    // A leader answers nothing before its own disk has it (E2), and its followers see no fault in that.
+    // A leader with a stalled disk completes no operation (E2), and its followers cannot detect that.
     this.#cancelStallWatch = this.#options.environment.stall.onStall(() => {
       if (this.#election.role === "leader" && !this.#isAlone) this.#take({ kind: "resign" });
     });
@@ -299,7 +296,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#log.close();
   }
 
-  /** Those of the log, as soon as it has them. */
+  /** The voters in the log, committed or not, or else the static ones. */
   get #voters(): VoterSet {
     const { committedControls, controls } = this.#log;
     if (controls !== this.#controls) {
@@ -345,7 +342,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     };
   }
 
-  /** V1: what is known now may be told when this has resolved to true. */
+  /** V1: the current election state may be sent to peers once this resolves to true. */
   async #settled(): Promise<boolean> {
     const stored = this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
     if (this.#ballots.isStoring && !await this.#options.environment.stall.unlessStalled(stored)) return false;
@@ -366,10 +363,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (goesOn) this.#waitFor(this.#patienceMs());
   }
 
-  /** The others notice it, too: they stand in the order of their ids, or they take each other's votes. */
+  /** All followers detect a dead leader together, so they campaign in id order to avoid a split vote. */
   #deserted(): void {
     if (this.#options.waitsForSilence === true) return;
-    if (!this.#election.isServed) return; // it may not be there yet
+    if (!this.#election.isServed) return; // the leader may not have started yet
     this.#take({ kind: "deserted" });
     this.#hasten();
     const { nodeId, quorum: { electionMs, retryMs } } = this.#options;
@@ -391,7 +388,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return isGranted;
   }
 
-  /** The further down in the list, the longer it waits for the others to win. */
+  /** The later this node is in `successors`, the longer it waits before it campaigns. */
   #succeed(successors: readonly number[]): void {
     if (this.#election.role !== "follower") return;
     const { backoffMsMax } = this.#options.quorum;
@@ -411,11 +408,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (next.isServed || !isSameEpoch && next.leaderId !== NOBODY) this.#hastyUntilMs = -Infinity;
     if (!isSameEpoch) this.#tellLeader(next);
     if (!isSameEpoch || next.role !== before.role) this.#enter(before);
-    // Who got the vote is to have the time to win.
+    // Give the candidate that got the vote time to win.
     else if (next.voted !== before.voted) this.#waitFor(this.#electionMs());
   }
 
-  /** The directory of a single node stays one that opens alone, until a larger quorum has a leader. */
+  /** A single node's directory can still be opened standalone until a larger quorum has a leader. */
   #keepBallot(ballot: Ballot): void {
     const { current } = this.#log.history;
     const before = latestVoterIds(spansOf(current)) ?? current.voterIds;
@@ -429,14 +426,14 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     for (const listener of this.#leaderListeners) listener(leaderId, epoch);
   }
 
-  /** Another role, or the same in another epoch. */
+  /** Starts a new role, or the same role in a new epoch. */
   #enter(before: Election | null): void {
     const { epoch, role } = this.#election;
     this.#part?.end();
     this.#part = null;
     const successors = this.#leading?.progress.successors() ?? [];
     this.#endLeading();
-    // A candidate whom nobody can elect must not put off those who could be.
+    // An unelectable candidate must not keep resetting the timers of electable nodes.
     const goesOn = before?.role === "unattached" || before?.role === "candidate";
     if (role !== "unattached" || !goesOn) this.#waitFor(this.#patienceMs());
     if (role === "resigned" && successors.length > 0) this.#sayGoodbye(epoch, successors);
@@ -456,7 +453,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#isAlone ? Infinity : fetchMs * QUORUM_TIMES;
   }
 
-  /** Not two at one time, or they take each other's votes. */
+  /** The timeout is randomized to avoid split votes. */
   #electionMs(): number {
     const { quorum: { electionMs }, random } = this.#options;
     return (electionMs + random.below(Math.max(1, electionMs))) / (this.#isHasty ? HASTE : 1);
@@ -470,7 +467,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   async #begin(election: Election): Promise<void> {
     const epochStored = this.#ballots.settled(); // V1
-    // Until then a follower fetches without its id, so nobody hears of it.
+    // Until the epoch is durable a follower fetches without its id, so it promises nothing.
     if (election.role === "follower") await this.#options.environment.stall.unlessStalled(epochStored);
     else await epochStored;
     await this.#logWork; // V2
@@ -488,7 +485,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #campaign({ epoch, role }: Election): void {
-    this.#waitFor(this.#patienceMs()); // others need time; to store the ballot may have taken long
+    this.#waitFor(this.#patienceMs()); // restart the timeout: the ballot's fsync may have been slow
     const { clock, clusterId, quorum: { retryMs } } = this.#options;
     const { endOffset, lastEpoch } = this.#log;
     const campaign = this.#part = new Campaign({
@@ -558,7 +555,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     following.run().catch((error: Error) => this.#fail(error));
   }
 
-  /** Where this node is reached by the others; none: nobody has said it. */
+  /** This node's advertised listeners; empty if none is configured. */
   get #listeners(): readonly VoterListener[] {
     const { listenerName, nodeId, voters } = this.#options;
     const address = this.#options.address ?? voters.get(nodeId);
@@ -580,7 +577,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   #exclusively(work: () => Promise<void>): Promise<void> {
     const done = work();
-    this.#logWork = done.catch(() => {}); // whoever began it hears of it
+    this.#logWork = done.catch(() => {}); // the caller handles the error
     return done;
   }
 
@@ -606,7 +603,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     });
   }
 
-  /** So that the others need not wait until they miss their leader. They know of its epoch already. */
+  /** Sends EndQuorumEpoch, so that the voters need not wait for a timeout. They already know this epoch. */
   #sayGoodbye(epoch: number, successors: readonly ReplicaKey[]): void {
     this.#goodbye = endEpoch(this.#peers, successors, this.#ledEpoch(epoch));
   }

@@ -1,10 +1,10 @@
 import type { Disk } from "../../io/disk.ts";
 
 /**
- * ReplacedFile: a small file that is replaced atomically, off the event loop. Contents that arrive during a
- * write are coalesced, so each must supersede the earlier ones.
+ * ReplacedFile: a small file that is replaced atomically, off the event loop. Contents that arrive during a write are
+ * coalesced, so each must supersede the earlier ones.
  *
- * Errors: `settled` rejects with a DiskFault, for good.
+ * Errors: `settled` rejects with a DiskFault from the first failure on.
  */
 export class ReplacedFile {
   readonly #disk: Disk;

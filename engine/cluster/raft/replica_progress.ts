@@ -7,10 +7,10 @@ import { commitPoint } from "./log_agreement.ts";
 import { isMajority, isSameReplica } from "./election.ts";
 import type { ReplicaKey } from "./election.ts";
 
-/** How far one replica of the metadata log is, as its leader sees it. */
+/** The leader's view of one replica's progress. */
 export interface Progress {
   readonly key: ReplicaKey;
-  /** Everything below is on its device, if it is a voter. */
+  /** On a voter, everything below this offset is durable. */
   readonly endOffset: Offset;
   readonly lastFetchMs: TimestampMs;
   readonly lastCaughtUpMs: TimestampMs;
@@ -18,15 +18,15 @@ export interface Progress {
 
 interface Entry extends Progress {
   readonly fetchedAtMs: number;
-  /** Where the leader's log ended at the last fetch: who has reached that was caught up then. */
+  /** The leader's end offset at the last fetch. A replica that reaches it was caught up at that time. */
   readonly leaderEndOffset: Offset;
 }
 
-/** An observer that has not fetched for so long is forgotten. */
+/** An observer that has not fetched for this long is forgotten. */
 const OBSERVER_MS_MAX = 300_000;
 
 /**
- * ReplicaProgress: what the leader of an epoch knows of the others, voters and observers.
+ * ReplicaProgress: the leader's view of the voters and observers.
  *
  * Owner: the leader, for its epoch. Errors: none.
  */
@@ -35,13 +35,13 @@ export class ReplicaProgress {
   readonly #self: ReplicaKey;
   readonly #epochStart: Offset;
   readonly #votersNow: () => readonly ReplicaKey[];
-  /** Whoever has fetched last comes last. */
+  /** Ordered by last fetch, oldest first. */
   #entries: Entry[] = [];
   /** Voters that have fetched since `hasQuorum` was last true. */
   #recent = new Set<number>();
   #ownEnd: Offset = NO_OFFSET;
 
-  /** `voters`: those of the moment. */
+  /** `voters` returns the current voters. */
   constructor(clock: Clock, self: ReplicaKey, voters: () => readonly ReplicaKey[], epochStart: Offset) {
     this.#clock = clock;
     this.#self = self;
@@ -60,24 +60,24 @@ export class ReplicaProgress {
     return this.#entries.filter((entry) => !isVoter(entry));
   }
 
-  /** The other voters that have not fetched for so long. */
+  /** The other voters that have not fetched for this long. */
   silentFor(ms: number): readonly ReplicaKey[] {
     const sinceMs = this.#clock.monotonicMs() - ms;
     return this.#others().filter((key) => (this.#find(key)?.fetchedAtMs ?? -Infinity) <= sinceMs);
   }
 
-  /** The other voters, those that are furthest first. */
+  /** The other voters, by descending end offset. */
   successors(): readonly ReplicaKey[] {
     const ends = this.#others().map((key) => this.#progressOf(key));
     return ends.toSorted((one, other) => other.endOffset - one.endOffset).map(({ key }) => key);
   }
 
-  /** What the leader itself has on its device. */
+  /** Records the leader's own durable offset. */
   stored(endOffset: Offset): void {
     this.#ownEnd = endOffset;
   }
 
-  /** A replica asks for what follows `endOffset`. */
+  /** Records a replica's fetch at `endOffset`. */
   fetched(key: ReplicaKey, endOffset: Offset, leaderEndOffset: Offset): void {
     const [nowMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.wallMs()];
     const before = this.#find(key);
@@ -90,12 +90,12 @@ export class ReplicaProgress {
     this.heard(key);
   }
 
-  /** A replica is there, and takes a snapshot. */
+  /** Counts a replica as alive while it downloads a snapshot and cannot fetch. */
   heard(key: ReplicaKey): void {
     if (this.#others().some((one) => isSameReplica(one, key))) this.#recent.add(key.id);
   }
 
-  /** Whether a majority has been heard since this was last true. */
+  /** Whether a majority has contacted the leader since this was last true. */
   hasQuorum(): boolean {
     const own = this.#voters.some((key) => key.id === this.#self.id) ? 1 : 0;
     if (!isMajority(this.#recent.size + own, this.#voters)) return false;
@@ -108,12 +108,12 @@ export class ReplicaProgress {
     return commitPoint(this.voters.map(({ endOffset }) => endOffset), this.#epochStart);
   }
 
-  /** Of a replica without a vote; null: it has never fetched. */
+  /** Returns null if the replica has never fetched. */
   observer(key: ReplicaKey): Progress | null {
     return this.#find(key) ?? null;
   }
 
-  /** Where the latest fetch of this node came from; null: it has never fetched. */
+  /** The directory id in the node's latest fetch; null if it has never fetched. */
   directoryOf(id: number): Uuid | null {
     return this.#find({ id, directoryId: ZERO_UUID })?.key.directoryId ?? null;
   }
@@ -126,7 +126,7 @@ export class ReplicaProgress {
     return this.#voters.filter(({ id }) => id !== this.#self.id);
   }
 
-  /** A voter may be known by its number alone: then its latest fetch counts, from whatever directory. */
+  /** For a voter without a directory id, the latest fetch from any directory counts. */
   #find(key: ReplicaKey): Entry | undefined {
     return this.#entries.findLast((entry) => isSameReplica(entry.key, key));
   }

@@ -1,7 +1,7 @@
 /**
  * Decides at a start whether a replica's files are usable, before anything changes them.
  *
- *   intact, or a torn tail         -> goes on; the tail is set aside
+ *   intact, or a torn tail         -> continues; the tail is set aside
  *   damaged, and peers have a copy -> the damage is set aside, and the replica copies before it votes
  *   damaged, and the only copy     -> refused
  */
@@ -28,7 +28,7 @@ import type { StoredLog } from "./stored_log.ts";
 export interface Replica extends ReplicaKey {
   /** The static voters of its configuration. Empty if it has none. */
   readonly configuredVoterIds: readonly number[];
-  /** The operator has chosen to go on with whatever is intact. */
+  /** The operator has chosen to continue with whatever is intact. */
   readonly acceptsLoss?: boolean;
 }
 

@@ -12,7 +12,7 @@ export interface SearchingOptions {
   readonly clock: Clock;
   readonly clusterId: string;
   readonly epoch: () => number;
-  /** Controllers that may be asked. */
+  /** The controllers to query. */
   readonly servers: readonly ServerAddress[];
   readonly peers: Peers;
   readonly guard: HistoryGuard;
@@ -26,7 +26,7 @@ const RETRY_MS_MIN = 50;
 const RECONNECT_MS = 200;
 
 /**
- * Searching: a node without a vote asks the controllers for their leader and their history.
+ * Searching: a non-voter queries the controllers for their leader and their history.
  *
  * Owner: one RaftVoter or QuorumObserver, until `end`. Errors: none.
  */

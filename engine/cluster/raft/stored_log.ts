@@ -52,7 +52,7 @@ export function readStoredLog(
   };
 }
 
-/** The last resort: a voter's file repeats its configuration, and a broker's names whom it has heard of. */
+/** The last resort: a voter's file repeats its configuration, and a broker's lists the nodes that it has seen. */
 function ballotVoterIds(disk: Disk, folder: string, nodeId: number): readonly number[] {
   if (typeof readHistoryFile(disk, folder) === "object") return [];
   const voterIds = readBallotFile(disk, folder)?.currentVoters ?? [];

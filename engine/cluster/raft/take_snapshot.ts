@@ -9,21 +9,21 @@ import { isOfPeer } from "./peers.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
 
 export interface SnapshotTaking {
-  /** Asked before each piece. Rejects with ConnectionLost. */
+  /** Called before each chunk. Rejects with ConnectionLost. */
   readonly connected: () => Promise<Client>;
   readonly clusterId: string;
   readonly replica: ReplicaKey;
   readonly leaderEpoch: () => number;
   readonly snapshotId: SnapshotId;
-  /** Of one piece. */
+  /** The size limit of one chunk. */
   readonly bytesMax: number;
-  /** A piece has come. */
+  /** Called after each chunk. */
   readonly progressed?: () => void;
 }
 
 const FETCH_SNAPSHOT = { request: fetchSnapshotRequest, response: fetchSnapshotResponse };
 
-/** Resolves to the bytes of a snapshot of the leader's. Rejects with ConnectionLost, KafkaError. */
+/** Downloads a snapshot from the leader. Rejects with ConnectionLost, KafkaError. */
 export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   for (let position = 0, size = Infinity; position < size;) {

@@ -10,12 +10,12 @@ import { isOfPeer } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import type { VoterListener } from "./voter_set.ts";
 
-/** What a leader tells of itself. */
+/** The leader's fields in BeginQuorumEpoch and EndQuorumEpoch. */
 export interface LedEpoch {
   readonly clusterId: string;
   readonly leaderId: number;
   readonly epoch: number;
-  /** Where it listens: a voter whose log is behind may not know. */
+  /** A voter whose log is behind may not know the leader's endpoints. */
   readonly leaderEndpoints: readonly VoterListener[];
   readonly guard: HistoryGuard;
 }
@@ -23,7 +23,7 @@ export interface LedEpoch {
 const BEGIN = { request: beginQuorumEpochRequest, response: beginQuorumEpochResponse };
 const END = { request: endQuorumEpochRequest, response: endQuorumEpochResponse };
 
-/** Tells a voter who leads. Who does not hear it is told again, for it will not fetch. */
+/** Sends BeginQuorumEpoch once. A voter that misses it does not fetch, which makes the leader resend it. */
 export async function announceEpoch(
   peers: Peers,
   voter: ReplicaKey,
@@ -45,7 +45,7 @@ export async function announceEpoch(
   }
 }
 
-/** Tells all others that the leader has gone, and in which order they should try. */
+/** Sends EndQuorumEpoch to the other voters, with the order in which they should campaign. */
 export async function endEpoch(
   peers: Peers,
   successors: readonly ReplicaKey[],
@@ -72,7 +72,7 @@ export async function endEpoch(
           history: guard.encoded(),
         });
       } catch (error) {
-        if (!isOfPeer(error)) throw error; // it will miss its leader by itself
+        if (!isOfPeer(error)) throw error; // the voter's fetch timeout is the fallback
       }
     }),
   );

@@ -15,7 +15,7 @@ export interface VoterChangesOptions {
   readonly clock: Clock;
   readonly self: ReplicaKey;
   readonly voters: () => VoterSet;
-  /** Null: another one leads. */
+  /** Returns null unless this node leads. */
   readonly leading: () => Leading | null;
   readonly connect: (address: ServerAddress) => Promise<Client>;
 }
@@ -23,17 +23,17 @@ export interface VoterChangesOptions {
 const API_VERSIONS = { request: apiVersionsRequest, response: apiVersionsResponse };
 const KRAFT_VERSION = "kraft.version";
 
-/** A new voter must have been caught up since then: it would hold up every commit until it is. */
+/** A new voter must have caught up within this time, because a lagging voter could delay every commit. */
 const CAUGHT_UP_MS_MAX = 3_600_000;
 
 /**
- * VoterChanges: who has a vote in the quorum, as the leader changes it (KIP-853).
+ * VoterChanges: the leader's changes to the voter set (KIP-853).
  *
  * Invariants:
- *  W1  one voter is added or removed at a time, and only when the last change is committed: the majorities
- *      before and after have a node in common
+ *  W1  one voter is added or removed at a time, and only when the last change is committed: the majorities before and
+ *      after have a node in common
  *
- * Owner: one RaftVoter. Errors: KafkaError with the code and text for the asker.
+ * Owner: one RaftVoter. Errors: KafkaError with the code and message for the response.
  */
 export class VoterChanges {
   readonly #options: VoterChangesOptions;
@@ -42,7 +42,7 @@ export class VoterChanges {
     this.#options = options;
   }
 
-  /** Both resolve when the change is written; `committed` when a majority has it. */
+  /** Resolves when the change is appended; `committed` resolves when a majority has it. */
   async add(key: ReplicaKey, listeners: Voter["listeners"]): Promise<{ readonly committed: Promise<void> }> {
     this.#requireLead(true);
     this.#requireNew(key);
@@ -69,11 +69,11 @@ export class VoterChanges {
     await leading.changeVoters(withoutVoter(voters, key.id));
   }
 
-  /** A voter tells where it listens now. */
+  /** Updates a voter's endpoints and supported versions. */
   async update(voter: Voter): Promise<void> {
     const leading = this.#requireLead(false);
     const voters = this.#options.voters();
-    if (voters.version === 0) return; // properties say it
+    if (voters.version === 0) return; // static voters come from the configuration
     const known = voterOf(voters, voter.key.id);
     if (known === undefined || !isVoter(voters, voter.key)) {
       throw new KafkaError(ErrorCode.VOTER_NOT_FOUND, `node ${voter.key.id} is not a voter`);
@@ -83,7 +83,7 @@ export class VoterChanges {
     await leading.changeVoters(withVoter(voters, voter));
   }
 
-  /** From voters in everybody's properties to voters in the log, for good. */
+  /** Moves the voter set from the static configuration into the log, irreversibly. */
   async makeChangeable(): Promise<void> {
     const leading = this.#requireLead(false);
     const voters = this.#options.voters();
@@ -134,7 +134,7 @@ export class VoterChanges {
       const answer = await client.call(API_VERSIONS, self);
       client.close();
       const feature = answer.supportedFeatures.find(({ name }) => name === KRAFT_VERSION);
-      // Kafka leaves out features whose range begins with 0, where a version of the request cannot tell it.
+      // Kafka omits features whose range starts at 0 if the request version cannot express that.
       const versions = { min: feature?.minVersion ?? 0, max: feature?.maxVersion ?? 0 };
       if (versions.max >= 1) return versions;
     } catch (error) {

@@ -39,50 +39,50 @@ import type { SnapshotId } from "./snapshot_file.ts";
 import { mayVoteFor } from "./standing.ts";
 import type { VoterChanges } from "./voter_changes.ts";
 
-/** The voter that is asked. */
+/** The local voter, as the request handlers see it. */
 export interface AskedVoter {
-  /** False: it answers nobody. */
+  /** While this is false, requests are rejected. */
   isRunning(): boolean;
   election(): Election;
-  /** Null: another one leads, or nobody. */
+  /** Returns null unless this node leads. */
   leading(): Leading | null;
   readonly self: ReplicaKey;
   readonly log: RaftLog;
   readonly changes: VoterChanges;
   readonly peers: Peers;
   readonly guard: HistoryGuard;
-  /** Resolves when what is known now may be told: it is on the device. False: the disk is stalled. */
+  /** Resolves to true when the election state is durable and may be sent, or to false if the disk is stalled. */
   settled(): Promise<boolean>;
   take(event: ElectionEvent): void;
-  /** Whether the candidate gets this node's vote in the epoch of now. */
+  /** Whether the candidate gets this node's vote in the current epoch. */
   vote(candidate: ReplicaKey, isPreVote: boolean, log: { lastEpoch: number; endOffset: number }): boolean;
-  /** The leader says goodbye, and wants the others to try in this order: the first one at once. */
+  /** The leader has resigned. The voters should campaign in this order, the first one at once. */
   succeed(successors: readonly number[]): void;
 }
 
 export interface VoterRequestsOptions {
   readonly voter: AskedVoter;
   readonly clusterId: string;
-  /** By which controllers are reached. */
+  /** The name of the controller listener. */
   readonly listenerName: string;
 }
 
-/** From these versions on an answer says where the leader listens. */
+/** The first versions whose responses include the leader's endpoint. */
 const FETCH_ENDPOINTS_SINCE = 16;
 const QUORUM_ENDPOINTS_SINCE = 1;
-/** From here on DescribeQuorum tells of directories and nodes. */
+/** The first version of DescribeQuorum with directory ids and nodes. */
 const DIRECTORIES_SINCE = 2;
 
 const NO_RECORDS = new Uint8Array(0);
 const NOT_SERVED_TEXT = "This server does not host this topic-partition.";
 
 /**
- * VoterRequests: what other nodes ask a voter, as it comes over the wire, answered as Apache Kafka does.
+ * VoterRequests: handles the Raft requests to a voter, as Apache Kafka does.
  *
- * An answer leaves when the ballot that it follows from is on the device. If the disk is stalled the request
- * is refused instead, so that brokers look for the active controller elsewhere before their sessions end.
+ * A response is sent when the ballot that it depends on is durable. If the disk is stalled the request is refused
+ * instead, so that brokers look for the active controller elsewhere before their sessions end.
  *
- * Owner: a controller, which routes the requests here. Errors: none; they are in the answers.
+ * Owner: a controller, which routes the requests here. Errors: none; they are in the responses.
  */
 export class VoterRequests implements QuorumRequests {
   readonly #options: VoterRequestsOptions;
@@ -148,7 +148,7 @@ export class VoterRequests implements QuorumRequests {
     return this.#quorumAnswer({ errorCode, ...this.#leader() }, version);
   }
 
-  /** Of the metadata log: by voters, and by whoever follows without a vote. */
+  /** Serves the log to voters and observers. */
   async fetch(
     request: ValueOf<typeof fetchRequest>,
     version: number,
@@ -212,7 +212,7 @@ export class VoterRequests implements QuorumRequests {
     let piece = null;
     if (errorCode === ErrorCode.NONE) {
       const { log } = this.#voter;
-      // The one that formatting leaves is in the log of the first leader.
+      // The bootstrap snapshot is never served: the first leader writes its contents to the log.
       piece = snapshotId.endOffset === 0 ? null : log.readSnapshot(snapshotId, position, maxBytes);
       if (piece === null) errorCode = ErrorCode.SNAPSHOT_NOT_FOUND;
       else if (position < 0 || position >= piece.size) errorCode = ErrorCode.POSITION_OUT_OF_RANGE;
@@ -243,7 +243,7 @@ export class VoterRequests implements QuorumRequests {
       const key = { id: voterId, directoryId: voterDirectoryId };
       const { committed } = await this.#voter.changes.add(key, listeners);
       if (ackWhenCommitted) await committed;
-      else committed.catch(() => {}); // the next leader may have it, or not
+      else committed.catch(() => {}); // the change may or may not survive a failover
     });
   }
 
@@ -327,14 +327,14 @@ export class VoterRequests implements QuorumRequests {
     };
   }
 
-  /** Faults of the whole request. */
+  /** Returns the top-level error code for a request. */
   #refuse(clusterId: string | null, asked: object | null): ErrorCode {
     if (!this.#voter.isRunning()) return ErrorCode.BROKER_NOT_AVAILABLE;
     if (clusterId !== null && clusterId !== this.#options.clusterId) return ErrorCode.INCONSISTENT_CLUSTER_ID;
     return asked === null ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE;
   }
 
-  /** A voter tells its epoch: those of the past are refused. */
+  /** Applies the sender's epoch, or rejects it if it is stale. */
   #hear(senderId: number, epoch: number, leaderId: number): ErrorCode {
     if (epoch < this.#voter.election().epoch) return ErrorCode.FENCED_LEADER_EPOCH;
     if (senderId < 0) return ErrorCode.INVALID_REQUEST;
@@ -349,7 +349,7 @@ export class VoterRequests implements QuorumRequests {
     return this.#voter.leading() === null ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.NONE;
   }
 
-  /** Whether the sender meant this node, and this disk of it. */
+  /** Whether the request is addressed to this node id and directory id. */
   #isMeant(voterId: number, directoryId: Uuid): boolean {
     const { self } = this.#voter;
     return voterId < 0 || isSameReplica(self, { id: voterId, directoryId });
@@ -359,7 +359,7 @@ export class VoterRequests implements QuorumRequests {
     return { leaderId: this.#voter.election().leaderId, leaderEpoch: this.#voter.election().epoch };
   }
 
-  /** What is said is of now; it is told when that is on the device. */
+  /** Captures the current state, and responds once that state is durable. */
   async #quorumAnswer<Part extends { readonly errorCode: ErrorCode }>(part: Part, version: number) {
     const nodeEndpoints = this.#leaderEndpoints();
     // A ballot that could not be stored was not cast.
@@ -405,7 +405,7 @@ export class VoterRequests implements QuorumRequests {
 
 const NOTHING = { leaderId: 0, leaderEpoch: 0, highWatermark: 0, currentVoters: [], observers: [] } as const;
 
-/** The quorum keeps one partition: null when anything else is asked for. */
+/** Returns the quorum's only partition, or null if the request names anything else. */
 function onlyPartition<Topic extends { readonly partitions: readonly Partition[] }, Partition>(
   topics: readonly Topic[],
   nameOf: (topic: Topic) => string,

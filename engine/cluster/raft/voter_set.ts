@@ -17,23 +17,23 @@ export interface VoterListener extends ServerAddress {
 export interface Voter {
   readonly key: ReplicaKey;
   readonly listeners: readonly VoterListener[];
-  /** Of the feature kraft.version. */
+  /** The voter's supported range of kraft.version. */
   readonly versions: { readonly min: number; readonly max: number };
 }
 
 /**
- * Who has a vote. In version 0 that stands in everybody's properties, and never changes; in version 1 the log
- * says it, and a change is in force for whoever has it in his log, committed or not.
+ * In version 0 the voters are statically configured. In version 1 the log defines them, and a change takes effect on a
+ * replica as soon as it is in that replica's log, committed or not.
  */
 export interface VoterSet {
   readonly version: 0 | 1;
   readonly voters: readonly Voter[];
 }
 
-/** What this release can take part in. */
+/** The range of kraft.version that this release supports. */
 export const KRAFT_VERSIONS = { min: 0, max: 1 } as const;
 
-/** Those of the properties, all of whom are taken to know as much as this release does. */
+/** The statically configured voters, which are assumed to support the same versions as this release. */
 export function fixedVoters(addresses: ReadonlyMap<number, ServerAddress>, listenerName: string): VoterSet {
   const voters = Array.from(addresses, ([id, { host, port }]): Voter => ({
     key: { id, directoryId: ZERO_UUID },
@@ -78,7 +78,7 @@ export function possibleVoters(
   return [votersOf(committed, fixed), ...later.slice(committed.length)];
 }
 
-/** The records that say it. */
+/** Encodes the voter set as control records. */
 export function voterControls({ version, voters }: VoterSet): ControlRecord[] {
   const told = voters.map(({ key, listeners, versions }) => ({
     voterId: key.id,
@@ -108,7 +108,7 @@ export function withoutVoter(set: VoterSet, id: number): VoterSet {
   return { ...set, voters: set.voters.filter(({ key }) => key.id !== id) };
 }
 
-/** Null when somebody's directory is not known yet: it must have fetched from this leader. */
+/** Returns null if a voter's directory id is unknown because it has not fetched from this leader yet. */
 export function changeableVoters(
   { voters }: VoterSet,
   directoryOf: (id: number) => Uuid | null,

@@ -40,9 +40,9 @@ export function epochOfCopied(bytes: Uint8Array, start: number): LeaderEpoch {
 }
 
 /**
- * Whether a batch of a leader's answer may be copied now, by the two fields that no checksum covers. Epochs
- * change and compaction leaves gaps, but then the next batch goes on from there; after damage it goes on from
- * the one before. Where the answer does not show the next one, the batch comes again as the first of another.
+ * Validates a fetched batch's base offset and leader epoch, which no checksum covers. After a real epoch change or
+ * compaction gap the next batch continues from this one; after damage it continues from the previous one. If the
+ * response has no next batch, this one is fetched again as the first of another response.
  */
 export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: CopyingLog): boolean {
   const { epochs: { latestEpoch }, leaderEpoch, logEndOffset, logStartOffset } = log;
@@ -61,7 +61,7 @@ export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: Cop
   return isUsual || next === NO_EPOCH || next < latestEpoch || latestEpoch < epoch && epoch <= next;
 }
 
-/** For the log of a follower that gets no further. */
+/** The log message of a follower that is stuck at a damaged batch. */
 export function damageText(offset: Offset): string {
   return `the leader's batch at offset ${offset} seems to be damaged: run millrace check there`;
 }

@@ -3,17 +3,17 @@ import type { FollowedPartition } from "./followed_partition.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
 import type { FetcherOptions } from "./replica_fetcher.ts";
 
-/** Changes of lane are to be rare: with a Kafka leader, each may take as long as a parked fetch. */
+/** Lane changes should be rare: with a Kafka leader, each may take as long as a parked fetch. */
 const BULK_MS = 10_000;
 
 /**
- * FetchLanes: follows one leader. Partitions that have much to catch up with do so over a connection of their
- * own, so that no record which a producer waits for stands in one answer with megabytes of theirs.
+ * FetchLanes: follows one leader. Partitions that lag far behind use a separate connection, so that a record that a
+ * producer waits for never shares a response with megabytes of backlog.
  *
- *   follow -> near -- an answer leaves it behind --> far -- it has all that is committed --> near
+ *   follow -> near -- a response leaves it behind --> far -- it has all that is committed --> near
  *             near -- in sync, a large response --> bulk -- none for BULK_MS --> near
  *
- * Invariant: a partition is in one lane, and changes it when nothing is under way for it.
+ * Invariant: a partition is in one lane, and changes it only when nothing is in flight for it.
  *
  * Owner: Replication. Errors: none.
  */

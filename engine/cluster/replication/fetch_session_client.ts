@@ -1,8 +1,8 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 
-/** What a fetch asks of one partition. */
+/** One partition's entry in a fetch request. */
 export interface FetchPosition {
-  /** Topic id and index in one. */
+  /** Combines the topic id and the partition index. */
   readonly key: string;
   readonly topicId: Uuid;
   readonly partition: number;
@@ -17,7 +17,7 @@ export interface FetchPosition {
 export interface SessionRequest {
   readonly sessionId: number;
   readonly sessionEpoch: number;
-  /** All in a full request, else those that changed. */
+  /** All partitions in a full request, otherwise the changed ones. */
   readonly asked: readonly FetchPosition[];
   readonly forgotten: readonly { readonly topicId: Uuid; readonly partition: number }[];
 }
@@ -26,17 +26,16 @@ const FIRST_EPOCH = 0;
 const EPOCH_MAX = 0x7fff_ffff;
 
 /**
- * FetchSessionClient: the asking side of a fetch session (KIP-227): the leader remembers what was asked,
- * and only what has changed is named again.
+ * FetchSessionClient: the client side of a fetch session (KIP-227): the leader remembers the positions, so a request
+ * lists only the changes.
  *
- * Owner: one connection, with one request at a time. A request that is not answered ends the session:
- * `reset`.
+ * Owner: one connection, with one request at a time. After a request without a response it must call `reset`.
  */
 export class FetchSessionClient {
-  /** As the leader knows them. */
+  /** The positions that the leader has cached. */
   readonly #told = new Map<string, FetchPosition>(); // by key
   readonly #wanted = new Map<string, FetchPosition>();
-  /** The keys at which the two may differ. */
+  /** The keys at which `#told` and `#wanted` may differ. */
   readonly #changed = new Set<string>();
   #sessionId = 0;
   #epoch = FIRST_EPOCH;
@@ -58,7 +57,7 @@ export class FetchSessionClient {
     return this.#wanted.size === 0;
   }
 
-  /** A position that has not moved comes as the same object. */
+  /** The caller must pass the same object for an unchanged position. */
   put(position: FetchPosition): void {
     if (this.#wanted.get(position.key) === position) return;
     this.#wanted.set(position.key, position);
@@ -88,7 +87,7 @@ export class FetchSessionClient {
     return { sessionId: this.#sessionId, sessionEpoch: this.#epoch, asked, forgotten };
   }
 
-  /** The leader answered; `sessionId` 0: it keeps no session. */
+  /** Advances the session after a response. `sessionId` is 0 if the leader keeps no session. */
   answered(sessionId: number): void {
     if (sessionId === 0) return this.reset();
     this.#sessionId = sessionId;

@@ -4,42 +4,39 @@ import type { Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import type { FollowerLog } from "./log_cut.ts";
 
-/** What a leader's answer tells beside its records. */
+/** The offsets in a leader's fetch response. */
 export interface LeaderOffsets {
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
 }
 
-/**
- * A partition that this node follows, as its fetcher needs it. Everything may have gone to another leader,
- * or away, across an `await`: `isFollowing` tells.
- */
+/** A fetcher's view of a partition. It can change leader or be deleted across any `await`: check `isFollowing`. */
 export interface FollowedPartition extends FollowerLog {
   readonly topic: string;
   readonly topicId: Uuid;
   readonly index: number;
   readonly leaderEpoch: LeaderEpoch;
   readonly logStartOffset: Offset;
-  /** Not in sync, and short of what the leader has called committed: no producer waits for this replica. */
+  /** The replica is outside the ISR and below the leader's high watermark, so no producer waits for it. */
   readonly isBehind: boolean;
-  /** Still of this leader, in this epoch. */
+  /** Whether the partition still follows this leader in this epoch. */
   isFollowing(leaderEpoch: LeaderEpoch): boolean;
   /**
-   * Appends whole batches, as they came. Null: the next fetch may acknowledge them at once; else when it
-   * resolves, they are on the device. Throws KafkaError for records that cannot be, DiskFault.
+   * Appends whole batches unchanged. The next fetch may acknowledge them when the promise resolves, or at once if the
+   * result is null. Throws KafkaError for invalid records, or DiskFault.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
-  /** When the log no longer needs the arrays that it has taken. */
+  /** Completes when the log no longer needs the arrays passed to `take`. */
   written(): Soon<void>;
   /**
-   * Null: a fetch may acknowledge all of the log; else when it resolves. Not all came by a `take` that was
-   * waited for: some is of the leader before, or of this node as the leader, and a sync may have failed.
+   * Resolves when a fetch may acknowledge the whole log; null if it may now. Awaiting `take` is not enough: records may
+   * date from the previous leader or this node's own leadership, and an fsync may have failed.
    */
   unsettled(): Promise<void> | null;
-  /** Where the log starts behind `offset` nothing of it is left: it goes on where the leader's starts. */
+  /** Truncates at `offset`. A log that starts after `offset` is emptied and restarts at `leaderStart`. */
   cut(offset: Offset, leaderStart: Offset): Promise<void>;
   beginAnew(offset: Offset): Promise<void>;
-  /** Drops the log, and goes on behind a segment in remote storage. */
+  /** Drops the log and continues after a segment in remote storage. */
   beginFromRemote(leader: TieredLeader): Promise<void>;
 }
 

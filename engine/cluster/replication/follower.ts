@@ -16,13 +16,13 @@ import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { baseOffsetOf } from "../../core/model/record_batch.ts";
 
-/** Who cuts logs: the data directory. */
+/** The truncation operations of the data directory. */
 export interface LogCutter {
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean>;
   /** With `losesCommitted`, the truncated segments are kept in a stray directory. */
   truncateLog(log: Log, offset: Offset, losesCommitted: boolean): Promise<Log>;
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log>;
-  /** After one of these was rejected: the log as it is now. Throws DiskFault. */
+  /** Reopens the log after one of the other operations has failed. Throws DiskFault. */
   reopenLog(log: Log): Log;
 }
 
@@ -30,28 +30,28 @@ export interface FollowerOptions {
   readonly partition: Partition;
   readonly leaderId: number;
   readonly cutter: LogCutter;
-  /** Whether the leader counts this replica as in sync, as far as the metadata says. */
+  /** Whether this replica is in the ISR according to the metadata. */
   readonly isInSync: () => boolean;
-  /** A replica that is not in sync goes no faster. */
+  /** Throttles a replica that is outside the ISR. */
   readonly rate: CopyRate;
   readonly nowMs: () => number;
   readonly after: (ms: number) => Promise<void>;
-  /** Resolves when it is time to try again what a disk had no room for. */
+  /** The backoff before a retry on a full disk. */
   readonly pause: () => Promise<void>;
 }
 
-/** A rate that was changed is in force soon. */
+/** Limits a throttle delay, so that a rate change takes effect soon. */
 const HELD_BACK_MS_MAX = 1_000;
 /** Enough to verify and repair a segment by default. The leader may need this replica to commit. */
 const REPAIR_WAIT_MS_MAX = 60_000;
 
-/** A partition while one leader, in one epoch, is followed. */
+/** A partition's follower state for one leader and one epoch. */
 export class Follower implements FollowedPartition {
   readonly leaderId: number;
   readonly leaderEpoch: LeaderEpoch;
   readonly #options: FollowerOptions;
   readonly #partition: Partition;
-  /** Up to where the leader has said that it is committed, in this epoch. */
+  /** The high watermark that the leader last reported in this epoch. */
   #leaderHighWatermark = -1 as Offset;
   #repairDeadlineMs: number | null = null;
 
@@ -100,9 +100,8 @@ export class Follower implements FollowedPartition {
   }
 
   /**
-   * What the next fetch asks for acknowledges what is before. So one whose word counts - in the in-sync
-   * set, or about to get into it - asks when its records are on the device; one that has much to catch up
-   * with waits only until they are written.
+   * The next fetch acknowledges everything below its offset. So a replica in the ISR, or about to join it, fetches only
+   * when its records are durable. One that lags waits only until they are written.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null {
     assert(this.isFollowing(this.leaderEpoch), "a response of a past leader epoch", this.topic, this.index);
@@ -112,8 +111,7 @@ export class Follower implements FollowedPartition {
       this.#options.rate.copied(this, piece.length);
       for (const span of copiedSpans(piece)) {
         const { end, start } = span;
-        // Of a newer leader, which has taken over while the answer was on its way (KAFKA-18723): its
-        // history may differ.
+        // A newer leader took over while the response was in flight, and its history may differ (KAFKA-18723).
         if (epochOfCopied(piece, start) > this.leaderEpoch) break;
         if (settled === null && this.#endsInside(baseOffsetOf(piece, start), leader)) {
           return this.beginAnew(leader.logStartOffset);
@@ -153,8 +151,8 @@ export class Follower implements FollowedPartition {
   }
 
   /**
-   * This log ends at the leader's start, inside the leader's first batch. It has diverged below that offset,
-   * where the leader has deleted all records and cannot tell it.
+   * This log ends at the leader's start, inside the leader's first batch. It has diverged below that offset, where the
+   * leader has deleted all records and cannot detect that.
    */
   #endsInside(baseOffset: number, leader: LeaderOffsets): boolean {
     const { log } = this.#partition;
@@ -233,7 +231,7 @@ export class Follower implements FollowedPartition {
     partition.replaceLog(log);
   }
 
-  /** The cut closed it. It is whole, and cut when it is looked at next. */
+  /** Reopens the log that a failed truncation closed. The log is consistent, and the truncation is retried later. */
   async #reopen(): Promise<void> {
     const partition = this.#partition;
     while (!partition.isRetired) {

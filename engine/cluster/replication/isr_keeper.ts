@@ -12,17 +12,14 @@ export interface IsrKeeperOptions {
   readonly logger: Logger;
   /** replica.lag.time.max.ms */
   readonly lagMsMax: number;
-  /** Asks the controller. Rejects with KafkaError when it cannot be reached. */
+  /** Sends the proposals to the controller. Rejects with KafkaError if it is unreachable. */
   readonly alter: (proposals: readonly IsrProposal[]) => Promise<readonly IsrAnswer[]>;
 }
 
-/** Before the controller is asked again, which could not answer. */
+/** The backoff after a failed request to the controller. */
 const RETRY_MS = 500;
 
-/**
- * After these the partition has changed under the controller: the metadata will say how, and to ask again
- * would be refused in the same way.
- */
+/** These mean that the partition has changed on the controller. A retry would fail until the new metadata arrives. */
 const OVERTAKEN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.FENCED_LEADER_EPOCH,
   ErrorCode.INVALID_UPDATE_VERSION,
@@ -33,10 +30,10 @@ const OVERTAKEN: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * IsrKeeper: keeps the in-sync sets of the partitions that this node leads as they are in truth: with one
- * request under way, for all that have changed meanwhile.
+ * IsrKeeper: keeps the ISRs of the partitions that this node leads up to date. One request is in flight at a time, and
+ * the next one batches all changes since.
  *
- * Owner: Replication. Errors: none; what the controller cannot do now is asked again.
+ * Owner: Replication. Errors: none; failed requests are retried.
  */
 export class IsrKeeper {
   readonly #options: IsrKeeperOptions;
@@ -61,7 +58,7 @@ export class IsrKeeper {
     this.#due.delete(partition);
   }
 
-  /** One of its replicas may have caught up, or fallen behind. */
+  /** Schedules an ISR check, because a replica may have caught up or fallen behind. */
   look(partition: Partition): void {
     this.#due.add(partition);
     if (this.#isAsking || this.#lifetime.isStopped) return;
@@ -83,7 +80,7 @@ export class IsrKeeper {
   }
 
   async #ask(): Promise<void> {
-    await Promise.resolve(); // for the other partitions of the same fetch
+    await Promise.resolve(); // batches the other partitions of the same fetch
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const asked: Asked[] = [];
       for (const partition of this.#due) {
@@ -96,10 +93,7 @@ export class IsrKeeper {
     this.#isAsking = false;
   }
 
-  /**
-   * Until there is an answer: without one the controller may have granted what was proposed, and who it has
-   * in the set must count.
-   */
+  /** Retries until there is a response: the controller may have accepted a proposal, so its members must count. */
   async #alter(all: readonly Asked[]): Promise<void> {
     const { logger } = this.#options;
     for (let asked = all; asked.length > 0 && !this.#lifetime.isStopped; asked = asked.filter(isWanted)) {
@@ -127,8 +121,7 @@ export class IsrKeeper {
     const { index, topic } = partition;
     const fields = { topic, partition: index, code: errorName(errorCode) };
     this.#options.logger.debug("an ISR change was refused", fields);
-    // Until the metadata comes the proposal counts: the controller may have granted it, and the answer be
-    // of a second try.
+    // Keep the proposal until the metadata arrives: this may be the response to a retry of an accepted request.
     if (!OVERTAKEN.has(errorCode)) leadership.refused();
   }
 }

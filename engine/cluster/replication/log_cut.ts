@@ -3,7 +3,7 @@ import type { Row } from "../../core/base/decision_table.ts";
 import type { EpochEnd, EpochHistory } from "../../storage/log/epoch_history.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 
-/** A follower's log, as far as it matters for a cut. */
+/** The parts of a follower's log that determine where it is truncated. */
 export interface FollowerLog {
   readonly epochs: EpochHistory;
   readonly logEndOffset: Offset;
@@ -13,16 +13,16 @@ export interface FollowerLog {
 interface CutFacts extends Readonly<Record<string, boolean>> {
   /** The leader has a history for the epoch of our last record. */
   readonly leaderKnows: boolean;
-  /** We have records of the epoch that it names. */
+  /** The follower has records of the epoch that the leader returned. */
   readonly hasThatEpoch: boolean;
 }
 
 type Cut = "high watermark" | "end of the epoch" | "end of the one before";
 
 /**
- * Where a follower's log parts from its leader's (KIP-101, KIP-279). The leader names the largest epoch
- * that it has at or below that of our last record, and where that epoch ends there. Never the high
- * watermark while there are epochs: it lags behind what was acknowledged.
+ * Where a follower's log diverges from its leader's (KIP-101, KIP-279). The leader names the largest epoch that it has
+ * at or below that of our last record, and where that epoch ends there. The high watermark is never used while there
+ * are epochs: it lags behind what was acknowledged.
  */
 export const CUT_TABLE: readonly Row<Cut, CutFacts>[] = [
   { name: "high watermark", when: { leaderKnows: false } },
@@ -30,10 +30,7 @@ export const CUT_TABLE: readonly Row<Cut, CutFacts>[] = [
   { name: "end of the one before", when: { leaderKnows: true, hasThatEpoch: false } },
 ];
 
-/**
- * From where on the follower's records go. After "the one before" the leader may name a still earlier
- * epoch.
- */
+/** The follower's truncation offset. After "end of the one before" the leader may return a still earlier epoch. */
 export function cutOffset(log: FollowerLog, leader: EpochEnd): Offset {
   const own = log.epochs.endOffsetFor(leader.epoch, log.logEndOffset);
   const cut = decide(CUT_TABLE, {
@@ -56,13 +53,13 @@ interface RangeFacts extends Readonly<Record<string, boolean>> {
 
 export type RangeStep = "cut" | "begin anew" | "ask again";
 
-/** What to do when the leader has nothing at the offset where we end. */
+/** What a follower does when its end offset is out of range on the leader. */
 export const RANGE_TABLE: readonly Row<RangeStep, RangeFacts>[] = [
-  // An election that lost records: ours beyond its end are of nobody any more.
+  // An unclean election lost the records beyond the leader's end offset.
   { name: "cut", when: { endsBeforeUs: true } },
-  // We were away for so long that retention has deleted what we lack.
+  // The leader's retention has deleted the records that the follower lacks.
   { name: "begin anew", when: { endsBeforeUs: false, beginsBehindUs: true } },
-  // It has gone on meanwhile.
+  // The leader's log has grown meanwhile.
   { name: "ask again", when: { endsBeforeUs: false, beginsBehindUs: false } },
 ];
 

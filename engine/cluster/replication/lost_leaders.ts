@@ -6,13 +6,13 @@ import type { Cancel, Clock } from "../../io/clock.ts";
  */
 export const HOLD_MS_MAX = 500;
 
-/** A client can hear of a death a millisecond before this broker does. */
+/** A client can notice a broker failure a millisecond before this broker does. */
 export const NOTICE_MS = 4;
 
 /**
- * If one response moves a partition and drops its old leader from the list of brokers, librdkafka 2.15
- * detaches the partition from the new leader, too, and waits for its one-second timer. So a dead broker stays
- * listed for so long. Apache Kafka lists it for its whole session.
+ * If one response moves a partition and drops its old leader from the list of brokers, librdkafka 2.15 detaches the
+ * partition from the new leader, too, and waits for its one-second timer. So a dead broker stays listed for this long.
+ * Apache Kafka lists it for its whole session.
  */
 export const LISTED_MS = 3_000;
 
@@ -50,7 +50,7 @@ export class LostLeaders {
     this.#losses.set(brokerId, { over: Promise.withResolvers(), cancel });
   }
 
-  /** It responds again, or leads nothing that this broker follows. */
+  /** Called when the broker responds again, or leads nothing that this broker follows. */
   remove(brokerId: number): void {
     const loss = this.#losses.get(brokerId);
     this.#losses.delete(brokerId);
@@ -63,8 +63,8 @@ export class LostLeaders {
   }
 
   /**
-   * Resolves when none of these is in doubt any more; null if none is now. `mayBeNews`: the client may be
-   * asking because of a death that this broker is about to notice.
+   * Resolves when none of these brokers is in doubt any more; null if none is now. `mayBeNews`: the client may be
+   * reacting to a failure that this broker is about to notice.
    */
   outcomeOf(brokerIds: ReadonlySet<number>, mayBeNews = false): Promise<unknown> | null {
     const waits = [...this.#losses].filter(([id]) => brokerIds.has(id)).map(([, { over }]) => over.promise);

@@ -23,7 +23,7 @@ import type { FollowedPartition } from "./followed_partition.ts";
 import { cutOffset, rangeStep } from "./log_cut.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 
-/** replica.fetch.* and its kind. */
+/** replica.fetch.* and related configs. */
 export interface FetcherSettings {
   readonly waitMsMax: number;
   readonly minBytes: number;
@@ -37,15 +37,15 @@ export interface FetcherOptions {
   readonly logger: Logger;
   readonly settings: FetcherSettings;
   readonly nodeId: number;
-  /** Of this broker as it is registered: who is heard of under an old one does not get into in-sync sets. */
+  /** The epoch of this broker's registration. A replica that fetches with a stale one cannot join the ISR. */
   readonly brokerEpoch: () => number;
   readonly leaderId: number;
-  /** Where the leader listens by now. Rejects when it cannot be reached. */
+  /** Connects to the leader's current address. Rejects if it is unreachable. */
   readonly connect: () => Promise<Client>;
   readonly lostLeaders: LostLeaders;
-  /** A response has so many bytes of records for the partition. */
+  /** Reports the size of the partition's records in a response. */
   readonly received?: (partition: FollowedPartition, bytes: number) => void;
-  /** What came for the partition is dealt with: another fetcher may take it over now. */
+  /** Called when the partition's response is processed, so that another fetcher may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
 }
 
@@ -55,34 +55,31 @@ interface Followed {
   readonly partition: FollowedPartition;
   readonly leaderEpoch: LeaderEpoch;
   readonly key: string;
-  /** As it was last asked for: the same object while it stays there. */
+  /** The last requested position. The object is reused while the position is unchanged. */
   position: FetchPosition | null;
-  /** Not asked for before then: something failed. */
+  /** The earliest time of the next fetch after a failure. */
   notBeforeMs: MonotonicMs;
-  /** How long it was left alone last; 0: the last answer was good. */
+  /** The last backoff; 0 after a successful response. */
   backoffMs: number;
-  /** When the log is next to say that the leader refuses it; null: the last response was good. */
+  /** When to log the next warning about rejected fetches; null after a successful response. */
   warnAtMs: MonotonicMs | null;
-  /** A cut or a sync is under way. */
+  /** A truncation or an fsync is in progress. */
   isBusy: boolean;
 }
 
-/** Before that a replica only says its id. */
+/** The first version of Fetch that carries the broker epoch. */
 const EPOCH_SINCE = 15;
 const EARLIEST = -2;
 const EARLIEST_LOCAL = -4;
 const LATEST = -1;
-/**
- * A sync that takes longer does not hold up the other partitions: this one is asked for again when it is
- * over.
- */
+/** After this time the other partitions continue, and the slow one rejoins when its fsync completes. */
 const SYNC_WAIT_MS_MAX = 50;
 /**
- * Doubled after each failure, up to replica.fetch.backoff.ms. Mostly the leader has only heard of its
- * election a moment later than this node, and producers wait meanwhile.
+ * Doubled after each failure, up to replica.fetch.backoff.ms. Usually the leader has just learned of its election a
+ * moment later than this node, and producers wait meanwhile.
  */
 const BACKOFF_MS_FIRST = 5;
-/** Shorter errors are those of a leader election. */
+/** Errors that end sooner are normal during a leader election. */
 const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
 /** How often idle partitions are examined for local changes, such as retention or a closed log. */
@@ -93,22 +90,22 @@ export const CUT_MESSAGE = "truncated records that the leader does not have";
 /**
  * ReplicaFetcher: follows one leader in some of its partitions, with one request at a time.
  *
- *   wanted positions -> Fetch (session) -> records: append, and sync where the leader is to count them
- *                                      `-> divergence, out of range: cut or begin anew, then ask again
+ *   wanted positions -> Fetch (session) -> records: append, and fsync if the leader counts this replica
+ *                                      `-> divergence, out of range: truncate or restart the log, then retry
  *
  * Invariants:
- *  F1  an offset is asked for only when all below it is as safe here as the leader may take it for
- *  F2  an answer counts only for the leader epoch and the offset that were asked with
+ *  F1  an offset is fetched only when everything below it is as durable as the leader assumes
+ *  F2  a response counts only for the leader epoch and the offset of its request
  *  F3  a partition that was added, was in a response or has ended its work is examined before the next fetch
  *
- * Owner: Replication, which says whom to follow. Errors: none; what fails is tried again later, and told.
+ * Owner: Replication, which assigns the partitions. Errors: none; failures are logged and retried.
  */
 export class ReplicaFetcher {
   readonly #options: FetcherOptions;
   readonly #followed = new Map<FollowedPartition, Followed>();
   readonly #byKey = new Map<string, Followed>();
   readonly #session = new FetchSessionClient();
-  /** F3. A round costs as much as these, however many partitions are idle. */
+  /** F3. The cost of a round depends on this set, not on the number of idle partitions. */
   #changed = new Set<Followed>();
   /** None of these is due before `#retryAtMs`. */
   readonly #postponed = new Set<Followed>();
@@ -118,7 +115,7 @@ export class ReplicaFetcher {
   #wake: (() => void) | null = null;
   readonly #lifetime: Lifetime;
   #isRunning = false;
-  /** How long the leader was left alone last; 0: it answers. */
+  /** The last backoff; 0 after a successful response. */
   #backoffMs = 0;
 
   constructor(options: FetcherOptions) {
@@ -183,7 +180,7 @@ export class ReplicaFetcher {
         continue;
       }
       try {
-        // More partitions may be ready when there is a connection.
+        // Loop again after connecting, because more partitions may be ready by then.
         if (this.#client?.isLost !== false) await this.#connect();
         else await this.#fetch(this.#client, dueMs);
       } catch (error) {
@@ -219,7 +216,7 @@ export class ReplicaFetcher {
   #prepare(followed: Followed, nowMs: MonotonicMs): boolean {
     if (followed.isBusy) return false;
     const { leaderEpoch, notBeforeMs, partition } = followed;
-    // Its log is closed while it is cut, be it for the leader before: that is no end.
+    // A truncation, even one for the previous leader, closes the log only temporarily, so retry later.
     if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
     if (followed.notBeforeMs > nowMs) {
       this.#postponed.add(followed);
@@ -228,12 +225,12 @@ export class ReplicaFetcher {
     }
     const unsettled = partition.unsettled(); // F1
     if (unsettled !== null) void this.#whileBusy(followed, unsettled);
-    // It skips fsyncs only until the metadata puts it in the ISR, which no response announces.
+    // A lagging replica skips fsyncs only until the metadata puts it in the ISR, which no response announces.
     else if (partition.isBehind) this.#changed.add(followed);
     return unsettled === null;
   }
 
-  /** Until then, or until something has changed. */
+  /** Sleeps for `ms`, or until a partition changes. */
   #pause(ms: number): Promise<void> {
     this.#wake = () => this.#lifetime.wake();
     return this.#lifetime.sleep(ms);
@@ -321,8 +318,8 @@ export class ReplicaFetcher {
   }
 
   /**
-   * A partition is ready that the request under way does not name. A fetch of nothing behind that has a
-   * Millrace leader answer both at once. Apache Kafka lets the first wait on, as for its own followers.
+   * Called when a partition becomes ready that the in-flight fetch lacks. An empty fetch after it makes a Millrace
+   * leader respond to both at once. Apache Kafka keeps the first one parked, as for its own followers.
    */
   readonly #nudge = (): void => {
     this.#wake = null;
@@ -355,7 +352,7 @@ export class ReplicaFetcher {
     return partition.isFollowing(leaderEpoch) && partition.logEndOffset === position?.fetchOffset;
   }
 
-  /** What has to be over before the partition is asked for again; null: nothing. */
+  /** Returns the work that must finish before the partition's next fetch, or null. */
   #take(followed: Followed, answer: PartitionAnswer): Promise<void> | null {
     const { partition } = followed;
     const { divergingEpoch, errorCode } = answer;
@@ -393,13 +390,13 @@ export class ReplicaFetcher {
     }
   }
 
-  /** The leader has nothing at our end: where does it begin and end? */
+  /** Handles OFFSET_OUT_OF_RANGE by looking up the leader's start and end offsets. */
   async #findRange(followed: Followed): Promise<void> {
     const { leaderEpoch, partition } = followed;
     const leaderStart = await this.#leaderOffset(partition, leaderEpoch, EARLIEST);
     const leaderEnd = await this.#leaderOffset(partition, leaderEpoch, LATEST);
     if (!partition.isFollowing(leaderEpoch)) return;
-    // Nobody has led in that epoch: it is damage in the last batch, where no recovery can tell.
+    // An epoch above the leader's is damage in the last batch, where recovery cannot detect it.
     const unreal = partition.epochs.entries.find(({ epoch }) => epoch > leaderEpoch);
     if (unreal !== undefined) return this.#cut(partition, unreal.startOffset, leaderStart);
     switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
@@ -483,7 +480,7 @@ export class ReplicaFetcher {
     const { leaderId, logger } = this.#options;
     const fields = { topic, partition, leaderId, reason: error.message };
     if (!this.#lifetime.isStopped) logger.warn("a partition could not be replicated", fields);
-    followed.backoffMs = this.#options.settings.backoffMs; // this does not pass in a moment
+    followed.backoffMs = this.#options.settings.backoffMs; // this error will not clear quickly
     this.#postpone(followed);
   }
 

@@ -29,16 +29,15 @@ export interface ReplicationOptions {
 }
 
 /**
- * Replication: what this node does for partitions with several replicas: it fetches those that others lead,
- * and keeps the in-sync sets of those that it leads.
+ * Replication: fetches the replicated partitions that others lead, and maintains the ISRs of those that it leads.
  *
- * Owner: the store, which tells it of each change of a partition's role. Errors: none.
+ * Owner: the store, which notifies it of each change of a partition's role. Errors: none.
  */
 export class Replication {
   readonly #options: ReplicationOptions;
   readonly #isrs: IsrKeeper;
   readonly #rate: CopyRate;
-  /** By the broker that leads. */
+  /** By leader id. */
   readonly #fetchers = new Map<number, FetchLanes>();
   readonly #followed = new Map<Partition, Follower>();
 
@@ -54,7 +53,7 @@ export class Replication {
     this.#isrs.lead(partition);
   }
 
-  /** A replica outside of the in-sync set has fetched. */
+  /** A replica outside of the ISR has fetched. */
   look(partition: Partition): void {
     this.#isrs.look(partition);
   }
@@ -78,7 +77,7 @@ export class Replication {
     this.#fetcherOf(leaderId).follow(follower);
   }
 
-  /** Nobody leads it, or it is no replica of this node any more. */
+  /** Called when the partition has no leader, or no longer has a replica on this node. */
   forget(partition: Partition): void {
     this.#unfollow(partition);
     this.#isrs.forget(partition);

@@ -19,12 +19,12 @@ import { afterwards } from "./store_start.ts";
 import { markTiered } from "./tiered_folders.ts";
 
 /**
- * Ids given out before are not known any more. Nobody takes a thousand of them in each millisecond, so that
- * this is beyond all: an id that comes again would have new records taken for repeated ones.
+ * The allocated producer ids are unknown, but no cluster uses a thousand per millisecond, so the clock gives an upper
+ * bound. With a reused id, new records would be dropped as duplicates.
  */
 const PRODUCER_IDS_PER_MS = 1000;
 
-/** Topics whose names are told one by one. */
+/** How many topics are logged by name. */
 const TOPICS_TOLD_MAX = 100;
 
 /** Partitions with a folder that the metadata does not know. */
@@ -49,7 +49,7 @@ function lastEpoch(disk: Disk, path: string): LeaderEpoch {
   return epochs?.ok === true ? epochs.value.at(-1)?.epoch ?? NO_EPOCH : NO_EPOCH;
 }
 
-/** Where whoever knows a topic's kind can look for more than folders tell. */
+/** What KnownTopics can use to inspect a topic's data. */
 export interface AdoptionSource {
   readonly config: BrokerConfig;
   readonly disk: Disk;
@@ -65,7 +65,7 @@ export type KnownTopics = (
   folders: readonly FoundFolder[],
 ) => KnownTopic | null;
 
-/** Appends the records of a start, and more with them. */
+/** Appends the startup records, together with records of its own. */
 export type AppendStart = (start: readonly MetadataRecord[], parts: StartParts) => Promise<void>;
 
 export interface StartParts extends Omit<AdoptionSource, "dir"> {
@@ -77,8 +77,7 @@ export interface StartParts extends Omit<AdoptionSource, "dir"> {
 }
 
 /**
- * Appends the records of a start, and with them topics for all folders that the metadata does not know.
- * Throws KafkaError.
+ * Appends the startup records, and with them topics for all folders that the metadata does not know. Throws KafkaError.
  */
 export async function appendAdopting(
   start: readonly MetadataRecord[],
@@ -99,24 +98,24 @@ export async function appendAdopting(
   }, folders);
   const [first, ...more] = adoption.operations;
   const adopted = first === undefined ? [] : [producerIdsRecord(image, nodeId, clock.wallMs()), ...first];
-  // In one batch: a start without topics would put their folders aside.
+  // These share a batch, because a start without the topics would set their folders aside.
   await metadata.append([...start, ...adopted]);
   for (const records of more) await metadata.append(records);
   tellAdoption(adoption, logger);
 }
 
-/** Keeps producers of before apart from those of after. */
+/** Skips all producer ids that may have been used before the adoption. */
 function producerIdsRecord(image: MetadataImage, nodeId: number, nowMs: TimestampMs): MetadataRecord {
   const nextProducerId = Math.max(image.nextProducerId, nowMs * PRODUCER_IDS_PER_MS);
   const brokerEpoch = image.brokers.get(nodeId)?.epoch ?? -1;
   return { kind: "producerIds", version: 0, value: { brokerId: nodeId, brokerEpoch, nextProducerId } };
 }
 
-/** Says what came back, what did not, and what is to be done. */
+/** Logs what was adopted, what was not, and what the operator must do. */
 function tellAdoption({ adopted, left }: Adoption, logger: Logger): void {
   for (const { missing, name, partitionCount } of adopted.slice(0, TOPICS_TOLD_MAX)) {
     const fields = { topic: name, partitions: partitionCount };
-    // Most partitions of the broker's own topics never hold anything.
+    // Most partitions of internal topics never hold a record.
     if (missing.length === 0 || isInternalTopic(name)) logger.info("topic adopted from directories", fields);
     else {
       const message = "topic adopted from directories: partitions without one start empty";
@@ -138,7 +137,7 @@ const NOT_BROUGHT_BACK =
   "SCRAM credentials: set them again. Until then these topics keep all records (retention.ms=-1). Leave " +
   "out --adopt from now on";
 
-/** "1-3,7" */
+/** Formats sorted numbers like "1-3,7". */
 function ranges(numbers: readonly number[]): string {
   const parts: string[] = [];
   for (let at = 0; at < numbers.length; at++) {

@@ -7,19 +7,18 @@ import type { Problem } from "../../core/model/problem.ts";
 import { harmfulConfigs, stateKeptIn } from "../../core/config/internal_topic_config.ts";
 import { topicConfigsInvalidReason } from "../../core/config/topic_config.ts";
 
-/** Of groups: a directory may hold thousands of them, whose bounds have moved. */
+/** Limits the warnings, because a changed bound can invalidate the configs of thousands of groups. */
 const GROUPS_TOLD_MAX = 10;
 
-/** What is wrong with one config, or with several that do not go together. */
+/** An invalid config, or a conflict between several. */
 interface Wrong {
   readonly what: string;
   readonly reason: string;
 }
 
 /**
- * Says, once each, which configs of a data directory are not in force as they stand, and keeps those of now.
- * An earlier release or a Kafka took them; here the broker starts all the same and goes on with a value that
- * works.
+ * Warns once about each stored config that is not applied as written, and tracks the current ones. An earlier release
+ * or Kafka accepted them, so the broker starts anyway and uses a valid value.
  */
 export class ConfigWarnings {
   readonly #logger: Logger;
@@ -55,7 +54,7 @@ export class ConfigWarnings {
     for (const wrong of found) this.#tell(wrong);
   }
 
-  /** What was wrong may have been set right. */
+  /** Checks again if there were problems, which may have been fixed. */
   followGroups(config: BrokerConfig, image: MetadataImage): void {
     if (this.#ofGroups.length > 0) this.tellGroups(config, image);
   }
@@ -69,12 +68,12 @@ export class ConfigWarnings {
     this.#tell(wrong);
   }
 
-  /** Its configs have changed, or it is gone. */
+  /** Called when the topic is reconfigured or deleted. */
   forgetTopic(name: string): void {
     this.#ofTopics.delete(name);
   }
 
-  /** What topics inherit has changed: those to look at again. */
+  /** Called when topic defaults change. Returns the topics to check again. */
   forgetTopics(): readonly string[] {
     const names = [...this.#ofTopics.keys()];
     this.#ofTopics.clear();
@@ -94,7 +93,7 @@ export class ConfigWarnings {
   }
 }
 
-/** Of the topic's own configs. A broker's default retention is not meant for internal topics. */
+/** Checks only the topic's own configs. A broker's default retention is not meant for internal topics. */
 function harmReason(config: BrokerConfig, name: string, own: ReadonlyMap<string, string>): string | null {
   const state = stateKeptIn(name);
   if (state === null || own.size === 0) return null;

@@ -7,7 +7,7 @@ import type { LogConfig } from "../../core/config/log_config.ts";
 import type { CrashNotes } from "./crash_notes.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
 
-/** What is needed of a Store. */
+/** The parts of a Store that this module uses. */
 export interface ClaimingNode {
   readonly nodeId: number;
   readonly image: MetadataImage;

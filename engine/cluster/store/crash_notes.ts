@@ -17,7 +17,7 @@ import { DiskFault } from "../../core/model/errors.ts";
  */
 export class CrashNotes {
   readonly #directories: readonly MemberDirectory[];
-  /** What the files say, once this run has changed them. */
+  /** The epoch in the files, once this run has changed them. */
   #epoch: number | null = null;
 
   constructor(directories: readonly MemberDirectory[]) {
@@ -37,7 +37,7 @@ export class CrashNotes {
     return others.every((other) => other === epoch) ? epoch! : NO_BROKER_EPOCH;
   }
 
-  /** Not synced: only this page cache can make use of it. -1 removes the notes. */
+  /** The notes need no fsync, because they are valid only with this page cache. -1 removes them. */
   write(epoch: number): void {
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;

@@ -21,7 +21,7 @@ export interface DirectoryAssignmentsOptions {
   /** This node has tiered storage. */
   readonly isTiering?: boolean;
   readonly clock: Clock;
-  /** Tells the controller that they lie there. Rejects with KafkaError when it does not take it. */
+  /** Reports the replicas' directory to the controller. Rejects with KafkaError on failure. */
   readonly assign: (directoryId: Uuid, replicas: readonly ReplicaPlace[]) => Promise<void>;
 }
 
@@ -35,16 +35,16 @@ const REPLICAS_A_REQUEST_MAX = 2250;
 const RETRY_MS = 1_000;
 
 /**
- * DirectoryAssignments: tells the controller in which directory this broker's replicas lie, where the
- * metadata says otherwise (KIP-858). It names none while a broker with several has not chosen yet; after a
- * disk was replaced it names one that is gone, and a replica there may not lead.
+ * DirectoryAssignments: reports a replica's directory to the controller if it differs from the metadata (KIP-858). The
+ * metadata names none while a broker with several directories has not chosen yet; after a disk was replaced it names
+ * one that is gone, and a replica there may not lead.
  *
- * Owner: the connection to one cluster. Errors: none; what is refused is told again.
+ * Owner: the connection to one cluster. Errors: none; failed requests are retried.
  */
 export class DirectoryAssignments {
   readonly #options: DirectoryAssignmentsOptions;
   readonly #due = new Map<string, Due>();
-  /** Null: nothing is being told. */
+  /** Null if no report is in progress. */
   #telling: Promise<void> | null = null;
   readonly #lifetime: Lifetime;
 
@@ -53,7 +53,7 @@ export class DirectoryAssignments {
     this.#options = options;
   }
 
-  /** The whole of the metadata. */
+  /** Checks every topic in the image. */
   begin(image: MetadataImage): void {
     for (const topic of image.topics()) this.#look(image, topic);
     this.#tell(image);
@@ -64,7 +64,7 @@ export class DirectoryAssignments {
     this.#tell(image);
   }
 
-  /** Resolves when the controller has taken what is due, or after `msMax`. */
+  /** Resolves when the controller has accepted the pending assignments, or after `msMax`. */
   async told(msMax: number): Promise<void> {
     if (this.#telling === null) return;
     await within(this.#options.clock, msMax, this.#telling);
@@ -88,7 +88,7 @@ export class DirectoryAssignments {
     });
   }
 
-  /** What is due waits until metadata.version can record it. */
+  /** Assignments stay pending until metadata.version can record them. */
   #tell({ metadataVersion }: MetadataImage): void {
     if (this.#telling !== null || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
     this.#telling = this.#tellAll().finally(() => {

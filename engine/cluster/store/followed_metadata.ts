@@ -7,19 +7,19 @@ import type { CommitListener } from "../metadata/log/metadata_log.ts";
 import type { Outcome } from "../metadata/plans/plan.ts";
 import type { Planner, StoreMetadata, Validation } from "./store_metadata.ts";
 
-/** Where the followed records lie on this node, if they do. */
+/** The local files of the metadata log, if any. */
 export interface FollowedFiles {
   readonly sizeBytes: number;
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if a write failed. */
   close(): Promise<boolean>;
 }
 
 const NO_FILES: FollowedFiles = { sizeBytes: 0, close: () => Promise.resolve(true) };
 
 /**
- * FollowedMetadata: the metadata of a cluster that decides elsewhere, as far as this node has heard of it.
+ * FollowedMetadata: this node's read-only copy of a cluster's metadata.
  *
- * Owner: whoever follows the metadata log, and calls `take` for each commit, in order.
+ * Owner: the follower of the metadata log, which calls `take` for each commit, in order.
  */
 export class FollowedMetadata implements StoreMetadata {
   readonly epoch = 0;
@@ -57,7 +57,7 @@ export class FollowedMetadata implements StoreMetadata {
     return Promise.reject(new KafkaError(ErrorCode.NOT_CONTROLLER, text));
   }
 
-  /** The controller has deleted what its answer said, and this node hears of it in order. */
+  /** Always false: the controller commits a deletion before it responds, and this node applies commits in order. */
   isDeleting(): boolean {
     return false;
   }

@@ -17,21 +17,20 @@ import type { DirectoryPlace } from "./several_directories.ts";
 import { directorySettings } from "./store_settings.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 
-/** The data directories of one node, for this process alone. */
+/** A node's data directories, locked by this process. */
 export interface Held {
-  /** All of them as one. */
+  /** The combined view of all directories. */
   readonly directory: LogDirectories;
   readonly first: LogDirectory;
-  /** Of the first. */
+  /** The environment of the first directory, which has the metadata log. */
   readonly environment: LogEnvironment;
   readonly others: readonly MemberDirectory[];
-  /** All that were named. The disk of one that was left out has a fault. */
+  /** All configured directories. The disk of a skipped one has a fault. */
   readonly places: readonly DirectoryPlace[];
 }
 
 /**
- * Opens all of them, or none. Only one whose disk does not let it be opened is left out, unless it is the
- * first. Throws as LogDirectory.open.
+ * Opens all directories or none, but skips one with a disk fault unless it is the first. Throws as LogDirectory.open.
  */
 export function holdAll(holding: Holding): Held {
   const nodeDirs = [holding, ...holding.others ?? []].map(({ dir }) => dir);
@@ -72,8 +71,8 @@ export function holdAll(holding: Holding): Held {
 }
 
 /**
- * Why the disk does not let a directory be opened that is there; null: it is something else. The disk has a
- * fault from then on, as one that fails later.
+ * Why the disk cannot open an existing directory, or null for other errors. The disk stays latched, as after a fault at
+ * run time.
  */
 function whyUnusable(disk: Disk, dir: string, error: unknown): string | null {
   if (error instanceof DataDirectoryError && error.code === "READ_ONLY" && disk.isDirectory(dir)) {
@@ -94,13 +93,13 @@ export interface Holding {
   readonly codecs: Codecs;
   readonly logger: Logger;
   readonly expected: ExpectedIdentity;
-  /** With what the metadata adds, once there is any. */
+  /** The configuration, including dynamic values once the metadata is loaded. */
   readonly configNow: () => BrokerConfig;
   /** Absent: false. */
   readonly hasPeers?: boolean;
 }
 
-/** The directory, for this process alone, and what its logs share. */
+/** Locks the directory and creates the environment that its logs share. */
 function holdDirectory(
   holding: Holding,
   nodeDirs: readonly string[],
@@ -119,7 +118,7 @@ function holdDirectory(
   return { environment, directory };
 }
 
-/** Makes the directory and those above it. */
+/** Creates the directory and its parents. */
 export function makeDirectories(disk: Disk, dir: string): void {
   if (dir === "") return;
   const parent = dir.slice(0, Math.max(0, dir.lastIndexOf("/")));

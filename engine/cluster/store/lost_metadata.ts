@@ -11,7 +11,6 @@ import { topicsBeforeDamage } from "../metadata/log/cut_short.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 
-/** Of the metadata's snapshots. */
 const SNAPSHOT_SUFFIX = ".checkpoint";
 
 export const LOST_METADATA_ADVICE =
@@ -19,8 +18,8 @@ export const LOST_METADATA_ADVICE =
   "their directories with `millrace serve --adopt`";
 
 /**
- * The topics with folders in a data directory whose metadata log is lost, sorted; none where there is one,
- * even one that says nothing. Only looks.
+ * The topics with folders in a data directory whose metadata log is lost, sorted; empty if a metadata log exists, even
+ * one without topics. Changes nothing.
  */
 export function topicsWithoutMetadata(disk: Disk, dir: string): string[] {
   if (hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`)) return [];
@@ -34,20 +33,20 @@ export function topicsWithoutMetadata(disk: Disk, dir: string): string[] {
   return sortedNames(partitions);
 }
 
-/** `path`: of a metadata log. */
+/** `path` is the directory of a metadata log. */
 export function hasMetadataFiles(disk: Disk, path: string): boolean {
   return disk.isDirectory(path) && disk.list(path).some((name) =>
     (name.endsWith(LOG_SUFFIX) || name.endsWith(SNAPSHOT_SUFFIX)) && disk.fileSize(`${path}/${name}`) > 0);
 }
 
-/** Throws DataDirectoryError if there are any: a new metadata log would know none of them. */
+/** Throws DataDirectoryError unless `topics` is empty, because a new metadata log would lack them. */
 export function refuseLost(dir: string, topics: readonly string[]): void {
   if (topics.length > 0) throw lost(dir, topics, "no metadata log");
 }
 
 /**
- * Before a metadata log is recovered, which cuts off what cannot be read: throws DataDirectoryError if topics
- * that have a folder would go with that. Folders come after the topic is durable: no write was interrupted.
+ * Throws DataDirectoryError if recovery, which truncates the metadata log at damage, would lose topics that have a
+ * folder. A folder is created only after its topic is durable, so such damage is not a torn write.
  */
 export function refuseDamage(
   disk: Disk,

@@ -4,7 +4,7 @@ import { planUnregisterBroker } from "../controller/plan_unregistration.ts";
 import type { Outcome } from "../metadata/plans/plan.ts";
 import type { MetadataAccess } from "./metadata_changes.ts";
 
-/** What administrators want of partitions and brokers. The outcomes are in the order of the wishes. */
+/** Admin operations on partitions and brokers. The outcomes are in request order. */
 
 export function reassignPartitions(
   store: MetadataAccess,
@@ -22,7 +22,7 @@ export function electLeaders(
   return store.change((context) => planElections(context, wishes, kind));
 }
 
-/** Its replicas stay in the assignments, and are in no in-sync set any more. */
+/** The broker's replicas stay in the assignments but leave every ISR. */
 export async function unregisterBroker(store: MetadataAccess, brokerId: number): Promise<Outcome> {
   const [outcome] = await store.change((context) => planUnregisterBroker(context, brokerId));
   return outcome!;

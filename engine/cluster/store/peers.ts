@@ -9,11 +9,10 @@ import type { LostLeaders } from "../replication/lost_leaders.ts";
 export type ConnectPeer = (brokerId: number) => Promise<Client>;
 
 /**
- * The other brokers of the cluster, for questions among themselves: one connection to each that was asked
- * for each lane, made again when it is lost. Responses come in order, so requests that may wait for
- * different partitions take different lanes.
+ * Sends inter-broker requests over one connection per broker and lane, opened on demand and after a loss. Responses
+ * come in order, so requests that may wait for different partitions take different lanes.
  *
- * Owner: one Store. Errors: KafkaError with COORDINATOR_NOT_AVAILABLE when there is no answer.
+ * Owner: one Store. Errors: KafkaError with COORDINATOR_NOT_AVAILABLE when there is no response.
  */
 export class Peers {
   readonly lostLeaders: LostLeaders;
@@ -48,7 +47,7 @@ export class Peers {
     this.hangUp(() => true);
   }
 
-  /** What these were asked fails now, and can be asked of others. */
+  /** Disconnects from these brokers, so that pending requests fail now and can be retried elsewhere. */
   hangUp(isGone: (brokerId: number) => boolean): void {
     for (const [brokerId, lanes] of this.#clients) {
       if (!isGone(brokerId)) continue;

@@ -49,12 +49,12 @@ export interface RemoteControllerOptions {
   readonly leader: QuorumLeader;
   readonly connect: (address: ServerAddress) => Promise<Client>;
   readonly settings: RemoteControllerSettings;
-  /** Resolves when the metadata that is followed here is as wanted. */
+  /** Resolves when the local image satisfies `isWanted`. */
   readonly until: (isWanted: (image: MetadataImage) => boolean) => Promise<void>;
   readonly kraftVersion: () => number;
   /** Log directories that cannot be used any more. */
   readonly offlineDirectories: () => readonly Uuid[];
-  /** Told of proposals that the controller refused for their partition epoch. */
+  /** Called with proposals that the controller refused for their partition epoch. */
   readonly onStale: (proposals: readonly IsrProposal[]) => void;
 }
 
@@ -69,18 +69,18 @@ export interface RemoteControllerSettings {
   readonly sessionMs: number;
 }
 
-/** A heartbeat that takes longer is worth less than the next one. */
+/** The heartbeat timeout, in intervals. After that, sending a new heartbeat is better than waiting. */
 const HEARTBEATS_WAITED = 2;
-/** How long the answer to a change waits until this node has heard of the change, too. */
+/** How long the response to a change waits for the change to reach the local image. */
 const FOLLOW_MS_MAX = 5_000;
 
-/** A request of a client, as it came, and who sent it. */
+/** A client's unmodified request and its sender. */
 export interface ForwardedRequest extends Omit<Requester, "clientId"> {
   /** Header and body. */
   readonly bytes: Uint8Array;
 }
 
-/** The client on whose behalf the controller is asked, in the terms of an Envelope. */
+/** The client on whose behalf a request is sent, as an Envelope describes it. */
 export interface Requester {
   readonly clientId: string | null;
   readonly principal: Uint8Array;
@@ -88,15 +88,15 @@ export interface Requester {
 }
 
 /**
- * RemoteController: the active controller of the cluster, in another process, by Kafka's requests. It is the
- * ControllerLink of a member.
+ * RemoteController: a Kafka protocol client for the active controller in another process. It is the ControllerLink of a
+ * member.
  *
  * Owner: the connection to one cluster, which stops it. Errors: everything rejects with KafkaError, with
- * REQUEST_TIMED_OUT when no controller answers.
+ * REQUEST_TIMED_OUT when no controller responds.
  */
 export class RemoteController {
   readonly #options: RemoteControllerOptions;
-  /** Each kind has a connection of its own: see ControllerChannel. */
+  /** Each kind of request has a connection of its own: see ControllerChannel. */
   readonly #life: ControllerChannel;
   readonly #partitions: ControllerChannel;
   readonly #requests: ControllerChannel;
@@ -115,7 +115,6 @@ export class RemoteController {
     this.#requests = channel(settings.answerMsMax);
   }
 
-  /** Of the last registration; -1 before. */
   get kraftVersion(): number {
     return this.#options.kraftVersion();
   }
@@ -170,11 +169,11 @@ export class RemoteController {
     if (isFirst && errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION) {
       logger.info("waiting for the session of the last broker with this node.id to end");
     } else if (isFirst) logger.warn(`${text}; retrying for ${settings.registrationMsMax / 1_000} s`);
-    // A code that the member does not take for a passing one.
+    // After the timeout, use an error code that the member does not retry.
     throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : errorCode as ErrorCode, text);
   }
 
-  /** Failures are told here: the member only tries again. */
+  /** Logs failures, because the member only retries. */
   async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
     try {
       const answer = await this.#beat(heartbeat);
@@ -236,7 +235,7 @@ export class RemoteController {
     });
   }
 
-  /** All of these replicas lie in one directory. What is not there any more is passed over. */
+  /** Assigns the replicas to directory `id`. Replicas that no longer exist are ignored. */
   async assignDirectory(id: Uuid, replicas: readonly ReplicaPlace[]): Promise<void> {
     const topics = Array.from(Map.groupBy(replicas, ({ topicId }) => topicId), ([topicId, partitions]) =>
       ({ topicId, partitions }));
@@ -257,7 +256,7 @@ export class RemoteController {
     return { first: answer.producerIdStart, end: answer.producerIdStart + answer.producerIdLen };
   }
 
-  /** Where a request says -1, the defaults of this broker count, as for Kafka's brokers. */
+  /** As in Kafka, this broker's defaults replace -1 in a request. */
   async createTopics(
     requests: readonly TopicRequest[],
     config: BrokerConfig,
@@ -296,14 +295,14 @@ export class RemoteController {
     return decode(createTopicsResponse, version, answer, reader.at, answer.length);
   }
 
-  /** Who asked for a topic wants to find it here. */
+  /** Waits for the topics to reach the local image, where the client expects to find them. */
   async #followed(created: readonly CreatedTopic[]): Promise<void> {
     const names = created.filter(({ errorCode }) =>
       errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS).map(({ name }) => name);
     await this.#soon((image) => names.every((name) => image.topic(name) !== undefined));
   }
 
-  /** Of the cluster, which does not tell it when it refuses. */
+  /** Finds the unsupported feature in the metadata, because the controller's rejection does not name it. */
   async #strangeFeature(known: readonly FeatureRange[]): Promise<string> {
     let features: MetadataImage["features"] = new Map();
     await this.#soon((image) => {
@@ -313,13 +312,13 @@ export class RemoteController {
     return strangeFeature(features, known);
   }
 
-  /** Resolves when the metadata that is here is as wanted, or after a while. */
+  /** Resolves when the local image satisfies `isWanted`, or after FOLLOW_MS_MAX. */
   async #soon(isWanted: (image: MetadataImage) => boolean): Promise<void> {
     const { clock, until } = this.#options;
     await within(clock, FOLLOW_MS_MAX, until(isWanted));
   }
 
-  /** Resolves to the answer's header and body. */
+  /** Resolves to the response's header and body. */
   async forward({ bytes, clientAddress, principal }: ForwardedRequest): Promise<Uint8Array> {
     const answer = await this.#requests.call({ request: envelopeRequest, response: envelopeResponse }, {
       requestData: bytes,
@@ -331,7 +330,7 @@ export class RemoteController {
   }
 }
 
-/** Every KRaft controller has it, and refuses what is over a quota in it. */
+/** Every KRaft controller supports this version, and rejects requests in it that exceed a quota. */
 const ENVELOPED_CREATE_VERSION = 7;
 const ASSIGN_DIRECTORIES = { request: assignReplicasToDirsRequest, response: assignReplicasToDirsResponse };
 const HEARTBEAT = { request: brokerHeartbeatRequest, response: brokerHeartbeatResponse };
@@ -346,7 +345,7 @@ function refuse(errorCode: number, text: string): void {
   throw new KafkaError(errorCode as ErrorCode, `${text} (${errorName(errorCode as ErrorCode)})`);
 }
 
-/** The first feature of a cluster whose level a broker does not know, for people. */
+/** Describes the first cluster feature whose level the broker does not support. */
 export function strangeFeature(
   features: ReadonlyMap<string, number>,
   known: readonly FeatureRange[],

@@ -8,7 +8,7 @@ import { DEBUGGING_REPLICA_ID, fetchRequest, fetchResponse } from "../../core/wi
 import type { Peers } from "./peers.ts";
 
 const FETCH = { request: fetchRequest, response: fetchResponse };
-/** The first with topic ids; Apache Kafka has it since 3.1. */
+/** The first version with topic ids; Apache Kafka has it since 3.1. */
 const FETCH_VERSION = 13;
 /** Large responses must not hold up transaction markers. */
 const LANE = "repair";

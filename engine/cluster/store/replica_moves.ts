@@ -15,16 +15,15 @@ export interface ReplicaMovesOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The metadata has to name the new directory. */
+  /** Called after a move, so that the metadata can record the new directory. */
   readonly moved: (partition: Partition, directoryId: Uuid) => void;
 }
 
-/** A replica that somebody wants in another directory. */
+/** A requested move of a replica to another directory. */
 export interface WantedMove {
   readonly partition: Partition;
   /** The path of the directory. */
   readonly dir: string;
-  /** As far as it has been copied. */
   readonly bytesCopied: number;
 }
 
@@ -35,10 +34,10 @@ interface Waiting {
 }
 
 /**
- * ReplicaMoves: the replicas of this node that change directories (AlterReplicaLogDirs), one after another.
+ * ReplicaMoves: moves this node's replicas between directories (AlterReplicaLogDirs), one after another.
  *
- * What is not done when the node stops, or is killed, begins anew at its next start, as far as its copy had
- * begun. A move that fails is told, and has to be asked for again.
+ * A move that a shutdown or crash interrupts restarts at the next start, if copying had begun. A failed move is logged
+ * and must be requested again.
  *
  * Owner: the Store. Errors: none.
  */
@@ -54,7 +53,7 @@ export class ReplicaMoves {
     this.#options = options;
   }
 
-  /** Goes on with what the last run was copying. */
+  /** Restarts the moves that the last run left unfinished. */
   async resume(): Promise<void> {
     const { directories, logger, partitions } = this.#options;
     for (const { dir, partition: index, topic } of await directories.clearArrivals()) {
@@ -65,7 +64,7 @@ export class ReplicaMoves {
     }
   }
 
-  /** `dir`: one of the data directories. Where the replica lies already, this calls another move off. */
+  /** `dir` must be a data directory. Requesting the replica's current directory cancels a pending move. */
   request(partition: Partition, dir: string): void {
     const before = this.#waiting.get(partition);
     if (before?.dir === dir) return;
@@ -79,7 +78,7 @@ export class ReplicaMoves {
     });
   }
 
-  /** For a replica that is not here yet. */
+  /** Chooses the directory for a replica that is not on this node yet. */
   prefer(topic: string, partition: number, dir: string): void {
     this.#options.directories.prefer(topic, partition, dir);
   }
@@ -101,7 +100,7 @@ export class ReplicaMoves {
   }
 
   async #work(): Promise<void> {
-    await Promise.resolve(); // the request is answered first
+    await Promise.resolve(); // lets the response go first
     for (;;) {
       const next = this.#waiting.values().next().value;
       if (next === undefined || this.#isStopped) return;
@@ -132,7 +131,7 @@ export class ReplicaMoves {
         logger.info("the move of a replica ended", { ...fields, reason: error.message });
         return;
       }
-      // A DiskFault, mostly.
+      // This is usually a DiskFault.
       if (!(error instanceof KafkaError || error instanceof DataDirectoryError)) throw error;
       logger.error("a replica could not be moved", { ...fields, reason: error.message });
       const reason = `it could not be moved to ${dir}: ${error.message}`;
@@ -141,7 +140,7 @@ export class ReplicaMoves {
   }
 }
 
-/** The data directory that a partition lies in. */
+/** The data directory that contains the partition. */
 export function directoryOf({ log }: Partition): string {
   return log.dir.slice(0, log.dir.lastIndexOf("/"));
 }

@@ -11,14 +11,14 @@ export interface ReplicaRolesOptions {
   readonly lagMsMax: number;
   readonly replication: Replication;
   readonly image: () => MetadataImage;
-  /** As the last run left it; null: it did not say. */
+  /** The high watermark that the last run checkpointed, or null. */
   readonly checkpointedHighWatermark: (topic: string, index: number) => Offset | null;
 }
 
-/** What this broker is for each partition of its cluster: leader, follower, or nothing. */
+/** Applies this broker's role for each partition: leader, follower, or none. */
 export class ReplicaRoles {
   readonly #options: ReplicaRolesOptions;
-  /** Led as the only replica since this process began. */
+  /** Partitions that this process has led as their only replica. */
   readonly #alone = new WeakSet<Partition>();
 
   constructor(options: ReplicaRolesOptions) {
@@ -29,7 +29,7 @@ export class ReplicaRoles {
     return replicas.includes(this.#options.nodeId);
   }
 
-  /** Each new image may say something else of a partition; said twice it changes nothing. */
+  /** Applies the partition's state from a new image. It is idempotent. */
   take(partition: Partition, state: PartitionImage): void {
     const { nodeId, replication } = this.#options;
     const { index, topicId } = partition;
@@ -41,7 +41,7 @@ export class ReplicaRoles {
     replication.follow(partition, state.leader, isInSync);
   }
 
-  /** A broker fetches before it is in service, and says no more of partitions where nothing is written. */
+  /** Rechecks the ISRs: a broker fetches before it is unfenced, and its later fetches omit idle partitions. */
   followBrokers(before: MetadataImage, now: MetadataImage): void {
     const isBack = ({ fenced, id }: BrokerImage) => !fenced && before.brokers.get(id)?.fenced !== false;
     const hasLeft = (old: BrokerImage): boolean =>
@@ -78,8 +78,8 @@ export class ReplicaRoles {
   }
 
   /**
-   * A process that ended before it wrote down what was committed does not know: what its log ends with may be
-   * nowhere else. Null: all that is there, because no other replica had to have it.
+   * Without a checkpoint the high watermark is unknown, and the log's tail may be unreplicated. Null means that the
+   * whole log is committed, because this was the only replica.
    */
   #recalledHighWatermark(partition: Partition): Offset | null {
     if (this.#alone.has(partition)) return null;

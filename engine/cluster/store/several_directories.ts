@@ -14,21 +14,21 @@ import type { RegisteredDirectories } from "../metadata/plans/plan_broker.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { hasMetadataFiles } from "./lost_metadata.ts";
 
-/** A data directory beside the first, which has the metadata log. */
+/** A data directory in addition to the first, which has the metadata log. */
 export interface DirectoryPlace {
   readonly dir: string;
-  /** Its own, for a fault stops all that one disk object serves. */
+  /** Each directory has its own Disk, because a fault latches the whole object. */
   readonly disk: Disk;
 }
 
-/** The data directories of a broker, as its cluster has to know them. */
+/** A broker's data directories, as it reports them to the cluster. */
 export interface BrokerDirectories {
-  /** Of those that may hold partitions: what the broker registers. */
+  /** The ids of the directories that may hold partitions. The broker registers these. */
   readonly ids: readonly Uuid[];
   readonly placeOf: PlaceOf;
-  /** Of those that take nothing any more. */
+  /** The ids of the directories that accept no more writes. */
   readonly failedIds: () => readonly Uuid[];
-  /** Whose faults `failedIds` tells of. */
+  /** The disks whose faults `failedIds` reports. */
   readonly disks: readonly Disk[];
 }
 
@@ -38,7 +38,7 @@ export interface NodeIdentity {
   readonly directoryId: Uuid;
 }
 
-/** Throws DataDirectoryError when the metadata log is not in the first directory, `dir`. Only looks. */
+/** Throws DataDirectoryError when the metadata log is not in the first directory, `dir`. Changes nothing. */
 export function refuseMisplaced(dir: string, others: readonly DirectoryPlace[]): void {
   for (const other of others) {
     if (!hasMetadataLog(other)) continue;
@@ -47,7 +47,7 @@ export function refuseMisplaced(dir: string, others: readonly DirectoryPlace[]):
   }
 }
 
-/** What cannot be read is left out (held_directories.ts). */
+/** An unreadable directory is skipped (held_directories.ts). */
 function hasMetadataLog({ dir, disk }: DirectoryPlace): boolean {
   try {
     return hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
@@ -67,8 +67,8 @@ export function refuseNewFirst(first: LogDirectory, others: readonly MemberDirec
 }
 
 /**
- * In a cluster nothing is formatted by a start: in the place of a disk that is not mounted it would have all
- * its replicas copied. Throws DataDirectoryError.
+ * Throws DataDirectoryError for an unformatted directory. A cluster broker does not format one at startup: it may be
+ * the mount point of a missing disk, whose replicas would all be copied into it.
  */
 export function refuseNew(others: readonly MemberDirectory[]): void {
   const unformatted = others.find(({ directory }) => directory.meta === null);
@@ -78,8 +78,8 @@ export function refuseNew(others: readonly MemberDirectory[]): void {
 }
 
 /**
- * Before anything is written: directories that the metadata knows and nobody has named. Throws
- * DataDirectoryError when a new one may stand where such a disk is not mounted.
+ * Returns the directories that the metadata uses but the configuration lacks; call it before any write. Throws
+ * DataDirectoryError if a new directory may be the mount point of such a missing disk.
  */
 export function missingDirectories(
   image: MetadataImage,
@@ -107,7 +107,7 @@ export function missingDirectories(
   return missing;
 }
 
-/** Formats those that are new, and tells the others their ids. */
+/** Formats new directories and passes the ids of all to `directories`. */
 export function identifyDirectories(
   directories: LogDirectories,
   others: readonly MemberDirectory[],

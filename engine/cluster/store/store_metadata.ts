@@ -13,7 +13,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 
 export interface Validation {
-  /** Plan and answer, but change nothing. */
+  /** Plan and respond, but change nothing. */
   readonly validateOnly: boolean;
 }
 
@@ -21,28 +21,22 @@ export const CHANGE: Validation = { validateOnly: false };
 
 export type Planner<Result extends Outcome> = (context: PlanContext) => Plan<Result>;
 
-/**
- * The metadata that a store follows, and the way to whoever may change it: this node's own log, or a
- * cluster's.
- */
+/** A store's access to read and change metadata, backed by this node's own log or by a cluster. */
 export interface StoreMetadata {
-  /** What is committed. */
+  /** The committed metadata. */
   readonly image: MetadataImage;
   readonly sizeBytes: number;
   /** For the note of a run (run_note.ts). */
   readonly epoch: number;
   /** Called after every commit. One listener. */
   onCommit(listener: CommitListener): void;
-  /**
-   * Carries out what is planned on the latest metadata. Resolves when it is committed and the listener has
-   * heard of it; when it cannot be, the results say so.
-   */
+  /** Runs `plan` on the latest metadata. Resolves after the commit and its listener; failures are in the results. */
   change<Result extends Outcome>(plan: Planner<Result>, how: Validation): Promise<readonly Result[]>;
-  /** Whether the topic of this name, which is there, is about to go. */
+  /** Whether a deletion of this existing topic is pending. */
   isDeleting(name: string): boolean;
-  /** Resolves when the changes of now are committed, or have failed. */
+  /** Resolves when the pending changes are committed, or have failed. */
   settled(): Promise<void>;
-  /** Resolves to false when not all could be written. */
+  /** Resolves to false if a write failed. */
   close(): Promise<boolean>;
 }
 
@@ -51,13 +45,13 @@ export interface OwnMetadataOptions {
   readonly nodeId: number;
   readonly logger: Logger;
   readonly random: Random;
-  /** With the dynamic values of now. */
+  /** The configuration, including the current dynamic values. */
   readonly config: () => BrokerConfig;
   /** Which directory a new partition goes to. */
   readonly placeOf: PlaceOf;
 }
 
-/** The metadata of a cluster of one: its log lies beside the data, and this node decides. */
+/** The metadata of a single node, which stores the log with its data and plans changes itself. */
 export class OwnMetadata implements StoreMetadata {
   readonly #options: OwnMetadataOptions;
   readonly #log: MetadataLog;
@@ -116,7 +110,7 @@ export class OwnMetadata implements StoreMetadata {
       await this.#log.close();
       return true;
     } catch (error) {
-      // A disk that fails now has been told about; the next start recovers.
+      // The disk fault is already reported, and the next start recovers.
       if (!(error instanceof KafkaError)) throw error;
       this.#options.logger.error("metadata was not closed cleanly", { reason: error.message });
       this.#log.discard();
@@ -124,7 +118,7 @@ export class OwnMetadata implements StoreMetadata {
     }
   }
 
-  /** Without room on the disk the stop is clean all the same: a Kafka would only start more slowly. */
+  /** On a full disk the shutdown is still clean: without these records Kafka would only start more slowly. */
   async #recordStop(): Promise<void> {
     const records = planStop(this.#log.latest, this.#options.nodeId);
     if (records.length === 0) return;
@@ -137,7 +131,7 @@ export class OwnMetadata implements StoreMetadata {
   }
 }
 
-/** What a plan granted, refused because it cannot be written. Throws errors that are none of the disk's. */
+/** Turns a plan's successful results into failures after a failed write. Rethrows anything but a KafkaError. */
 export function refuseGranted<Result extends Outcome>(
   results: readonly Result[],
   error: unknown,

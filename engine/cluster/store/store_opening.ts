@@ -22,8 +22,8 @@ import type { Joined, Joining, StoreOptions } from "./store_parts.ts";
 import { metadataLogSettings } from "./store_settings.ts";
 
 /**
- * Opens a data directory, which is made and formatted when there is none. Throws DataDirectoryError
- * with one line that says what to do, UsageError, or DiskFault.
+ * Opens a data directory, which is created and formatted if it is missing. Throws DataDirectoryError with one line that
+ * says what to do, UsageError, or DiskFault.
  */
 export async function openAlone(options: StoreOptions): Promise<Store> {
   const { adopt, clock, config, dir, disk, logger, random } = options;
@@ -48,7 +48,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
       logger,
       dir,
       nodeId: identity.nodeId,
-      // Whoever adopts goes on behind damage: recovery cuts it off.
+      // Adoption continues despite damage, so recovery must run and truncate it.
       cleanStop: (config.isMetadataApart ? directory : first).wasCleanlyClosed && adopt === undefined,
       acceptsLoss: adopt !== undefined,
       settings: metadataLogSettings(config),
@@ -94,9 +94,8 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
 }
 
 /**
- * Opens the data directory of one broker of several, for a cluster that decides elsewhere. `join`
- * registers the broker and resolves when its metadata has caught up with that. Rejects as `openAlone` does,
- * and with what `join` rejects with.
+ * Opens the data directory of a broker in a cluster. `join` registers the broker and resolves when its metadata has
+ * caught up with that. Rejects as `openAlone` does, and with what `join` rejects with.
  */
 export async function openMember(
   options: StoreOptions & { readonly clusterId: string },

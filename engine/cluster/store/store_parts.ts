@@ -25,13 +25,13 @@ export interface StoreOptions {
   readonly disk: Disk;
   /** More data directories of this node (log.dirs). `dir` has the metadata log. */
   readonly others?: readonly DirectoryPlace[];
-  /** Makes topics of folders that the metadata does not know. Absent: these are put aside. */
+  /** Creates topics for folders that are missing from the metadata. If absent, they are set aside. */
   readonly adopt?: AppendStart;
   /** See Platform. */
   readonly objects?: ObjectStore;
 }
 
-/** What opening has made, and a Store is built from. */
+/** The opened resources that a Store is built from. */
 export interface StoreParts {
   readonly options: StoreOptions;
   readonly environment: LogEnvironment;
@@ -47,22 +47,22 @@ export interface StoreParts {
   readonly replicaMoved?: (topicId: Uuid) => void;
   /** The broker started without a metadata log, so nothing ties its partitions to this metadata. */
   readonly isMetadataNew?: boolean;
-  /** Returns the broker epoch that the marker of a clean stop may vouch for. Absent: the current one. */
+  /** Returns the broker epoch that the marker of a clean shutdown may vouch for. Absent: the current one. */
   readonly vouchForStop?: (brokerEpoch: number | undefined) => number | undefined;
 }
 
-/** A broker on its way into a cluster, as its data directory tells of it. */
+/** What a joining broker knows from its data directories. */
 export interface Joining {
   readonly directoryId: Uuid;
-  /** Of the run before, if that has lost nothing that it acknowledged; else -1. */
+  /** The broker epoch of the previous run if it lost no acknowledged record; otherwise -1. */
   readonly previousEpoch: number;
   readonly directory: LogDirectories;
-  /** Of the first directory, which has the metadata log. */
+  /** The environment of the first directory, which has the metadata log. */
   readonly environment: LogEnvironment;
   readonly directories: BrokerDirectories;
 }
 
-/** What a cluster gives to a broker that has been let in. */
+/** What a broker gets once it has joined a cluster. */
 export interface Joined {
   readonly metadata: StoreMetadata;
   readonly roles: NonNullable<ServedTopicsOptions["roles"]>;

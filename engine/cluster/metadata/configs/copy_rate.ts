@@ -4,7 +4,7 @@ import type { MetadataImage } from "../image.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import type { MonotonicMs } from "../../../core/model/offsets.ts";
 
-/** What is in force at this node now. */
+/** The node's current configuration and metadata. */
 export interface ThrottledNode {
   readonly nodeId: number;
   readonly config: Pick<BrokerConfig, "effectiveText">;
@@ -17,13 +17,12 @@ interface Replica {
 }
 
 /**
- * CopyRate: how much a node copies of throttled replicas, as their leader or as their follower, against the
- * rate that is allowed:
+ * CopyRate: tracks a leader's or follower's throttled replication traffic against its quota:
  *
  *   rate 5 MB/s    copied 2 MB |=======> 400 ms ahead
  *
- * `SIDE.replication.throttled.rate` is the node's, `SIDE.replication.throttled.replicas` of a topic names the
- * replicas. Owner: whoever copies. Concurrency: none. Errors: none.
+ * `SIDE.replication.throttled.rate` is a broker config; `SIDE.replication.throttled.replicas` of a topic names the
+ * replicas. Owner: the replicating side. Concurrency: none. Errors: none.
  */
 export class CopyRate {
   readonly #side: "leader" | "follower";
@@ -45,7 +44,7 @@ export class CopyRate {
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + byteCount * 1_000 / this.#rate;
   }
 
-  /** How long nothing should be copied to be back at the rate; 0 for a replica that is not throttled. */
+  /** How long replication must pause to meet the rate; 0 for an unthrottled replica. */
   msAhead(replica: Replica): number {
     if (!this.#isThrottled(replica)) return 0;
     return Math.max(0, this.#paidUntilMs - this.#clock.monotonicMs());
@@ -61,7 +60,7 @@ export class CopyRate {
     return names.some((name) => name.trim() === "*" || name.trim() === `${index}:${nodeId}`);
   }
 
-  /** What was copied at another rate is forgotten: after a very low one nothing would go for long. */
+  /** A rate change clears the debt, because debt from a very low rate would block replication for a long time. */
   #useRate(rate: number, nowMs: MonotonicMs): void {
     if (rate === this.#rate) return;
     this.#rate = rate;

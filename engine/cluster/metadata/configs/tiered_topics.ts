@@ -11,7 +11,7 @@ export function isTiered(image: MetadataImage, topic: string): boolean {
   return isOn(image, topic, "remote.storage.enable");
 }
 
-/** Those that are tiered, or whose remote segments are to be deleted because they are not. */
+/** Topics that are tiered, or whose remote segments must be deleted because tiering is off. */
 export function topicsWithCopies(image: MetadataImage): TopicImage[] {
   return [...image.configResources()].flatMap(({ name, type }) => {
     if (type !== ConfigResourceType.TOPIC) return [];

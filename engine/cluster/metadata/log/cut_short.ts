@@ -6,8 +6,8 @@ import { RaftBatchError } from "../../raft/raft_batch.ts";
 import { readRaftBatches } from "./metadata_batch.ts";
 
 /**
- * The ids of all topics that the log tells of up to where it cannot be read on, deleted ones included; null:
- * it can be read to its end. A write that a power cut interrupted looks no different from later damage.
+ * The ids of all topics, including deleted ones, that the log records before its first unreadable batch; null if the
+ * whole log is readable. A torn write is indistinguishable from later damage.
  */
 export function topicsBeforeDamage(disk: Disk, metadataDir: string): ReadonlySet<Uuid> | null {
   const { crc32c } = scans();
@@ -23,7 +23,7 @@ export function topicsBeforeDamage(disk: Disk, metadataDir: string): ReadonlySet
       }
     } catch (error) {
       if (!(error instanceof RaftBatchError)) throw error;
-      // Room that was reserved and never written to is no damage.
+      // Unused preallocated space is not damage.
       if (bytes.subarray(end).some((byte) => byte !== 0)) return topicIds;
     }
   }

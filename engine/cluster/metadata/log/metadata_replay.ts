@@ -15,10 +15,10 @@ export interface Replayed {
 }
 
 /**
- * MetadataReplay: batches on their way into images. A metadata transaction (KIP-868) is kept apart until it
- * ends: its records count all together or not at all.
+ * MetadataReplay: applies batches to images. A metadata transaction (KIP-868) is buffered until it ends, so that it
+ * applies atomically.
  *
- * Owner: whoever reads the log, and gives each batch once, in order. Errors: DataDirectoryError DAMAGED.
+ * Owner: the log's reader, which passes each batch once, in order. Errors: DataDirectoryError DAMAGED.
  */
 export class MetadataReplay {
   #delta: ImageDelta;
@@ -35,7 +35,7 @@ export class MetadataReplay {
     this.#endOffset = (image.position.offset + 1) as Offset;
   }
 
-  /** Behind the last batch. */
+  /** The offset after the last batch. */
   get endOffset(): Offset {
     return this.#endOffset;
   }

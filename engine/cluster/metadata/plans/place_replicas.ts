@@ -5,13 +5,10 @@ import type { Plan, PlanContext } from "./plan.ts";
 import { partitionVersion } from "../record_versions.ts";
 import type { MetadataRecord } from "../records.ts";
 
-/** The directory in which a replica of this node lies, or is to lie; `named`: what the metadata says. */
+/** Returns the current or intended directory of a local replica. `named` is the one in the metadata. */
 export type PlaceOf = (topic: string, partition: number, named: Uuid | undefined) => Uuid;
 
-/**
- * Records of new partitions, each with the directory of this node that it goes to.
- * `image`: the metadata before them.
- */
+/** Assigns a local directory in each record of a new partition. `image` is the metadata before the records. */
 export function placeReplicas(
   records: readonly MetadataRecord[],
   image: MetadataImage,
@@ -31,7 +28,7 @@ export function placeReplicas(
   });
 }
 
-/** A replica of this node that has changed directories; no records where the metadata need not know. */
+/** Records a local replica's new directory. The plan is empty if the metadata needs no update. */
 export function planMovedReplica(
   { image }: Pick<PlanContext, "image">,
   moved: { readonly topicId: Uuid; readonly partition: number; readonly nodeId: number; readonly to: Uuid },

@@ -9,17 +9,17 @@ import type { MetadataRecord } from "../records.ts";
 import { topicConfigRecord } from "../configs/topic_configs.ts";
 import { RECOVERY_EPOCHS } from "../configs/tiered_topics.ts";
 
-/** A partition's folder, as it lies in a data directory whose metadata does not know it. */
+/** A partition directory that is on disk but not in the metadata. */
 export interface FoundFolder {
   readonly topic: string;
   readonly partition: number;
   /** Null: `partition.metadata` is missing or damaged. */
   readonly topicId: Uuid | null;
-  /** The last that wrote to it; -1: not known. */
+  /** The latest leader epoch in the log; -1 if unknown. */
   readonly leaderEpoch: LeaderEpoch;
   /** Its log was compacted. */
   readonly isCompacted: boolean;
-  /** Its topic has remote segments, and at least so many partitions. Absent, 0: it has none. */
+  /** The topic's minimum partition count if it has remote segments; otherwise absent or 0. */
   readonly tieredPartitions?: number;
 }
 
@@ -30,11 +30,11 @@ export interface KnownTopic {
 }
 
 export interface AdoptionContext {
-  /** With this node's registration. */
+  /** Includes this node's registration. */
   readonly image: MetadataImage;
   readonly nodeId: number;
   newId(): Uuid;
-  /** Null: nothing but what the folders tell. */
+  /** Returns null if the folders are the only source of information. */
   known(topic: string, folders: readonly FoundFolder[]): KnownTopic | null;
 }
 
@@ -47,16 +47,16 @@ export interface AdoptedTopic {
 }
 
 export interface Adoption {
-  /** Each list fits one operation, with some records more. */
+  /** Each list fits in one operation, with space for a few more records. */
   readonly operations: readonly (readonly MetadataRecord[])[];
   readonly adopted: readonly AdoptedTopic[];
-  /** Folders that stay what they are, and why. */
+  /** The folders that are not adopted, and why. */
   readonly left: readonly { readonly folder: FoundFolder; readonly reason: string }[];
 }
 
 /**
- * Makes topics from folders that the metadata does not know. Names, ids and partitions are theirs. What else
- * a topic had is lost, so nothing of it may expire until somebody says how long it is to be kept.
+ * Recreates topics from folders that are missing from the metadata, with their names, ids and partitions. Their configs
+ * are lost, so no record may expire until an operator sets the retention.
  */
 export function planAdoption(context: AdoptionContext, folders: Iterable<FoundFolder>): Adoption {
   const byTopic = Map.groupBy(folders, ({ topic }) => topic);
@@ -86,7 +86,7 @@ export function planAdoption(context: AdoptionContext, folders: Iterable<FoundFo
 
 const OTHER_TOPIC = "it was another topic's of this name, which was deleted";
 
-/** The one that most folders name. */
+/** The topic id in the metadata, else the one that most folders have, else a new one. */
 function idOf({ image, newId }: AdoptionContext, folders: readonly FoundFolder[]): Uuid {
   const known = image.topic(folders[0]!.topic);
   if (known !== undefined) return known.id;
@@ -141,7 +141,7 @@ function planTopic(
   for (let index = before?.partitions.length ?? 0; index < partitionCount; index++) {
     const epoch = epochs.get(index);
     if (epoch === undefined) missing.push(index);
-    // Higher than all that clients and files know of.
+    // The epoch must exceed every epoch known to clients or stored in files.
     const leaderEpoch = ((epoch ?? (isTiered ? RECOVERY_EPOCHS : -1)) + 1) as LeaderEpoch;
     const partition = { ...newPartition(image, [nodeId]), leaderEpoch };
     records.push(partitionRecord(topicId, index, partition, image.metadataVersion));
@@ -153,10 +153,10 @@ function highest(folders: readonly FoundFolder[]): number {
   return folders.reduce((most, { partition }) => Math.max(most, partition), -1);
 }
 
-/** A topic's own partitions may be as many again: together they fit one operation. */
+/** Half the limit, because one topic's partitions may take the other half of an operation. */
 const ADOPTED_RECORDS_MAX = METADATA_RECORDS_PER_OPERATION_MAX / 2;
 
-/** Who deletes by age or size could delete what had been meant to stay. */
+/** Retention by age or size could delete records that were meant to be kept. */
 const KEPT: KnownTopic["configs"] = [
   { name: "cleanup.policy", value: "delete" },
   { name: "retention.bytes", value: "-1" },

@@ -18,7 +18,7 @@ export interface RecoveryRequest {
 
 export interface Recovery {
   readonly topicId: Uuid;
-  /** Of each partition. */
+  /** The initial state of each partition. */
   readonly state: Pick<PartitionImage, "leaderEpoch">;
   readonly records: readonly MetadataRecord[];
 }

@@ -9,7 +9,7 @@ export interface UsableBroker {
   readonly isFenced: boolean;
 }
 
-/** Brokers taken in turn: each new partition begins one further on. */
+/** A round-robin over brokers. Each new partition starts one broker further. */
 class Ring {
   readonly #ids: number[];
   #start: number;
@@ -20,7 +20,7 @@ class Ring {
     this.#start = ids.length === 0 ? 0 : below(ids.length);
   }
 
-  /** Null: this partition has them all. */
+  /** Returns null once the current partition has used every broker. */
   next(): number | null {
     if (this.#taken === this.#ids.length) return null;
     return this.#ids[(this.#start + this.#taken++) % this.#ids.length]!;
@@ -42,14 +42,13 @@ interface Rack {
 }
 
 /**
- * ReplicaPlacer: the replicas of new partitions, one partition after the other.
+ * ReplicaPlacer: assigns replicas to new partitions, one partition at a time.
  *
  *   racks      a: 1 4    b: 2 5    c: 3
  *   partition 0   1 2 3       1: 5 3 4       2: 3 1 2 ...
  *
- * Replicas spread over the racks, leaders over racks and brokers. The first replica, which is to lead, is
- * in service. When each broker has led once the order is drawn anew, so that the same brokers do not always
- * go together.
+ * Replicas spread over the racks, leaders over racks and brokers. The first replica, the preferred leader, is unfenced.
+ * When each broker has led once the order is reshuffled, so that the same brokers do not always go together.
  *
  * Errors: Refusal INVALID_REPLICATION_FACTOR.
  */
@@ -81,7 +80,7 @@ export class ReplicaPlacer {
     if (this.#placed === this.#inServiceCount && this.#inServiceCount > 1) this.#drawAnew();
     const leader = this.#takeLeader();
     const replicas = [leader.id];
-    let mustSkip = true; // once: the leader's rack has given one
+    let mustSkip = true; // skip the leader's rack once: it already has a replica
     for (let rack = this.#firstRack; replicas.length < replicationFactor; rack = this.#after(rack)) {
       if (rack === leader.rack && mustSkip) {
         mustSkip = false;

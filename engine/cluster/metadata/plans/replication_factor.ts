@@ -6,7 +6,7 @@ export interface PlacedPartition {
   readonly isr: readonly number[];
 }
 
-/** Those of the partitions that have another number of replicas now, with where they shall be. */
+/** New assignments for the chosen partitions whose replication factor differs from `factor`. */
 export function planFactor(
   partitions: readonly PlacedPartition[],
   chosen: (partition: PlacedPartition) => boolean,
@@ -31,7 +31,7 @@ export function planFactor(
   });
 }
 
-/** The first replica is to lead; of the others those in sync stay. */
+/** Keeps the preferred leader, then in-sync replicas before lagging ones. */
 function kept({ isr, replicas }: PlacedPartition, factor: number): number[] {
   const [first, ...others] = replicas;
   const inSync = others.filter((id) => isr.includes(id));
