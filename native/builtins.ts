@@ -1,4 +1,4 @@
-/** The runtime's hashes, codecs and raw memory. The bundle for Node.js and Deno has nodejs/ for bun/. */
+/** The runtime's hashes, codecs and raw memory. The Node.js and Deno bundle replaces bun/ with nodejs/. */
 export {
   POOL_BYTES, addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest, freeArray,
   gunzipUnbounded, isMainThread, memoryAt, unzstdUnbounded, xxHash3, xxHash32,

@@ -1,4 +1,4 @@
-/** The C sources as text: for a program compiled into one file, which alone loads this. */
+/** The C sources as text. Only the single executable loads this module. */
 import batchScan from "./batch_scan.c" with { type: "text" };
 import crc32c from "./crc32c.c" with { type: "text" };
 import crc32cArm from "./crc32c_arm.h" with { type: "text" };

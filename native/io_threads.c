@@ -31,7 +31,7 @@ struct io_job {
 
 struct io_thread {
   struct io_job jobs[JOBS_A_THREAD];
-  /* Counts since the start; a job's place is its count modulo JOBS_A_THREAD. */
+  /* Running totals. A job's index is its count modulo JOBS_A_THREAD. */
   u32 given, done;
   i32 is_asleep, has_rung, is_quitting;
   i32 number, is_for_syncs;
@@ -62,7 +62,7 @@ static i64 read_clock(void) {
 #define AT_FDCWD -100
 #define ERR_NOSPC 28
 
-/* 0, or the errno. Where the file system refuses O_DIRECT, the page cache takes the bytes. */
+/* Returns 0 or the errno. Falls back to a buffered write if the file system rejects O_DIRECT. */
 static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 zeros, i64 position) {
   struct piece pieces[2] = {pages, {zero_bytes, zeros}};
   i32 count = zeros > 0 ? 2 : 1;
@@ -112,7 +112,7 @@ static i64 free_bytes(const u8 *path) {
   return result < 0 ? result : stat.available_blocks * stat.block_bytes;
 }
 
-/* IoJob in io_threads.ts says what each kind takes and gives. */
+/* JobKind in io_threads.ts documents the inputs and results of each kind. */
 static i64 run_io_job(const struct io_threads *shared, struct io_job *job) {
   i32 fd = (i32)job->fd, count = (i32)job->piece_count, flags = (i32)job->flags;
   i64 position = (i64)job->position, length = (i64)job->length, result;
@@ -191,7 +191,7 @@ EXPORT double mr_io_channel(double address) {
 #endif
 }
 
-/* The address of a new thread, which is that of its ring, or -errno. It says `number` on the channel. */
+/* Starts a thread that signals with `number` on the channel. Returns its address (also its ring's), or -errno. */
 EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
 #if HAS_THREADS
   i64 result = (i64)mr_map_memory(sizeof(struct io_thread));
@@ -220,7 +220,7 @@ EXPORT double mr_io_submit(double thread_address, double given) {
   return 0;
 }
 
-/* The count of the jobs that are done. The next one that ends is told on the channel. */
+/* Returns the count of completed jobs. The thread signals the next completion on the channel. */
 EXPORT double mr_io_collect(double thread_address) {
 #if HAS_THREADS
   struct io_thread *thread = (struct io_thread *)(i64)thread_address;

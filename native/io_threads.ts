@@ -14,16 +14,16 @@ const RESULT_AT = 6;
 const OUT_AT = 8;
 const PIECES_AT = 24;
 
-/** Syncs at one time: a log has one, and many logs share theirs. */
+/** The limit on concurrent fsyncs. A log runs one at a time, and many logs share one. */
 const SYNC_THREADS_MAX = 4;
 
-/** A thread takes more jobs while it has less than this to write: that ends before another one is awake. */
+/** A thread with less than this queued gets more jobs, because it finishes before another thread could wake up. */
 const LIGHT_BYTES_MAX = 128 * 1024;
-/** What a job costs beside its bytes. */
+/** The fixed cost of a job, expressed in bytes. */
 const JOB_BYTES = 4096;
 
 /**
- * What each kind takes, and gives beside -errno. A path is a piece that ends with a zero byte.
+ * The inputs and results of each kind. Any may return -errno. A path is a NUL-terminated piece.
  *
  *   WRITE           fd, pieces, position -> bytes written; out: milliseconds
  *   SYNC            fd, and to write first: one piece, `length` zeros, position -> 0, or the write's errno
@@ -49,25 +49,25 @@ export interface IoJob {
   readonly position?: number;
   readonly length?: number;
   readonly flags?: number;
-  /** At most PIECES_A_JOB. They stay as they are, and the descriptor open, until the job is done. */
+  /** At most PIECES_A_JOB. The caller keeps them unchanged, and the descriptor open, until the job completes. */
   readonly pieces?: readonly Uint8Array[];
 }
 
-/** Called later, and once. `out` is valid during the call. */
+/** Called once, asynchronously. `out` is valid only during the call. */
 export type JobDone = (result: number, out: Float64Array) => void;
 
 /** A write that bypasses the page cache. Address, position and both lengths are multiples of 4 KiB. */
 export interface DirectWrite {
   readonly pages: Uint8Array;
-  /** Zeros behind them, up to DIRECT_ZERO_BYTES_MAX. */
+  /** The number of zeros to write after `pages`, up to DIRECT_ZERO_BYTES_MAX. */
   readonly zeroBytes: number;
   readonly position: number;
 }
 
-/** The threads that work for one disk now. A disk that hangs holds no thread but its own. */
+/** The threads currently assigned to one disk. A hung disk blocks only its own threads. */
 export interface Crew {
   readonly threads: IoThread[];
-  /** Hears when a job is in a thread's ring, and when it is done: not of its wait for room in the ring. */
+  /** Notified when a job enters a thread's ring and when it completes. Waiting for ring space is excluded. */
   readonly watch?: JobWatch;
 }
 
@@ -77,7 +77,7 @@ export interface JobWatch<Mark = unknown> {
 }
 
 interface Given {
-  /** Keeps its pieces from the collector. */
+  /** Keeps the job's buffers from being garbage collected. */
   readonly job: IoJob;
   readonly done: JobDone;
   readonly bytes: number;
@@ -88,7 +88,7 @@ interface Given {
 export interface IoThread {
   readonly address: number;
   readonly words: Float64Array;
-  /** Where it waits while it has no job. */
+  /** The idle list that the thread returns to. */
   readonly home: IoThread[];
   /** Oldest first. Those beyond JOBS_A_THREAD wait for room in the ring. */
   readonly jobs: Given[];
@@ -102,17 +102,17 @@ export interface IoThread {
 const NO_PIECES: readonly Uint8Array[] = [];
 
 /**
- * IoThreads: gives jobs to the threads of io_threads.c. Jobs may end in any order, so whoever needs an order
- * gives one at a time.
+ * IoThreads: dispatches jobs to the threads of io_threads.c. Jobs complete in any order, so a caller that needs
+ * ordering submits one at a time.
  *
- * Owner: the shim. Errors: results.
+ * Owner: the shim. Errors: reported in job results.
  */
 export class IoThreads {
   readonly #c: ShimSymbols;
   #address = 0;
   #channel: ThreadChannel | null = null;
   readonly #all: IoThread[] = [];
-  /** The one that worked last has the next turn: it is most likely still awake. */
+  /** A stack, because the most recently used thread is the most likely to be awake. */
   readonly #idle: IoThread[] = [];
   readonly #idleForSyncs: IoThread[] = [];
   readonly #syncCrew: Crew = { threads: [] };
@@ -135,7 +135,7 @@ export class IoThreads {
     this.#c.mr_io_close(this.#address);
   }
 
-  /** Starts a thread unless there is one. False: the system refuses. */
+  /** Ensures that a thread exists. Returns false if none can be started. */
   prepare(): boolean {
     this.#isReleasing = false;
     if (this.#all.some(({ home }) => home === this.#idle)) return true;
@@ -192,7 +192,7 @@ export class IoThreads {
   }
 
   #give(thread: IoThread, job: IoJob, done: JobDone, watch?: JobWatch): void {
-    // A call that changes or looks up a name is the likeliest to wait.
+    // Metadata operations are the most likely to block.
     let bytes = job.kind <= JobKind.SCAN ? JOB_BYTES : LIGHT_BYTES_MAX;
     for (const piece of job.pieces ?? NO_PIECES) bytes += piece.length;
     thread.bytes += bytes;
@@ -224,7 +224,7 @@ export class IoThreads {
 
   readonly #collect = (number: number): void => {
     const thread = this.#all[number];
-    if (thread === undefined) return; // it rang once more before `release`
+    if (thread === undefined) return; // a late signal from before `release`
     const { jobs, words } = thread;
     const end = this.#c.mr_io_collect(thread.address) | 0;
     while (thread.collected !== end) {

@@ -8,8 +8,8 @@
 #define POINTERS_MAX 6
 
 /*
- * Every function of symbols.ts takes pointers and doubles. Both processors pass the two kinds in registers of
- * their own, each kind in its order, so this one type can call them all.
+ * Every function in symbols.ts takes pointers and doubles. Both CPU architectures pass the two kinds in separate
+ * registers, each in order, so this one type can call them all.
  */
 typedef double (*any_function)(void *, void *, void *, void *, void *, void *, double, double, double, double,
                                double, double, double, double);
@@ -34,8 +34,8 @@ static value_t call_bound(env_t env, void *info) {
 }
 
 /*
- * (path, name, count of arguments, a bit for each that is a pointer) -> the function, or undefined. The texts end
- * with a zero byte. The library is never closed: Node.js would unload it with a Worker, under its threads.
+ * (path, name, argument count, bitmask of pointer arguments) -> the function, or undefined. Strings are NUL-terminated.
+ * The library is never closed, or Node.js would unload it at a Worker's exit while its threads run.
  */
 static value_t bind(env_t env, void *info) {
   value_t arguments[4], function = 0;
@@ -45,7 +45,7 @@ static value_t bind(env_t env, void *info) {
   library = dlopen(pointer_of(env, arguments[0]), RTLD_NOW);
   symbol = library ? dlsym(library, pointer_of(env, arguments[1])) : 0;
   if (!symbol) return 0;
-  /* One word holds it all, so nothing has to be freed. */
+  /* The binding is encoded in one word, so nothing has to be freed. */
   bound = ((i64)symbol - (i64)call_bound) * 65536 + ((i64)number_of(env, arguments[3]) << 8) +
           (i64)number_of(env, arguments[2]);
   napi_create_function(env, pointer_of(env, arguments[1]), AUTO_LENGTH, call_bound, (void *)bound, &function);
@@ -83,8 +83,8 @@ extern void freeaddrinfo(struct address_info *) IMPORTED;
 #define AF_INET 2
 
 /*
- * (name, 32 bytes for a struct sockaddr) -> its length, or 0. IPv4 comes first, as in Java. Neither runtime can
- * resolve a name within a call, and a listener is bound within one.
+ * (name, 32 bytes for a struct sockaddr) -> its length, or 0. Prefers IPv4, like Java. Listeners bind synchronously,
+ * and neither runtime has a synchronous resolver.
  */
 static value_t resolve(env_t env, void *info) {
   static const struct address_info HINTS = {0, 0, SOCK_STREAM};

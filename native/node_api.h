@@ -31,7 +31,7 @@ static double number_of(env_t env, value_t value) {
   return number;
 }
 
-/* Of a typed array. V8 first moves a small one out of its heap, so the address holds while the array lives. */
+/* A typed array's address. V8 first moves a small array off its heap, so the address is stable for its lifetime. */
 static void *pointer_of(env_t env, value_t value) {
   void *pointer = 0;
   napi_get_typedarray_info(env, value, 0, 0, &pointer, 0, 0);

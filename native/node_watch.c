@@ -46,7 +46,7 @@ struct watch {
   i32 fd, is_closing;
   /* With libuv. */
   void *callback, *cleanup;
-  /* With a thread, which polls only while `is_armed`, and is woken for its end by the eventfd `stop`. */
+  /* Thread mode: the thread polls only while `is_armed`, and the eventfd `stop` wakes it for shutdown. */
   void *wake_loop;
   thread_id thread;
   i32 is_armed, stop, is_hooked;
@@ -73,7 +73,7 @@ static void poll_is_closed(void *poll) {
   free_watch(poll);
 }
 
-/* Also when a Worker ends: Node.js aborts the process if a loop is closed with a handle still open. */
+/* Also runs when a Worker exits, because Node.js aborts if a loop is closed with an open handle. */
 static void close_poll(void *cleanup, void *poll) {
   struct watch *watch = poll;
   if (watch->is_closing) return;
@@ -82,7 +82,7 @@ static void close_poll(void *cleanup, void *poll) {
   uv_close(watch, poll_is_closed);
 }
 
-/* 0 or -errno; then the watch is freed. */
+/* Returns 0 or -errno. On failure the watch is freed. */
 static i64 start_poll(struct watch *watch, value_t callback) {
   void *loop = 0;
   i64 result;
@@ -119,7 +119,7 @@ static void arm_watcher(struct watch *watch) {
   call(SYS_FUTEX, (i64)&watch->is_armed, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
 }
 
-/* While the descriptor stays readable, the loop asks for its next turn itself and the thread sleeps. */
+/* While the descriptor stays readable, the loop reschedules this callback itself and the thread sleeps. */
 static void watcher_woke_loop(env_t env, value_t callback, void *context, void *unused) {
   struct watch *watch = context;
   struct poll_entry entry;
@@ -133,7 +133,7 @@ static void watcher_woke_loop(env_t env, value_t callback, void *context, void *
   else arm_watcher(watch);
 }
 
-/* Also when a Worker ends. */
+/* Also runs when a Worker exits. */
 static void stop_watcher(void *argument) {
   struct watch *watch = argument;
   u64 one = 1;
@@ -144,7 +144,7 @@ static void stop_watcher(void *argument) {
   call(SYS_CLOSE, watch->stop, 0, 0, 0, 0, 0);
 }
 
-/* When a Worker ends, the hook may come after this: then the page stays. */
+/* When a Worker exits, the cleanup hook may run after this, so the watch then stays mapped. */
 static void watcher_is_released(env_t env, void *watch, void *unused) {
   if (!((struct watch *)watch)->is_hooked) free_watch(watch);
 }
@@ -156,7 +156,7 @@ static void close_watcher(struct watch *watch) {
   napi_release_threadsafe_function(watch->wake_loop, 0);
 }
 
-/* 0 or -errno; then the watch is freed. */
+/* Returns 0 or -errno. On failure the watch is freed. */
 static i64 start_watcher(struct watch *watch, value_t callback) {
   value_t name;
   i64 result = call(SYS_EVENTFD, 0, SOCK_CLOEXEC, 0, 0, 0, 0);

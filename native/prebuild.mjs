@@ -1,6 +1,6 @@
 /**
- * Builds the native libraries that an archive brings, into prebuilt/. `npm pack` runs it, also in a clone
- * without Bun and without packages: so it is plain Node.
+ * Builds the package's native libraries into prebuilt/. It is plain Node, because `npm pack` also runs it in a clone
+ * without Bun or dependencies.
  *
  *   node native/prebuild.mjs          for each processor that a compiler here can build for
  *   node native/prebuild.mjs --all    fails unless that is all of them
@@ -19,7 +19,7 @@ const OUT = join(SOURCES, "../prebuilt");
 const FLAGS = JSON.parse(readFileSync(join(SOURCES, "compiler_flags.json"), "utf8"));
 const TARGETS = { x64: "x86_64-linux-gnu", arm64: "aarch64-linux-gnu" };
 
-/** As shim_build.ts, which loads no library of other sources than its own. */
+/** Must match the hash in shim_build.ts, which loads only a library built from the same sources. */
 function hashSources() {
   const hash = createHash("sha256");
   for (const name of readdirSync(SOURCES).filter((each) => /\.[ch]$/.test(each)).sort()) {

@@ -18,22 +18,22 @@
  */
 #include "tls.c"
 
-/* What one socket may move before the others have their turn. */
+/* Per-socket byte limits for one turn, so that no socket starves the others. */
 #define READ_TURN_BYTES (1L << 20)
 #define SEND_TURN_BYTES (1280L << 10)
-/* Most kernels interrupt no system call, and the event loop may be waiting for this very processor. */
+/* Most kernels do not preempt a system call, and the event loop may be waiting for this CPU. */
 #define THREAD_STEP_BYTES (256L << 10)
-/* A slab with less room is full. */
+/* A slab with less free space counts as full. */
 #define ROOM_BYTES_MIN (32 << 10)
 /* One step makes no more events than this. */
 #define EVENT_ROOM_MIN 8
 #define WRITERS_READY_MAX 32
 #define HALT_SECONDS_MAX 3
-/* A yield costs a thread the rest of its slice, so the slice is as long as a job then (bench/load, beside-ten). */
+/* A yield forfeits the rest of the time slice, so the slice is about one job long (bench/load, beside-ten). */
 #define YIELDING_SLICE_NS 400000
 
 enum { AWAKE, IN_EPOLL, STALLED };
-/* In place of a slot's address. */
+/* Sentinels that replace a slot's address in epoll data. */
 enum { READY_NOTHING, READY_WRITERS };
 
 #define EPOLLET (1u << 31)
@@ -91,7 +91,7 @@ static void set_interest(struct shard *shard, struct slot *slot, u32 events) {
   }
 }
 
-/* Epoll does not see what TLS has buffered. Asking whether the socket is writable brings it back at once. */
+/* Epoll cannot see data buffered by TLS. Adding EPOLLOUT makes it report the socket again immediately. */
 static void keep_reading(struct shard *shard, struct slot *slot) {
   set_interest(shard, slot, slot->tls_has_more ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }
@@ -189,7 +189,7 @@ static i64 send_part(struct shard *shard, struct slot *slot, const struct segmen
     if (result > 0 && slot->tls) return tls_send(slot, shard->scratch, result);
     if (result > 0) return (i64)mr_send(slot->fd, shard->scratch, 0, (double)result);
   } else {
-    /* Else the few bytes behind the range are a packet of their own, for which the reader wakes once more. */
+    /* Without the cork, the few bytes after the range form a separate packet and wake the reader again. */
     if (!is_last) set_cork(slot, 1);
     if (shard->loop_bell >= 0) left = min_i64(left, THREAD_STEP_BYTES);
     result = call(SYS_SENDFILE, slot->fd, segment->file, (i64)&position, left, 0, 0);
@@ -202,7 +202,7 @@ static i64 send_part(struct shard *shard, struct slot *slot, const struct segmen
   return result == 0 ? -ERR_NODATA : result;
 }
 
-/* 0 when the job is done, -EAGAIN when it goes on later, or another -errno. */
+/* Returns 0 when the job is complete, -EAGAIN if it continues later, or another -errno. */
 static i64 send_segments(struct shard *shard, struct slot *slot) {
   i64 turn = 0, result;
   while (slot->job_at < slot->job_end) {
@@ -302,7 +302,7 @@ static void find_ready(struct shard *shard, i32 timeout_ms) {
   shard->ready_count = count < 0 ? 0 : (i32)count;
 }
 
-/* Sockets that get no turn stay in `ready`, and are the first of the next one. */
+/* Sockets that are not served stay in `ready` and go first in the next turn. */
 static void run_ready(struct shard *shard) {
   while (shard->ready_at < shard->ready_count && has_event_room(shard) && has_slab(shard)) {
     u64 ready = shard->ready[shard->ready_at++].data;
@@ -358,12 +358,12 @@ EXPORT double mr_map_memory(double size) {
   return (double)call(SYS_MMAP, 0, (i64)size, PROT_READ_WRITE, MAP_PRIVATE_ANONYMOUS, -1, 0);
 }
 
-/* The system gets the pages back. The addresses stay valid. */
+/* Releases the physical pages. The addresses stay valid. */
 EXPORT double mr_discard_memory(double address, double size) {
   return (double)call(SYS_MADVISE, (i64)address, (i64)size, 4 /* MADV_DONTNEED */, 0, 0, 0);
 }
 
-/* The address of a new shard, or -errno. With the address of the loop's shard, it gets a thread; with 0, none. */
+/* Returns a new shard's address, or -errno. It gets a thread if `loop` is the loop's shard, and none if `loop` is 0. */
 EXPORT double mr_shard_open(double loop) {
   i64 result = (i64)mr_map_memory(sizeof(struct shard));
   struct shard *shard = (struct shard *)result;
@@ -373,7 +373,7 @@ EXPORT double mr_shard_open(double loop) {
   shard->writers = (i32)call(SYS_EPOLL_CREATE, EPOLL_CLOEXEC, 0, 0, 0, 0, 0);
   shard->bell = (i32)call(SYS_EVENTFD, 0, EVENTFD_FLAGS, 0, 0, 0, 0);
   result = min_i64(min_i64(shard->readers, shard->writers), shard->bell);
-  /* Edge-triggered: each ring is heard, and nobody has to read the bell. */
+  /* The eventfd is edge-triggered, so every write wakes the shard and it never has to be read. */
   if (result >= 0) result = change_set(shard->readers, EPOLL_CTL_ADD, shard->bell, EPOLLIN | EPOLLET, READY_NOTHING);
   if (result >= 0) result = change_set(shard->readers, EPOLL_CTL_ADD, shard->writers, EPOLLIN, READY_WRITERS);
 #if HAS_THREADS
@@ -386,8 +386,8 @@ EXPORT double mr_shard_open(double loop) {
 }
 
 /*
- * For the end of the process, at which OpenSSL frees its state: the thread does nothing more, unless the shard is
- * closed. The wait is bounded because the thread may be reading from a disk that hangs.
+ * Parks the thread until the shard is closed, because OpenSSL frees its state at process exit. The wait has a timeout
+ * because the thread may be reading from a hung disk.
  */
 EXPORT double mr_shard_halt(double address) {
   struct shard *shard = (struct shard *)(i64)address;
@@ -442,7 +442,7 @@ EXPORT double mr_shard_collect(double address, double done) {
   return (i32)LOAD(shard->events_given);
 }
 
-/* 1: the slot's job still runs, and IS_SENT will tell of its end. 0: it is over. */
+/* Returns 1 if the slot's job is still running and IS_SENT will report its completion, or 0 if it is complete. */
 EXPORT double mr_slot_watch(double address) {
   struct slot *slot = (struct slot *)(i64)address;
   if (EXCHANGE(slot->send_state, SEND_WATCHED) != SEND_IDLE) return 1;

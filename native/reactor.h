@@ -21,7 +21,7 @@ enum {
   IS_COPYING
 };
 enum { SEND_IDLE, SEND_RUNNING, SEND_WATCHED };
-/* After a job of the third kind, a thread leaves its processor to clients that wait for small responses. */
+/* After a JOB_YIELDING, a thread yields its CPU to clients that wait for small responses. */
 enum { JOB_SMALL, JOB_LARGE, JOB_YIELDING };
 enum { SEGMENT_BYTES = -1, SEGMENT_END = -2 };
 
@@ -35,7 +35,7 @@ struct event {
   i32 slot, at, value;
 };
 
-/* A job is a list of these. Behind SEGMENT_BYTES stand its bytes, padded to 8. */
+/* A job is a list of segments. A SEGMENT_BYTES header is followed by its data, padded to 8 bytes. */
 struct segment {
   i32 file; /* a descriptor, or SEGMENT_* */
   i32 length;
@@ -48,9 +48,9 @@ struct slot {
   /* The job. JavaScript writes these only while `send_state` is SEND_IDLE. */
   i32 send_state, job_kind, job_sent;
   double job;
-  /* Of the shard that runs the job. */
+  /* Owned by the shard that runs the job. */
   i32 job_at, job_end, segment_done, is_blocked, is_corked;
-  /* Of the shard that reads. */
+  /* Owned by the shard that reads. */
   u32 interest;
   i32 is_secured, tls_has_more;
   void *tls;
@@ -73,10 +73,10 @@ struct slab {
 struct shard {
   struct command commands[RING_ENTRIES];
   struct event events[RING_ENTRIES];
-  /* Counts since the start; an entry's place is its count modulo RING_ENTRIES. */
+  /* Running totals. An entry's index is its count modulo RING_ENTRIES. */
   u32 commands_done, commands_given, events_given, events_done;
   i32 sleep, has_rung, must_halt, has_halted;
-  /* The rest belongs to whoever runs the shard. */
+  /* The remaining fields are private to the thread that runs the shard. */
   u32 events_made;
   i32 readers, writers; /* epoll sets; the second, and `bell`, stand in the first */
   i32 bell, loop_bell;  /* eventfds: of this shard, and of the loop's (-1: this is the loop's) */

@@ -9,7 +9,7 @@ import { NativeTls } from "./tls.ts";
 
 export const SLAB_BYTES = 256 * 1024;
 
-/** After a YIELDING job, a thread leaves its processor to clients that wait for small responses. */
+/** After a YIELDING job, a thread yields its CPU to clients that wait for small responses. */
 export const JobKind = { SMALL: 0, LARGE: 1, YIELDING: 2 } as const;
 export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 
@@ -23,7 +23,7 @@ const [SEND_RUNNING, SEND_WATCHED] = [1, 2];
 const ADDRESS_BYTES = 32;
 const AF_INET = 2;
 
-/** One socket, as shards know it. */
+/** The state of one socket that is shared with the shards. */
 export class Slot {
   readonly id: number;
   readonly address: number;
@@ -46,7 +46,7 @@ export class Slot {
     this.#words[IS_LISTENER] = Number(isListener);
   }
 
-  /** Before Command.READ: the socket gets one read of at most so many bytes in a turn. */
+  /** Limits the socket to one read of at most `bytesMax` per turn. Call before Command.READ. */
   limitReads(bytesMax: number): void {
     this.#words[READ_MAX] = bytesMax;
   }
@@ -56,7 +56,7 @@ export class Slot {
     this.#words[READ_UNTIL] = position === Infinity ? 0 : (position | 0 || 1);
   }
 
-  /** The next bytes go there. No thread may be reading; the caller keeps the array until it is given back. */
+  /** Directs input to `target`. No thread may be reading. The caller keeps it alive until the shard releases it. */
   setTarget(target: Uint8Array): void {
     this.#doubles[TARGET_ADDRESS] = addressOfView(target);
     this.#words[TARGET_LEFT] = target.length;
@@ -121,7 +121,7 @@ export class ReactorCalls {
     return this.#tls;
   }
 
-  /** With the loop's shard: one that a thread runs. */
+  /** Opens the loop's shard or, if `loop` is given, a shard with its own thread. */
   openShard(loop?: Shard): Shard {
     const address = checked("epoll", this.#c.mr_shard_open(loop?.address ?? 0));
     return new Shard(this.#c, address, loop !== undefined);
@@ -148,13 +148,13 @@ export class ReactorCalls {
     this.#freeSlots.push(slot);
   }
 
-  /** It is never unmapped, so neither a thread nor a stale view can write into memory of somebody else. */
+  /** The memory is never unmapped, so neither a thread nor a stale view can corrupt an unrelated allocation. */
   map(size: number): Mapping {
     const address = checked("mmap", this.#c.mr_map_memory(size));
     return { address, memory: memoryAt(address, size) };
   }
 
-  /** The system gets the pages back; they read as zeros. */
+  /** Releases the physical pages, which then read as zeros. */
   discard(address: number, size: number): void {
     this.#c.mr_discard_memory(address, size);
   }

@@ -4,9 +4,8 @@ const [SOL_SOCKET, SO_RCVBUF, SO_BUF_LOCK, RECEIVE_LOCK] = [1, 8, 72, 2];
 const [IPPROTO_TCP, TCP_WINDOW_CLAMP] = [6, 10];
 
 /**
- * Bounds the window that a socket advertises, and suspends the tuning of its buffer; Infinity ends both. With
- * a smaller SO_RCVBUF, the kernel would drop data that it has invited. Before Linux 5.14 the tuning goes on,
- * and may widen the window again.
+ * Clamps the advertised window and suspends buffer autotuning; Infinity undoes both. Shrinking SO_RCVBUF instead would
+ * drop data within the advertised window. Before Linux 5.14 autotuning continues and may widen the window again.
  */
 export function clampReceiveWindow(c: ShimSymbols, fd: number, bytes: number): void {
   const isClamped = bytes < Infinity;

@@ -1,7 +1,7 @@
 /*
- * The records of a compressed batch, walked as they are unpacked: in pieces that end anywhere, none of which
- * is kept. A record that lies within its piece is walked like that of an uncompressed batch; one that a
- * piece's end cuts in two goes through its fields byte by byte. record_walk.ts is the twin.
+ * Validates the records of a compressed batch during decompression, in chunks that may end anywhere and are not
+ * retained. A record within one chunk is parsed as in an uncompressed batch; one that spans chunks is parsed byte by
+ * byte. record_walk.ts has the TypeScript equivalent.
  */
 #include "batch_scan.c"
 
@@ -14,7 +14,7 @@ enum {
 struct record_walk {
   double base_timestamp, count;
   double index, reason, uneven, max_timestamp, min_timestamp, first_null_key;
-  /* From here on only this file looks: the record that the last piece cut in two. */
+  /* The remaining fields are private to this file. They track a record that spans chunks. */
   double timestamp;
   u64 number;
   i64 record_left, skip;
@@ -23,7 +23,7 @@ struct record_walk {
 
 #define UNFINISHED (-1)
 
-/* A number of up to `bits` bits ends with the byte: its last group holds no more than is left of them. */
+/* Consumes one byte of a varint, and rejects a value wider than `bits` bits. */
 static i32 take_byte(struct record_walk *w, u32 byte, i32 bits) {
   if (w->shift + 7 > bits && byte >> (bits - w->shift) != 0) return SCAN_BAD_RECORD_LENGTH;
   w->number |= (u64)(byte & 0x7f) << w->shift;
@@ -35,7 +35,7 @@ static i32 take_byte(struct record_walk *w, u32 byte, i32 bits) {
   return SCAN_OK;
 }
 
-/* What is wrong when the field cannot be read. */
+/* The scan error for each malformed field. */
 static i32 field_reason(i32 field) {
   switch (field) {
     case FIELD_TIMESTAMP: return SCAN_BAD_TIMESTAMP;
@@ -64,7 +64,7 @@ static i32 end_record(struct record_walk *w) {
   return SCAN_OK;
 }
 
-/* The number of the current field is whole. */
+/* Handles the completed varint of the current field. */
 static i32 take_number(struct record_walk *w) {
   u64 number = w->number;
   i64 value = (i64)(number >> 1) ^ -(i64)(number & 1);
@@ -99,7 +99,7 @@ static i32 take_number(struct record_walk *w) {
   return SCAN_OK;
 }
 
-/* A byte of a number, or a run of bytes that nobody reads. */
+/* Consumes one byte of a number, or skips key or value bytes. */
 static i32 take_part(struct record_walk *w, const u8 **at, const u8 *end) {
   i32 reason;
   if (w->skip > 0) {
@@ -120,14 +120,14 @@ static i32 take_part(struct record_walk *w, const u8 **at, const u8 *end) {
   return reason == SCAN_OK ? take_number(w) : field_reason(w->field);
 }
 
-/* One step of a record that its piece does not hold whole. */
+/* Advances by one step in a record that spans chunks. */
 static i32 step(struct record_walk *w, const u8 **at, const u8 *end) {
   i32 reason = take_part(w, at, end);
   i32 is_over = w->field != FIELD_LENGTH && w->skip == 0 && w->record_left == 0;
   return reason == SCAN_OK && is_over ? field_reason(w->field) : reason;
 }
 
-/* The records that lie whole in [at, end). Returns where the first other one begins, or the one to blame. */
+/* Parses the complete records in [at, end). Returns the start of the first incomplete or invalid one. */
 static const u8 *walk_whole(struct record_walk *w, const u8 *at, const u8 *end) {
   struct walk walk;
   struct walk_result result;
@@ -148,7 +148,7 @@ static const u8 *walk_whole(struct record_walk *w, const u8 *at, const u8 *end) 
     here.beyond = here.bad = 0;
     here.next = 0;
     READ_VARINT(length, &here, 0)
-    /* What is malformed is met again, and judged, step by step. */
+    /* `step` parses a malformed length again and reports the error. */
     if (here.bad || length <= 0 || length > end - here.at) break;
     here.span_end = here.piece_end = here.at + length;
     walk.previous_delta = -0x7fffffff - 1;
@@ -180,7 +180,7 @@ static i32 walk_piece(struct record_walk *w, const u8 *at, const u8 *end) {
   return (i32)w->reason;
 }
 
-/* SCAN_OK, or why the records are refused: then `index` is that of the one to blame. */
+/* Returns SCAN_OK or the scan error, in which case `index` identifies the invalid record. */
 EXPORT double mr_walk_records(struct record_walk *walk, const u8 *bytes, double start, double end) {
   return walk_piece(walk, bytes + (i64)start, bytes + (i64)end);
 }

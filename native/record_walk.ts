@@ -11,7 +11,7 @@ import {
   SCAN_RECORD_LEFT_OVER,
 } from "./scan.ts";
 
-/** The struct of record_walk.c: these doubles in front, its own part behind them. */
+/** The size of the struct in record_walk.c: the doubles below, followed by its private fields. */
 export const WALK_WORDS = 16;
 const BASE_TIMESTAMP = 0;
 const COUNT = 1;
@@ -23,19 +23,18 @@ const MIN_TIMESTAMP = 6;
 const FIRST_NULL_KEY = 7;
 
 /**
- * RecordWalk: what is known of the records of one compressed batch, from the pieces that it has unpacked to
- * so far. `Native.walkRecords` takes the next piece, which may end anywhere and is not kept; `finish` is the
- * end.
+ * RecordWalk: the validation state of one compressed batch. `Native.walkRecords` consumes each decompressed chunk,
+ * which may end anywhere and is not retained. `finish` completes the walk.
  *
- * Offset deltas are not judged: see `firstUneven`.
+ * Offset deltas are not validated: see `firstUneven`.
  */
 export class RecordWalk {
-  /** What native code is handed. */
+  /** Shared with native code. */
   readonly memory = new Float64Array(new ArrayBuffer(WALK_WORDS * 8));
-  /** Of the twin in TypeScript: native code keeps its own in `memory`. */
+  /** Only the TypeScript implementation uses this. Native code keeps its state in `memory`. */
   readonly cut = new CutRecord();
 
-  /** `count` records, as the batch's head says. */
+  /** `count` is the record count from the batch header. */
   start(baseTimestamp: number, count: number): void {
     assert(count > 0, "a walk over no records", count);
     const { memory } = this;
@@ -46,7 +45,7 @@ export class RecordWalk {
     this.cut.clear();
   }
 
-  /** All pieces were taken: SCAN_OK, or why the records are refused. */
+  /** Called after the last chunk. Returns SCAN_OK or the scan error. */
   finish(): number {
     if (this.memory[REASON] === SCAN_OK && this.index < this.memory[COUNT]!) {
       this.memory[REASON] = SCAN_BAD_RECORD_LENGTH;
@@ -54,18 +53,18 @@ export class RecordWalk {
     return this.memory[REASON]!;
   }
 
-  /** Records that are whole; after a refusal, the index of the one to blame. */
+  /** The number of complete records. After an error, this is the index of the invalid record. */
   get index(): number {
     return this.memory[INDEX]!;
   }
 
-  /** Index of the record that the refusal is about; -1 when it is about the batch. */
+  /** Index of the invalid record; -1 if there is no error or it concerns the whole batch. */
   get badRecord(): number {
     const reason = this.memory[REASON]!;
     return reason === SCAN_OK || reason === SCAN_BATCH_LEFT_OVER ? -1 : this.index;
   }
 
-  /** Index of the first record whose offset delta is another number; -1 when they are 0, 1, 2 and so on. */
+  /** Index of the first record whose offset delta differs from its index; -1 when there is none. */
   get firstUneven(): number {
     return this.memory[UNEVEN]! - 1;
   }
@@ -85,7 +84,7 @@ export class RecordWalk {
   }
 }
 
-/** Where the walk stands within a record. */
+/** The field being parsed. */
 const Field = {
   length: 0,
   attributes: 1,
@@ -98,7 +97,7 @@ const Field = {
   headerValue: 8,
 } as const;
 
-/** What is wrong when a field cannot be read. */
+/** The scan error for each malformed field. */
 const FIELD_REASONS = [
   SCAN_BAD_RECORD_LENGTH,
   SCAN_BAD_RECORD_LENGTH,
@@ -113,10 +112,10 @@ const FIELD_REASONS = [
 
 const UNFINISHED = -1;
 
-/** The record that the last piece cut in two. */
+/** The parser state of a record that spans chunks. */
 class CutRecord {
   field: number = Field.length;
-  /** The number that is being read: its lowest 28 bits, and what stands above them. */
+  /** The varint being read, split into its low 28 bits and the rest. */
   low = 0;
   high = 0;
   shift = 0;
@@ -133,7 +132,7 @@ class CutRecord {
   }
 }
 
-/** The twin of record_walk.c, step by step; a property test holds the two together. */
+/** Mirrors record_walk.c. A property test checks that the two agree. */
 export function walkRecords(walk: RecordWalk, bytes: Uint8Array, start: number, end: number): number {
   const { memory, cut } = walk;
   let at = start;
@@ -171,7 +170,7 @@ function takeByte(memory: Float64Array, cut: CutRecord, byte: number): number {
   return reason === SCAN_OK ? takeNumber(memory, cut) : FIELD_REASONS[field]!;
 }
 
-/** A number of up to `bits` bits ends with the byte: its last group holds no more than is left of them. */
+/** Consumes one byte of a varint, and rejects a value wider than `bits` bits. */
 function takeDigits(cut: CutRecord, byte: number, bits: number): number {
   const { shift } = cut;
   if (shift + 7 > bits && byte >> (bits - shift) !== 0) return SCAN_BAD_RECORD_LENGTH;

@@ -1,4 +1,4 @@
-/** What this folder needs of the runtime. The bundle for Node.js and Deno has nodejs/ for bun/. */
+/** The runtime-specific parts of this directory. The Node.js and Deno bundle replaces bun/ with nodejs/. */
 export { Doorbell } from "./bun/doorbell.ts";
 export { setFileLock } from "./bun/file_lock.ts";
 export {

@@ -44,7 +44,7 @@ export class Shard {
     this.#events = new Int32Array(memory, RING_BYTES, RING_BYTES / 4);
   }
 
-  /** It takes effect with `submit`. */
+  /** Queues a command, which takes effect at the next `submit`. */
   command(kind: Command, address: number, value = 0): void {
     if (this.#overflow.length === 0 && this.#hasRoom) this.#put(kind, address, value);
     else this.#overflow.push([kind, address, value]);
@@ -67,7 +67,7 @@ export class Shard {
     this.#c.mr_shard_poll(this.address, rewinds ? 1 : 0);
   }
 
-  /** Tells the events that are there now. Not reentrant. */
+  /** Dispatches the pending events. Not reentrant. */
   collect(onEvent: OnEvent): void {
     const events = this.#events;
     const end = this.#c.mr_shard_collect(this.address, this.#eventsDone) | 0;
@@ -78,16 +78,16 @@ export class Shard {
       const word = events[at]!;
       onEvent((word & 0xffff) as ShardEvent, events[at + 1]!, word >>> 16, events[at + 2]!, events[at + 3]!);
     }
-    // The shard may be waiting for room. Events that it adds meanwhile ring the bell, or have rung it.
+    // The shard may be waiting for ring space. Events that it adds meanwhile signal the eventfd, or already have.
     if (count > RING_ENTRIES / 2) this.#c.mr_shard_collect(this.address, end);
   }
 
-  /** For a thread, when the process exits: it does nothing more. */
+  /** Parks the shard's thread at process exit. */
   halt(): void {
     this.#c.mr_shard_halt(this.address);
   }
 
-  /** No socket may be left with it. */
+  /** The shard must have no sockets left. */
   close(): void {
     if (this.isThread) {
       this.command(Command.QUIT, 0);

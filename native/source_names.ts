@@ -1,4 +1,4 @@
-/** All that the shim is compiled from. */
+/** The shim's source files. */
 export const SOURCES = [
   "shim.c",
   "shim.h",

@@ -50,7 +50,7 @@ enum {
 #define PARTIAL_CHAIN 0x80000
 /* Partial writes, from a buffer that may move; the chain as given; no buffers while idle. */
 #define MODES (0x1 | 0x2 | 0x8 | 0x10)
-/* An end without close_notify is an end; the server's order of ciphers; no renegotiation. */
+/* Treat EOF without close_notify as a clean close, prefer the server's cipher order, and forbid renegotiation. */
 #define OPTIONS (1UL << 7 | 1UL << 22 | 1UL << 30)
 #define TLS13_SUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 
@@ -60,9 +60,8 @@ enum {
 #define TLS_IDLE_WRITE_BYTES 4097
 
 /*
- * Fills the table of functions, which must outlive every connection. 1: the library is there.
- * Node.js exports its own OpenSSL, and the loader would bind the system's library to
- * parts of that one: so a process that has one keeps to it.
+ * Fills the function table, which must outlive every connection. Returns 1 on success. It prefers an OpenSSL that the
+ * process exports, as Node.js does, because the loader would bind the system's library to parts of that one.
  */
 EXPORT double mr_tls_load(double functions) {
   struct openssl *ssl = (struct openssl *)(i64)functions;
@@ -104,8 +103,8 @@ static i32 use_certificates(const struct openssl *ssl, void *context, const char
 }
 
 /*
- * The context's address, or 0. `versions`: the lowest << 16 | the highest. Texts end with a zero byte.
- * `names_anchors`: clients are told whom we trust.
+ * Returns the context's address, or 0. `versions` is min << 16 | max. Strings are NUL-terminated. With `names_anchors`,
+ * the server sends the names of its trusted CAs to clients.
  */
 EXPORT double mr_tls_context(double versions, const char *ciphers, const char *key,
                              const char *passphrase, const char *chain, const char *anchors,
@@ -135,7 +134,7 @@ EXPORT double mr_tls_context(double versions, const char *ciphers, const char *k
   return is_whole ? (double)(i64)context : 0;
 }
 
-/* Connections that use it keep it. */
+/* Open connections keep their reference to the context. */
 EXPORT double mr_tls_context_free(double context, double functions) {
   ((struct openssl *)(i64)functions)->SSL_CTX_free((void *)(i64)context);
   return 0;
@@ -171,7 +170,7 @@ EXPORT double mr_tls_end(double address) {
 /* TELL_CERTIFICATE + n: the nth issuer in the verified chain, which a resumed session does not have. */
 enum { TELL_SERVER_NAME, TELL_VERIFY_ERROR, TELL_ERROR, TELL_CERTIFICATE };
 
-/* While no shard has the socket. Returns the length of the answer, and writes it if it fits; 0: there is none. */
+/* No shard may be using the socket. Returns the value's length (0 if absent), and writes the value if it fits. */
 EXPORT double mr_tls_tell(double address, double what, u8 *out, double room) {
   struct slot *slot = (struct slot *)(i64)address;
   i64 verified = slot->ssl->SSL_get_verify_result(slot->tls), length = 0;
@@ -248,7 +247,7 @@ static i64 tls_send(struct slot *slot, const u8 *bytes, i64 length) {
   return sent;
 }
 
-/* While nothing is buffered. */
+/* The write buffer must be empty. */
 static void tls_size_buffer(struct slot *slot, i32 is_large) {
   i64 size = is_large ? TLS_WRITE_BYTES : TLS_IDLE_WRITE_BYTES;
   void *out = slot->ssl->SSL_get_wbio(slot->tls);

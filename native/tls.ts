@@ -10,7 +10,7 @@ export interface TlsMaterial {
   readonly passphrase: string;
   readonly chain: readonly string[];
   readonly anchors: readonly string[];
-  /** Clients are told the names of the anchors, to choose a certificate by. */
+  /** Whether the server sends the anchors' names, which clients use to choose a certificate. */
   readonly namesAnchors: boolean;
 }
 
@@ -21,7 +21,7 @@ const USUAL_BYTES = 512;
 /** Room for struct openssl. */
 const FUNCTIONS_BYTES = 4096;
 
-/** NativeTls: the server side of TLS by the system's OpenSSL. See tls.c. Contexts and slots go by address. */
+/** NativeTls: server-side TLS with the system's OpenSSL (tls.c). Contexts and slots are passed by address. */
 export class NativeTls {
   readonly #c: ShimSymbols;
   readonly #functions: number;
@@ -39,7 +39,7 @@ export class NativeTls {
     return null;
   }
 
-  /** Null: OpenSSL does not take the material. */
+  /** Returns null if OpenSSL rejects the material. */
   newContext(material: TlsMaterial): number | null {
     const { anchors, chain, ciphers, key, passphrase } = material;
     const text = (value: string) => Buffer.from(`${value}\0`);
@@ -50,7 +50,7 @@ export class NativeTls {
     ) || null;
   }
 
-  /** Connections that use it keep it until they end. */
+  /** Open connections keep their reference to the context. */
   freeContext(context: number): void {
     this.#c.mr_tls_context_free(context, this.#functions);
   }
@@ -60,7 +60,7 @@ export class NativeTls {
     return this.#c.mr_tls_begin(slot, context, VERIFY[clientAuth], this.#functions) === 1;
   }
 
-  /** This and `tell` only while no shard has the slot. */
+  /** `end` and `tell` require that no shard is using the slot. */
   end(slot: number): void {
     this.#c.mr_tls_end(slot);
   }

@@ -1,29 +1,28 @@
 /*
- * Snappy and LZ4 blocks, unpacked and walked in one go: the records of a batch are looked at while they are in
- * the cache, and nothing of them is kept. The framings around the blocks are read by TypeScript, which says
- * where each block lies. The bytes come from outside: no read or write leaves its buffer, whatever they say.
+ * Decompresses snappy and LZ4 blocks and validates their records while they are in the CPU cache, retaining nothing.
+ * TypeScript parses the framing and locates the blocks. The input is untrusted: no access may leave its buffer.
  */
 #include "record_walk.c"
 #include "threads.c"
 
-/* The most that one block unpacks to here: that of the largest LZ4 block. */
+/* The maximum decompressed size of a block, which is LZ4's largest block size. */
 #define UNPACKED_MAX (4 << 20)
-/* Copies go ahead in steps of 16 bytes: what follows a buffer may be written with anything. */
+/* Copies proceed in 16-byte steps and may overshoot, so the output buffer is padded. */
 #define STEP 16
 #define ROOM (UNPACKED_MAX + 2 * STEP)
 
 enum { KIND_STORED, KIND_SNAPPY, KIND_LZ4 };
 
-/* Results beside those of a walk: a block is not what its codec writes; more comes out than was wanted. */
+/* Results in addition to the scan errors: a corrupt block, and output that exceeds the limit. */
 #define BLOCK_DAMAGED 100
 #define UNPACKS_TO_MORE 101
 
-/* One block as TypeScript fills it in; `most` is what it may unpack to, at most UNPACKED_MAX. */
+/* TypeScript fills this in. `most` limits the decompressed size, and is at most UNPACKED_MAX. */
 struct packed_block {
   double start, end, kind, most;
 };
 
-/* Anywhere, whatever lies there. */
+/* Allows unaligned access to memory of any type. */
 typedef u64 __attribute__((aligned(1), may_alias)) word;
 
 static ALWAYS_INLINE void copy_step(u8 *to, const u8 *from) {
@@ -33,7 +32,7 @@ static ALWAYS_INLINE void copy_step(u8 *to, const u8 *from) {
   ((word *)to)[1] = high;
 }
 
-/* `size` bytes of the input; `left` says how many there are behind `from`. */
+/* Copies `size` literal bytes. `left` is the number of readable bytes at `from`. */
 static ALWAYS_INLINE void copy_input(u8 *to, const u8 *from, i64 size, i64 left) {
   i64 at;
   if (size <= STEP && left >= STEP) {
@@ -44,7 +43,7 @@ static ALWAYS_INLINE void copy_input(u8 *to, const u8 *from, i64 size, i64 left)
   for (; at < size; at++) to[at] = from[at];
 }
 
-/* `size` bytes that stand `distance` before `to`, which they may run into: then they repeat. */
+/* Copies `size` bytes from `distance` before `to`. An overlap repeats the pattern. */
 static ALWAYS_INLINE void copy_match(u8 *to, i64 distance, i64 size) {
   const u8 *from = to - distance;
   i64 at;
@@ -55,7 +54,7 @@ static ALWAYS_INLINE void copy_match(u8 *to, i64 distance, i64 size) {
   }
 }
 
-/* Bytes unpacked, or -1. `out` has `most` bytes and room for steps behind them. */
+/* Returns the decompressed size, or -1. `out` holds `most` bytes plus padding for overshoot. */
 static i64 unpack_snappy(const u8 *at, const u8 *end, u8 *out, i64 most) {
   i64 size = 0;
   i64 done = 0;
@@ -106,7 +105,7 @@ static i64 unpack_snappy(const u8 *at, const u8 *end, u8 *out, i64 most) {
   return done == size ? done : -1;
 }
 
-/* What a length of 15 in a token goes on with; -1 when the input ends. */
+/* Reads the extension of a token length of 15. Returns -1 if the input ends. */
 static ALWAYS_INLINE i64 more_length(const u8 **at, const u8 *end) {
   i64 length = 0;
   u32 byte;
@@ -148,7 +147,7 @@ static i64 unpack_lz4(const u8 *at, const u8 *end, u8 *out, i64 most) {
   return -1;
 }
 
-/* Unpacks into `room` and walks one block after the other, `left` bytes in all. What is wrong, or SCAN_OK. */
+/* Decompresses each block into `room` and validates it, up to `left` bytes in total. Returns SCAN_OK or the error. */
 static i32 unpack_and_walk(struct record_walk *walk, const u8 *bytes, const struct packed_block *blocks,
                            i32 count, u8 *room, i64 left) {
   i32 i;
@@ -171,13 +170,13 @@ static i32 unpack_and_walk(struct record_walk *walk, const u8 *bytes, const stru
   return SCAN_OK;
 }
 
-/* `room` is the address of ROOM bytes of the caller's. */
+/* `room` is the address of the caller's scratch buffer of ROOM bytes. */
 EXPORT double mr_unpack_and_walk(struct record_walk *walk, const u8 *bytes, const struct packed_block *blocks,
                                  double count, double most, double room) {
   return unpack_and_walk(walk, bytes, blocks, (i32)count, (u8 *)(i64)room, (i64)most);
 }
 
-/* from[start, start + size) to the beginning of `to`: small sizes, for which a call of the runtime's costs more. */
+/* Copies from[start, start + size) to `to`. For small sizes this is cheaper than the runtime's copy. */
 EXPORT double mr_copy(u8 *to, const u8 *from, double start, double size) {
   const u8 *source = from + (i64)start;
   i64 length = (i64)size;

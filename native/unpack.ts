@@ -1,27 +1,27 @@
 import type { RecordWalk } from "./record_walk.ts";
 
-/** What `unpackAndWalk` tells beside the reasons of a walk: a block is not what its codec writes. */
+/** The result of `unpackAndWalk` for a corrupt block. */
 export const BLOCK_DAMAGED = 100;
-/** Likewise: more comes out than was wanted, or there are too many blocks. */
+/** The result when the output exceeds the limit or there are too many blocks. */
 export const UNPACKS_TO_MORE = 101;
 
 export const BLOCK_STORED = 0;
 export const BLOCK_SNAPPY = 1;
 export const BLOCK_LZ4 = 2;
 
-/** The most that a block may unpack to here: as the largest of LZ4's. */
+/** The maximum decompressed size of a block, which is LZ4's largest block size. */
 export const BLOCK_BYTES_MAX = 4 * 1024 * 1024;
 /** ROOM in unpack.c. */
 export const UNPACK_ROOM_BYTES = BLOCK_BYTES_MAX + 32;
 const BLOCKS_MAX = 4096;
 const BLOCK_WORDS = 4;
 
-/** Where the blocks of a compressed batch lie: what its framing says, without the framing. */
+/** The block positions of a compressed batch, parsed from its framing. */
 export class PackedBlocks {
-  /** Start, end, kind and the most bytes of each: what native code is handed. */
+  /** Each block's start, end, kind and maximum decompressed size, for native code. */
   readonly memory: Float64Array = new Float64Array(BLOCKS_MAX * BLOCK_WORDS);
   count = 0;
-  /** There were more, or one that is too large: the batch has to be unpacked in another way. */
+  /** There are too many blocks or one is too large, so the batch needs the fallback decoder. */
   isBeyond = false;
 
   clear(): void {
@@ -42,18 +42,18 @@ export class PackedBlocks {
   }
 }
 
-/** Finds the blocks in the compressed records of a batch; throws when there are none that make sense. */
+/** Locates the blocks in a batch's compressed records. Throws if the framing is invalid. */
 export type FindBlocks = (bytes: Uint8Array, blocks: PackedBlocks) => void;
 
-/** One batch for the threads that unpack: see UnpackThreads. */
+/** One batch for UnpackThreads to decompress. */
 export interface UnpackJob {
-  /** Its compressed records, in the pieces in which they came. */
+  /** The compressed records, in the chunks in which they were received. */
   readonly packed: readonly Uint8Array[];
-  /** Started; what the thread found is in it when `done` is called. */
+  /** The caller starts the walk. It holds the results when `done` is called. */
   readonly walk: RecordWalk;
-  /** Is given the joined pieces. What it throws goes to `failed`. */
+  /** Receives the concatenated chunks. Its exceptions go to `failed`. */
   readonly findBlocks: FindBlocks;
-  /** SCAN_OK, a reason of the walk, BLOCK_DAMAGED, or UNPACKS_TO_MORE: another way is needed. */
+  /** Receives SCAN_OK, a scan error, BLOCK_DAMAGED, or UNPACKS_TO_MORE if the fallback decoder is needed. */
   done(reason: number): void;
   failed(error: unknown): void;
 }

@@ -5,7 +5,7 @@ import type { UnpackJob } from "./unpack.ts";
 
 /** Batches that are decompressed at one time; others wait. */
 const THREADS = 2;
-/** Address space, of which only as much becomes memory as the largest batch took. */
+/** This is virtual size: only the pages that the largest batch has touched are resident. */
 const PACKED_BYTES_MAX = 16 * 1024 * 1024;
 
 class Slot {
@@ -26,7 +26,7 @@ export class UnpackThreads {
     this.#threads = threads;
   }
 
-  /** False: it is larger than a slot. */
+  /** Returns false if the batch is larger than a slot. */
   take(job: UnpackJob): boolean {
     if (job.packed.reduce((sum, { length }) => sum + length, 0) > PACKED_BYTES_MAX) return false;
     this.#waiting.push(job);
@@ -54,13 +54,13 @@ export class UnpackThreads {
         this.#running--;
         this.#free.push(slot);
         this.#serve();
-        job.done(reason < 0 ? UNPACKS_TO_MORE : reason); // without a thread, the caller takes another way
+        job.done(reason < 0 ? UNPACKS_TO_MORE : reason); // without a thread, the caller falls back
       },
     );
   }
 }
 
-/** False: there is nothing to run, and the job has heard why. */
+/** Returns false if there is nothing to run, after calling the job's `done` or `failed`. */
 function fill({ blocks, bytes }: Slot, job: UnpackJob): boolean {
   let length = 0;
   for (const piece of job.packed) {

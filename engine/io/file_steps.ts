@@ -1,7 +1,6 @@
 /**
- * File work as generators of steps. The same code then runs on the caller's time (`runNow`: a recovery, a
- * tool) or without holding up the event loop (`runSoon`). A step that fails throws inside the generator.
- * Other code may run at every `yield*`.
+ * File operations as generators, so the same code can run synchronously (`runNow`: recovery, tools) or without blocking
+ * the event loop (`runSoon`). A failed step throws inside the generator. Other code may run at every `yield*`.
  */
 import { assert } from "../core/base/assert.ts";
 import type { Disk, DiskFile, PathFacts, Soon } from "./disk.ts";
@@ -65,12 +64,12 @@ function goOnAfter<Result>(step: Promise<unknown>, steps: Steps<Result>, stop?: 
   );
 }
 
-/** `then`, without a turn of the microtask queue for what is done already. */
+/** Like `then`, but synchronous if the value is already available. */
 export function andThen<A, B>(first: Soon<A>, then: (first: A) => Soon<B>): Soon<B> {
   return first instanceof Promise ? first.then(then) : then(first);
 }
 
-/** `catch`, likewise. */
+/** Like `catch`, but also for synchronous work. */
 export function attempt<A>(work: () => Soon<A>, failed: (error: unknown) => void): Soon<A | void> {
   try {
     const result = work();

@@ -4,11 +4,11 @@ export interface FileTail {
   readonly to: number;
   /** At least one and at most `length` bytes. They are valid until the caller returns to the event loop. */
   viewAt(position: number, length: number): Uint8Array;
-  /** Puts all that it has by now into the file. Fails with a DiskFault, and keeps the bytes then. */
+  /** Writes all buffered bytes to the file. On a DiskFault the bytes stay buffered. */
   writeOut(): Promise<void> | void;
 }
 
-/** TailedFile: the reads of a DiskFile, which go on in its tail where the file's own bytes end. */
+/** TailedFile: implements DiskFile reads that continue into the in-memory tail after the stored bytes. */
 export abstract class TailedFile {
   tail: FileTail | null = null;
 

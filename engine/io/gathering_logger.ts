@@ -2,13 +2,13 @@ import type { Clock } from "./clock.ts";
 import type { AdjustableLogger, LogFields, LogLevel, Logger } from "./logger.ts";
 import { isAdjustable } from "./logger.ts";
 
-/** Lines of one kind that are told in full within the time below; of the rest, how many they were. */
+/** The number of lines of one kind that are logged per GATHERING_MS. The rest are only counted. */
 export const LINES_OF_A_KIND_MAX = 5;
 export const GATHERING_MS = 10_000;
 
 export interface GatheringRules {
   readonly linesMax: number;
-  /** Of a line that says `start` up to its first colon. */
+  /** Classifies a line by `start`, its text up to the first colon. */
   kindOf(start: string): string;
 }
 
@@ -23,10 +23,10 @@ interface Kind {
 }
 
 /**
- * A logger for what clients cause: a thousand members that leave, or requests that fail for one reason, are a
- * few lines and a number. Lines are of one kind when they say the same up to the first colon.
+ * Rate-limits log lines that clients cause, so a thousand similar events produce a few lines and a count. Lines are of
+ * one kind if they match up to the first colon.
  *
- * Owner: who made it, and calls `sweep` now and then, and `end` at last.
+ * Owner: its creator, which calls `sweep` periodically and `end` at shutdown.
  */
 export class GatheringLogger implements Logger {
   readonly #inner: Logger;
@@ -46,7 +46,7 @@ export class GatheringLogger implements Logger {
     return new GatheringLogger(inner, clock, rules);
   }
 
-  /** Whoever asks for these wants all of them. */
+  /** Debug lines are never suppressed. */
   debug(message: string, fields?: LogFields): void {
     this.#inner.debug(message, fields);
   }
@@ -63,7 +63,7 @@ export class GatheringLogger implements Logger {
     this.#tell("error", message, fields);
   }
 
-  /** Tells how many lines were left out, of the kinds whose time is up. */
+  /** Logs the number of suppressed lines for each kind whose window has expired. */
   sweep(): void {
     const now = this.#clock.monotonicMs();
     for (const [key, kind] of this.#kinds) {
@@ -79,7 +79,7 @@ export class GatheringLogger implements Logger {
   }
 
   #tell(level: LogLevel, message: string, fields: LogFields | undefined): void {
-    // Whoever asks for debug lines wants all others, too.
+    // The debug level disables suppression.
     const inner = this.#inner;
     if (isAdjustable(inner) && inner.level === "debug") return inner[level](message, fields);
     const start = this.#rules.kindOf(message.split(":", 1)[0]!);

@@ -5,8 +5,8 @@ import type * as Re2js from "re2js";
 import type * as Snappy from "snappy";
 
 /**
- * What many runs never need is loaded when it is first asked for. zlib alone takes 5 ms: a broker that never
- * unpacks never pays for it. `bun build` embeds what a call of `require` names.
+ * Loads rarely needed packages on first use. zlib alone takes 5 ms, which a broker that never decompresses saves. `bun
+ * build` still bundles the packages named in `require` calls.
  */
 
 let lz4Package: typeof Lz4 | null = null;

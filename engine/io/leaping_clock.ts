@@ -9,8 +9,8 @@ interface Timer {
 }
 
 /**
- * The clock of this machine, which a test can put forward: for a broker that is served over real sockets. Its
- * deadlines can be so far off that no stall of the machine reaches them, and pass when the test says so.
+ * A system clock that a test can advance, for brokers on real sockets. The test can set timeouts too long for any
+ * machine stall to trigger, and expire them on demand.
  */
 export class LeapingClock extends SystemClock {
   #aheadMs = 0;
@@ -44,7 +44,7 @@ export class LeapingClock extends SystemClock {
     return () => cancel();
   }
 
-  /** Puts it forward: what is due by then happens in the order of its time, the rest comes sooner. */
+  /** Advances the clock, fires the due timers in order and reschedules the rest. */
   leap(ms: number): void {
     this.#aheadMs += ms;
     const now = this.monotonicMs();

@@ -1,19 +1,18 @@
 /**
- * When a broker closes a connection, the peer is to see the end of the stream, as from Kafka. A reset is
- * logged as an error by many clients, and discards responses that they have not read. The kernel sends one
- * when bytes arrive that nobody reads, so a closed connection leaves in two steps:
+ * When a broker closes a connection, the peer should see EOF, as with Kafka. A reset discards unread responses, and
+ * many clients log it as an error. The kernel sends one if input goes unread, so a close lingers:
  *
- *   close -> nothing more is sent, input is dropped -> the peer closes, or time or bytes are up -> gone
+ *   close -> nothing more is sent, input is dropped -> the peer closes, or a time or byte limit is hit -> gone
  *
- * To its handler it is gone at the first.
+ * The handler sees the connection as closed after the first step.
  */
 export const LEAVING_MS_MAX = 2_000;
 export const LEAVING_BYTES_MAX = 16 * 1024 * 1024;
 
-/** How long an unauthenticated client may take until its connection is encrypted. */
+/** The TLS handshake timeout. */
 export const HANDSHAKE_MS_MAX = 15_000;
 
-/** Connections that are leaving hold descriptors, so there is a limit to them. */
+/** Limits the number of lingering connections, because each holds a descriptor. */
 export class LeavingCount {
   #left: number;
 
@@ -21,7 +20,7 @@ export class LeavingCount {
     this.#left = max;
   }
 
-  /** False: too many are leaving already, so reset this one. */
+  /** Returns false at the limit. The caller then resets the connection. */
   begin(): boolean {
     if (this.#left <= 0) return false;
     this.#left--;

@@ -15,9 +15,9 @@ export interface ObjectStore {
   /** Resolves when the store has the object durably, and has confirmed its size and its checksum. */
   put(key: string, source: ByteSource): Promise<void>;
   get(key: string, range?: ByteRange): Promise<Uint8Array>;
-  /** Nothing there is no error. */
+  /** Succeeds if the object does not exist. */
   remove(key: string): Promise<void>;
-  /** What a process that died within `put` may have left of this key. */
+  /** Removes partial uploads of this key that a crash during `put` left behind. */
   removeUnfinished(key: string): Promise<void>;
   /** `folder` is empty or ends with a slash. */
   list(folder: string): AsyncIterable<ListedObject>;
@@ -33,8 +33,8 @@ export interface ByteRange {
 export interface ByteSource {
   readonly sizeBytes: number;
   /**
-   * Called for one range after the other. Its rejection is that of `put`. It may fill and return `spare`,
-   * an earlier result of its own: a new array for each range would keep the garbage collector busy.
+   * Called for consecutive ranges; a rejection fails `put`. It may fill and return `spare`, one of its earlier results,
+   * to reduce garbage collection.
    */
   read(range: ByteRange, spare?: Uint8Array): Promise<Uint8Array>;
 }

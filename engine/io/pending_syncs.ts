@@ -9,7 +9,7 @@ export interface SyncCohort {
  * not blame the disk for the pause.
  */
 export class PendingSyncs {
-  /** What the fsyncs under way have to write, and what those that returned have written. */
+  /** The bytes covered by pending and by completed fsyncs. */
   pendingBytes = 0;
   syncedBytes = 0;
   #current: SyncCohort = { pending: 0 };

@@ -4,7 +4,7 @@ import { FaultLatch, codeOf } from "./disk_fault.ts";
 import type { FileTail } from "./file_tail.ts";
 
 export interface FileFacts {
-  /** The same under every name of the file, and another one for a file that takes its name. */
+  /** Stable across renames and hard links, but different for a file that replaces this one. */
   readonly identity: string;
   readonly sizeBytes: number;
   readonly modifiedMs: number;
@@ -25,9 +25,9 @@ function facts({ birthtimeNs, ino, mtimeMs, size }: BigIntStats): FileFacts {
 /** A file of another process. It stays readable when that process renames or deletes it. Throws DiskFault. */
 export class PinnedFile {
   readonly path: string;
-  /** As they were when it was opened. */
+  /** Captured when the file was opened. */
   readonly facts: FileFacts;
-  /** Read in place of what the file has there. Its bytes must be in one piece. */
+  /** Overlays the file's contents in its range. Its bytes must be contiguous. */
   tail: FileTail | null = null;
   readonly #descriptor: number;
 

@@ -1,13 +1,11 @@
-/** When threads serve sockets and write segments, and when the event loop does it itself. */
+/** Decides whether socket I/O and segment writes run on threads or on the event loop. */
 import { UsageError } from "../core/model/errors.ts";
 
-/** Threads for bulk work on a small machine. On two processors, a third costs ten readers an eighth. */
+/** Bulk threads on a small machine. On two CPUs, a third thread slows ten consumers by an eighth. */
 const HELPERS_MAX = 3;
 const THREADS_MAX = 8;
 
-/**
- * Shares of one processor that this process uses. Waking a sleeping thread costs 35 us on a virtual machine.
- */
+/** Thresholds of process CPU usage, as fractions of one CPU. Waking a thread costs 35 us on a virtual machine. */
 const SPREAD_ABOVE = 0.6;
 const GATHER_BELOW = 0.25;
 const WINDOW_MS = 100;
@@ -66,17 +64,17 @@ export function processCpuMs(): number {
 }
 
 /**
- * The disk is slow when several writes into the page cache in a row are, or one takes very long. A busy
- * virtual machine holds up a single one for 100 ms now and then, and threads cost a third more CPU time.
+ * A disk counts as slow after several consecutive slow page cache writes, or one very slow write. A busy virtual
+ * machine occasionally delays a single write by 100 ms, and threads cost a third more CPU time.
  */
 const SLOW_WRITE_MS = 20;
-/** Memory that the host of such a machine has yet to provide is filled no faster. */
+/** The write rate into memory that the hypervisor has yet to back. */
 const SLOW_BYTES_PER_MS = 20_000;
 const SLOW_IN_ROW = 3;
 const STALLED_WRITE_MS = 500;
-/** After that, threads write for so long. */
+/** How long threads keep writing after the disk was found slow. */
 const SLOW_FOR_MS = 2_000;
-/** A fast write vouches for the disk for so long. After a pause, a thread finds out how it is. */
+/** How long a fast write permits inline writes. After a longer pause, the next write runs on a thread. */
 const FAST_FOR_MS = 100;
 
 export interface WritePlacementOptions {
@@ -88,12 +86,12 @@ export interface WritePlacementOptions {
 }
 
 /**
- * WritePlacement: who appends to the segments of one disk. The event loop does while that is the cheaper way:
- * no processor is to spare or the process is not busy, and the last writes were fast.
+ * WritePlacement: decides where the appends of one disk run. They stay on the event loop while recent writes were fast
+ * and either no CPU is spare or the process is not busy.
  */
 export class WritePlacement {
   threadCount = 1;
-  /** Threads check and write batches whatever the disk does. */
+  /** If true, threads validate and write batches regardless of disk speed. */
   isSpread = false;
   readonly #options: WritePlacementOptions;
   readonly #gauge: LoadGauge;

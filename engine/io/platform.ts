@@ -11,21 +11,21 @@ export interface Platform {
   readonly clock: Clock;
   readonly random: Random;
   readonly codecs: Codecs;
-  /** What other nodes know this machine by, for a listener without a host. */
+  /** The host name advertised for a listener without a host. */
   readonly hostName: string;
   /** The disk of a data directory. Each has its own, so that one can fail alone. */
   diskOf(dir: string): Disk;
-  /** A broker and a controller of one process count their connections apart. */
+  /** A broker and a controller in one process count their connections separately. */
   netOf(role: NodeRole): Net;
   /** For connections to other nodes. */
   dialerOf(role: NodeRole): Dialer;
-  /** Stands for the store of tiered storage that the configuration names. */
+  /** Overrides the configured object store for tiered storage. */
   readonly objects?: ObjectStore;
 }
 
 export type NodeRole = "broker" | "controller";
 
-/** What a call of the embedding API is about to do to this machine. */
+/** The system access that a call of the embedding API requires. */
 export interface Needs {
   readonly writes: { readonly dir: string } | "temporary" | null;
   readonly listens: boolean;

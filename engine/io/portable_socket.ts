@@ -10,7 +10,7 @@ import { sendCopied } from "./send_copied.ts";
 
 /** Bytes of a file that are read and written in one step. */
 const COPY_BYTES = 256 * 1024;
-/** Filled and written within one call, by all connections. */
+/** All connections share this buffer, because it is filled and written within one call. */
 let copyBuffer: Uint8Array | null = null;
 
 export interface RawCertificate {
@@ -23,19 +23,19 @@ export interface RawCertificate {
 export interface RawSocket {
   /** Whether the peer's certificate is trusted. */
   readonly authorized: boolean;
-  /** Bytes taken; negative when the socket is gone. */
+  /** Returns the bytes accepted, or a negative number if the socket is closed. */
   write(bytes: Uint8Array, start: number, length: number): number;
   pause(): void;
   resume(): void;
   unref(): void;
   /** Ends the sending side. */
   shutdown(): void;
-  /** Closes after what was taken. */
+  /** Closes after sending the accepted bytes. */
   end(): void;
   /** Closes at once: `PortableSocket.closed` is called before this returns. */
   terminate(): void;
   getPeerCertificate(isAbbreviated: boolean): RawCertificate | null;
-  /** Has intermediates that Node.js leaves out of the other if they were sent out of order. */
+  /** Includes out-of-order intermediates, which Node.js omits from `getPeerCertificate`. */
   getPeerX509Certificate(): RawCertificate | undefined;
   getServername(): string | undefined;
 }
@@ -43,7 +43,7 @@ export interface RawSocket {
 /** A listening socket of the runtime. */
 export interface RawListener {
   readonly port: number;
-  /** -1: the runtime does not tell it. */
+  /** -1 if the runtime does not expose the descriptor. */
   readonly fd: number;
   stop(): void;
 }
@@ -63,7 +63,7 @@ export class PortableSocket implements Socket {
   #hasEnded = false;
   #isLeaving = false;
   #droppedBytes = 0;
-  /** Until the handshake is over, and then until the peer has closed its side. */
+  /** The handshake timeout, and later the linger timeout. */
   #timer: ReturnType<typeof setTimeout> | null = null;
 
   constructor(
@@ -85,7 +85,7 @@ export class PortableSocket implements Socket {
     this.#timer.unref();
   }
 
-  /** Before any handshake, so that limits of connections hold for clients that never finish one. */
+  /** Runs before the handshake, so connection limits also cover clients that never finish one. */
   accept(): void {
     try {
       this.handler = this.#options.accept(this);
@@ -95,11 +95,11 @@ export class PortableSocket implements Socket {
     if (this.handler === null) this.close();
   }
 
-  /** Returns why the peer is not let in, or null. */
+  /** Returns the reason for rejecting the peer, or null. */
   secured(isDone: boolean, needsCertificate: boolean, trustsNobody: boolean): string | null {
     this.#stopTimer();
     const certificate = isDone ? this.#raw.getPeerCertificate(true)?.raw ?? null : null;
-    // Whoever shows a certificate shows a good one, also where none is needed.
+    // A certificate that is presented must be valid, even if client authentication is optional.
     const isWelcome = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
     if (!isDone || !isWelcome) {
       this.cut();
@@ -184,7 +184,7 @@ export class PortableSocket implements Socket {
     this.cut();
   }
 
-  /** At once, whatever the peer sees of it. */
+  /** Closes immediately, even if the peer sees a reset. */
   cut(): void {
     this.#raw.terminate();
   }

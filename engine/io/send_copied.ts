@@ -1,7 +1,7 @@
 import type { DiskFile } from "./disk.ts";
 import { FILE_TOO_SHORT } from "./net.ts";
 
-/** What is to leave through a socket: bytes, and a range of a file behind them. */
+/** Data to send on a socket: header bytes followed by a file range. */
 export interface HeadAndRange {
   readonly head: Uint8Array;
   readonly headBytes: number;
@@ -10,10 +10,7 @@ export interface HeadAndRange {
   readonly length: number;
 }
 
-/**
- * `Socket.sendFile` by way of `buffer`, where the system cannot send the range itself. `write`: the socket's,
- * with its answers.
- */
+/** Implements `Socket.sendFile` by copying through `buffer`, without sendfile. `write` behaves like `Socket.write`. */
 export function sendCopied(
   { file, head, headBytes, length, position }: HeadAndRange,
   buffer: Uint8Array,

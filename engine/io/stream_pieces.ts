@@ -1,11 +1,11 @@
 import type { Transform } from "node:stream";
 import type { TakePiece } from "../core/model/compression.ts";
 
-/** Most batches come in one piece; more would only be touched for a larger one. */
+/** Most batches fit in one chunk of this size. */
 export const PIECE_BYTES = 1024 * 1024;
 const PIECE_BYTES_MIN = 16 * 1024;
 
-/** Drives a stream of node:zlib over `bytes`, of which `size` are expected. Rejects with its error. */
+/** Decompresses `bytes` with a node:zlib stream, expecting `size` output bytes. Rejects with the stream's error. */
 export function inflateInPieces(
   create: (options: { chunkSize: number }) => Transform,
   bytes: Uint8Array,

@@ -1,4 +1,4 @@
-/** What the runtimes' TLS is given, and tells. */
+/** The options and errors shared by the TLS implementations of all runtimes. */
 import type { TlsSettings } from "../core/config/tls_settings.ts";
 
 /** Keys, certificates and rules of one side, as PEM. */
@@ -24,17 +24,17 @@ export function contextOptions({ anchors, ciphers, own, versions }: TlsSide): ob
 }
 
 export interface TlsTarget {
-  /** As it was asked for: the certificate has to name it. */
+  /** The host as dialed, which the certificate must match. */
   readonly host: string;
   readonly address: string;
   readonly port: number;
   /** In the runtime's own form. */
   readonly context: object;
-  /** Hears the code of what is wrong with the handshake or the certificate, or null. Returns the refusal. */
+  /** Takes the handshake or certificate error code, if any. Returns the error to reject with, or null to accept. */
   judge(code: string | null): Error | null;
 }
 
-/** Why the other side's certificate was not taken, or what else ended a handshake. */
+/** The peer's certificate was rejected, or the handshake failed for another reason. */
 export class TlsRefused extends Error {
   override readonly name = "TlsRefused";
 }

@@ -58,14 +58,12 @@ export function copyBytes(c: ShimSymbols, bytes: Uint8Array, start: number, end:
   return copy;
 }
 
-/** For native code that keeps using the memory: the caller keeps it from the collector meanwhile. */
+/** The caller must keep `memory` reachable for as long as native code uses the address. */
 export function addressOf(memory: ArrayBuffer): number {
   return Number(ptr(memory));
 }
 
-/**
- * The same for a view. One of up to 1,000 bytes moves when its buffer is first asked for, and never again.
- */
+/** Like `addressOf`. A view of up to 1,000 bytes moves once, when its `buffer` is first accessed. */
 export function addressOfView(view: Uint8Array): number {
   return view.length <= 1000 && view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
 }

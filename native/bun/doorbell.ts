@@ -18,7 +18,7 @@ const TOKEN = new Uint8Array(1);
 export class Doorbell {
   readonly #c: ShimSymbols;
   readonly #set: number;
-  /** The number that Bun knows, and owns. */
+  /** The descriptor number that Bun owns. */
   readonly #number: number;
   readonly #ends = new Int32Array(2);
   #socket: Socket | null = null;
@@ -53,7 +53,7 @@ export class Doorbell {
         throw error;
       }),
     };
-    // Bun takes an open descriptor, its types know only of names.
+    // Bun accepts an open descriptor, although its type declarations allow only a path.
     void Bun.connect({ fd, socket } as unknown as UnixSocketOptions);
   }
 

@@ -25,7 +25,7 @@ const LOCK_NB = 4;
 
 let libc: LibcLock | null = null;
 
-/** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
+/** Returns false if the lock is already held. Throws NativeError, also if locking is unsupported. */
 export function setFileLock(fd: number): boolean {
   libc ??= process.platform === "linux" ? openLinux() : openDarwin();
   // Before the call: nothing may run between a failed call and the read of errno.
@@ -67,7 +67,7 @@ function openFirst<Library>(names: readonly string[], open: (name: string) => Li
     try {
       return open(name);
     } catch {
-      // The next name may be this system's.
+      // The loop tries the next library name.
     }
   }
   throw new NativeError(`lock through ${names.join(" or ")}`, -ENOSYS);

@@ -6,7 +6,7 @@ import type { ShimSymbols } from "../symbols.ts";
 /** Whether node:fs takes descriptors that native code has opened. */
 export const SHARES_DESCRIPTORS: boolean = true;
 
-/** Whether `bun build --compile` made one file of this program. */
+/** Whether this is an executable built by `bun build --compile`. */
 export function isSingleExecutable(): boolean {
   return Bun.main.startsWith("/$bunfs/");
 }

@@ -72,7 +72,7 @@ export function memoryAt(address: number, size: number): ArrayBuffer {
   return addon().memoryAt(address, size);
 }
 
-/** Without the shim no address can be known: a direct read is then refused, and goes through the cache. */
+/** Without the shim the memory cannot be aligned, so a direct read fails and falls back to the page cache. */
 export function alignedBytes(size: number, alignment: number): Uint8Array {
   if (!hasAddon()) return new Uint8Array(size);
   const memory = new ArrayBuffer(size + alignment);

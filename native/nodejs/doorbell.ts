@@ -17,7 +17,7 @@ export class Doorbell {
       try {
         ring();
       } catch (error) {
-        // Node-API would keep it pending, and tell nobody.
+        // Node-API would leave the exception pending and never report it.
         queueMicrotask(() => {
           throw error;
         });

@@ -11,7 +11,7 @@ import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
 
 const PROGRAM_MS_MAX = 30_000;
 
-/** False: somebody else holds the lock. Throws NativeError, also where no lock can be taken at all. */
+/** Returns false if the lock is already held. Throws NativeError, also if locking is unsupported. */
 export function setFileLock(fd: number): boolean {
   const { spawnSync } = require("node:child_process") as typeof ChildProcess;
   fstatSync(fd); // or a bad descriptor would look like a missing Bun

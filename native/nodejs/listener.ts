@@ -1,4 +1,4 @@
-/** Listening sockets for the reactor. Those of node:net bind after the call, and hide their descriptor. */
+/** Listening sockets for the reactor. node:net binds asynchronously and hides the descriptor. */
 import { addressOfBytes } from "../../engine/core/base/ip_address.ts";
 import { NativeError } from "../errno.ts";
 import { addon, shim, terminated } from "./addon.ts";

@@ -9,12 +9,12 @@ import type { ListenOptions, TlsListening } from "../net.ts";
 import { PortableSocket } from "../portable_socket.ts";
 
 /**
- * Bun keeps what it has made of PEM texts only while a socket refers to it, be it a closed one. Without one,
- * a quiet listener would lose the key by which clients resume their sessions.
+ * Bun caches a context built from PEM only while a socket, even a closed one, refers to it. Without this reference an
+ * idle listener would lose its session ticket key.
  */
 const LATEST = new WeakMap<TlsListening, BunSocket<undefined>>();
 
-/** Bun knows both for servers, its types do not. */
+/** Bun supports these server options, but its type declarations omit them. */
 interface ServerUpgrade {
   readonly isServer: true;
   readonly allowHalfOpen: true;
@@ -33,7 +33,7 @@ export function handlersFor(
     ...eventsOf((bun) => sockets.get(bun)),
     open(bun) {
       const { buffers: { receiveBytes, sendBytes }, tls } = options;
-      const { fd } = bun as unknown as { readonly fd: number }; // Bun has it, its types do not
+      const { fd } = bun as unknown as { readonly fd: number }; // missing from Bun's types
       bun.setNoDelay(true);
       if (sendBytes > 0) native.setSendBuffer(fd, sendBytes);
       if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);

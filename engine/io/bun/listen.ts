@@ -10,7 +10,7 @@ import type * as BunSockets from "./bun_socket.ts";
 /** On the event loop, Bun's TLS is faster than OpenSSL under the reactor (bench/security.ts). */
 export const HAS_FASTER_TLS: boolean = true;
 
-/** A listening socket whose descriptor is the caller's. */
+/** Opens a listening socket. The caller owns the descriptor. */
 export function listenForReactor(native: Native, host: string, port: number): Omit<RawListener, "stop"> {
   const server = bind(host, port, { data() {} });
   const bound = { fd: native.dup(descriptorOf(server)), port: server.port };
@@ -19,7 +19,7 @@ export function listenForReactor(native: Native, host: string, port: number): Om
   return bound;
 }
 
-/** `host` stands in for that of the options. */
+/** `host` overrides the host in `options`. */
 export function listenPortably(
   native: Native,
   host: string,
@@ -35,7 +35,7 @@ function bind(hostname: string, port: number, socket: BunHandlers<undefined>): T
   return Bun.listen<undefined>({ hostname, port, allowHalfOpen: true, socket });
 }
 
-/** Bun has it, its types do not. */
+/** Bun's type declarations omit `fd`. */
 function descriptorOf(server: TCPSocketListener<undefined>): number {
   return (server as unknown as { readonly fd: number }).fd;
 }

@@ -1,4 +1,4 @@
-/** Other programs, and what kind of program this one is. */
+/** Spawns subprocesses and detects how this program was packaged. */
 
 export type Program = Bun.Subprocess;
 
@@ -11,7 +11,7 @@ export function spawnProgram(command: readonly string[], stdout: number | "ignor
   return Bun.spawn([...command], { stdin: "ignore", stdout, stderr });
 }
 
-/** Whether this program is the one file that compile.ts makes: then nothing lies beside it. */
+/** Whether this is the single executable built by compile.ts, which has no files next to it. */
 export function isOneFile(): boolean {
   return Bun.main.startsWith("/$bunfs/");
 }

@@ -5,7 +5,7 @@ import type { TlsSide } from "../tls_side.ts";
 /** Bun's own groups, and P-521, which OpenSSL and Kafka have. */
 const ecdhCurve = "X25519MLKEM768:X25519:P-256:P-384:P-521";
 
-/** For Bun's `tls` option. Throws what TLS says against the key. */
+/** Builds Bun's `tls` option. Throws the TLS library's error for an invalid key. */
 export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
   const showing = checksPeers ? null : showingContext(side);
   if (showing !== null) return showing;
@@ -14,8 +14,8 @@ export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
 }
 
 /**
- * For a listener that only shows its certificate. Bun takes PEM as it is, and node:tls, which is most of
- * what TLS adds to a start, is not loaded (bench/security.ts).
+ * For a listener that does not verify clients. Bun accepts PEM directly, which avoids loading node:tls, the main
+ * startup cost of TLS (bench/security.ts).
  */
 function showingContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | null {
   const isUsual = ciphers.length === 0 && versions.join() === "TLSv1.2,TLSv1.3";
@@ -24,7 +24,7 @@ function showingContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | n
   // With other authorities, or the system's, each handshake would search them for the certificate's issuer.
   const tls = { key: own.key, cert, ca: cert, ecdhCurve };
   try {
-    // Bun has no other way to try a key.
+    // Bun can validate a key only by listening with it.
     Bun.listen({ hostname: "127.0.0.1", port: 0, tls, socket: { data() {} } }).stop(true);
     return tls;
   } catch {

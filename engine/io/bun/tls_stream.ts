@@ -6,7 +6,7 @@ import { BunTcpStream } from "./tcp.ts";
 export async function connectTls(target: TlsTarget, events: TcpEvents): Promise<TcpStream> {
   const { address, context, host, port } = target;
   const secured = Promise.withResolvers<void>();
-  secured.promise.catch(() => {}); // heard below, unless nobody answers at all
+  secured.promise.catch(() => {}); // awaited below, unless the TCP connect fails
   const stream = new BunTcpStream({
     onData: (bytes) => events.onData(bytes),
     onEnd: (error) => {
@@ -17,7 +17,7 @@ export async function connectTls(target: TlsTarget, events: TcpEvents): Promise<
   await Bun.connect({
     hostname: address,
     port,
-    // Judged below: with the true reason, and without the name of the host where that is not wanted.
+    // `target.judge` validates the certificate, so it can report the exact reason and skip the hostname check.
     tls: {
       ...context,
       ...(host !== address && { serverName: host }),

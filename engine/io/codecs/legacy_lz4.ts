@@ -1,15 +1,15 @@
 import { xxHash32 } from "../../../native/builtins.ts";
 
 /**
- * Java producers of message format 0 took the checksum of an LZ4 frame's header over its magic, too. Kafka
- * has not looked at it in that format since; readers of LZ4 do.
+ * Java producers of message format 0 wrongly included the magic in the LZ4 header checksum. Kafka ignores the checksum
+ * in that format, but LZ4 decoders verify it.
  *
  *   magic 4 | flags 1 | block size 1 | [content size 8] | checksum 1 | blocks
  */
 const FLAGS_AT = 4;
 const CONTENT_SIZE = 0x08;
 
-/** The frame with the checksum that its header should have; itself where it has it. */
+/** Returns a copy with the header checksum corrected, or `frame` itself if it is already correct. */
 export function withRightChecksum(frame: Uint8Array): Uint8Array {
   const checksumAt = (frame[FLAGS_AT]! & CONTENT_SIZE) !== 0 ? 14 : 6;
   if (checksumAt >= frame.length) return frame;

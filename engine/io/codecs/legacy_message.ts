@@ -28,7 +28,7 @@ const TIMESTAMP_AT = ATTRIBUTES_AT + 1;
 const BYTES_MIN = [TIMESTAMP_AT + 8, TIMESTAMP_AT + 16] as const;
 export const LEGACY_BYTES_MIN = BYTES_MIN[0];
 
-/** Bytes of the message that starts at `start`, by its head; 0: there is none before `end`. */
+/** The size of the message at `start` according to its header, or 0 if there is none before `end`. */
 export function legacyBytesOf(bytes: Uint8Array, start: number, end: number): number {
   if (start + LEGACY_BYTES_MIN > end) return 0;
   const magic = bytes[start + batch.MAGIC_AT]!;
@@ -38,8 +38,8 @@ export function legacyBytesOf(bytes: Uint8Array, start: number, end: number): nu
 }
 
 /**
- * Whether `size` bytes are a message, as far as those before `end` tell: key and value fill it. The torn
- * header of a batch of format 2 reads as format 0, too.
+ * Whether key and value add up to `size`, as far as the bytes before `end` show. The magic is not enough, because a
+ * torn format 2 header also reads as format 0.
  */
 export function looksLegacy(bytes: Uint8Array, start: number, size: number, end: number): boolean {
   const keyAt = start + (bytes[start + batch.MAGIC_AT] === 0 ? TIMESTAMP_AT : TIMESTAMP_AT + 8);
@@ -55,12 +55,12 @@ export function isLegacyMessage(bytes: Uint8Array, start: number, end: number): 
   return readUint32(bytes, start + CRC_AT) === crc32(bytes, start + batch.MAGIC_AT, end);
 }
 
-/** The CRC that a message brought along. */
+/** The CRC stored in the message. */
 export function legacyCrcOf(bytes: Uint8Array, start: number): number {
   return readUint32(bytes, start + CRC_AT);
 }
 
-/** Codec and type of time, at the bits where a batch has them. */
+/** The codec and timestamp type, in the same bits as in a batch's attributes. */
 export function legacyAttributesOf(bytes: Uint8Array, start: number): number {
   const attributes = bytes[start + ATTRIBUTES_AT]!;
   const hasTime = bytes[start + batch.MAGIC_AT] === 1;
@@ -74,9 +74,8 @@ export function legacyTimestampOf(bytes: Uint8Array, start: number): TimestampMs
 }
 
 /**
- * Writes what the head of a message tells in the shape of a batch's header, so that who walks over headers
- * needs no second way to read them; the magic stays. Of a wrapper only the last offset is known outside, so
- * it stands for the first one, too.
+ * Converts a message header to the batch header layout, keeping the magic, so header scans need only one parser. A
+ * wrapper exposes only its last offset, which therefore also serves as the base offset.
  */
 export function describeLegacy(source: Uint8Array, start: number, target: Uint8Array, at: number): void {
   const timestamp = legacyTimestampOf(source, start);
@@ -101,7 +100,7 @@ export interface LegacyRecord {
   readonly timestamp: TimestampMs;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
-  /** The whole message, in whose bytes its CRC is. */
+  /** The whole message, including its CRC. */
   readonly stored: Uint8Array;
 }
 
@@ -126,10 +125,7 @@ function field(bytes: Uint8Array, at: number, end: number, name: string): Uint8A
   return bytes.subarray(at + 4, at + 4 + length);
 }
 
-/**
- * The messages in a wrapper; `wrapper` holds its head at `start`, `unpacked` its value after decompression.
- * Throws RecordsError.
- */
+/** Parses the decompressed value `unpacked` of the wrapper whose header is at `start`. Throws RecordsError. */
 export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8Array): LegacyRecord[] {
   const hasCounted = wrapper[start + batch.MAGIC_AT] === 1;
   const isOfBroker = (legacyAttributesOf(wrapper, start) & batch.TIMESTAMP_TYPE_BIT) !== 0;
@@ -138,7 +134,7 @@ export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8A
   for (let at = 0; at + LEGACY_BYTES_MIN <= unpacked.length; ) {
     const size = legacyBytesOf(unpacked, at, unpacked.length);
     if (size === 0) throw new RecordsError("a wrapped message has an impossible size or format");
-    // Old producers could leave half a message behind the last one: it was never one of the topic's.
+    // Old producers could append a partial message, which is not part of the topic.
     if (at + size > unpacked.length) break;
     if ((legacyAttributesOf(unpacked, at) & batch.CODEC_MASK) !== 0) {
       throw new RecordsError("a wrapped message is compressed itself");
@@ -151,14 +147,14 @@ export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8A
   const last = records.at(-1);
   if (last === undefined) throw new RecordsError("a compressed message holds none");
   const wrapperOffset = readInt64(wrapper, start);
-  // Some producers left the offset of a wrapper at 0, and counted all the same.
+  // Some producers used relative offsets but left the wrapper's offset at 0.
   if (!hasCounted || wrapperOffset === 0) return records;
   const first = wrapperOffset - last.offset;
   if (first < 0) throw new RecordsError(`offset ${wrapperOffset} is too small for what it wraps`);
   return records.map((record) => ({ ...record, offset: (record.offset + first) as Offset }));
 }
 
-/** Codec and value of a wrapper; null: the message is none. Throws RecordsError. */
+/** The codec and value of a wrapper, or null for an uncompressed message. Throws RecordsError. */
 export function packedLegacyOf(
   bytes: Uint8Array,
   start: number,

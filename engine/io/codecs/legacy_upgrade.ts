@@ -17,8 +17,8 @@ import { RecordsError, sealBatch } from "../../core/model/records.ts";
 import type { Crc32c, RecordsRegion } from "../../core/model/records.ts";
 
 /**
- * Messages of formats 0 and 1 as batches of format 2, without compression, producer and leader epoch: for
- * whoever looks into records. What is stored, and what goes out to clients, stays as it is.
+ * Converts messages of formats 0 and 1 to format 2 batches without compression, producer or leader epoch, for code that
+ * inspects records. Stored data and data sent to clients are unchanged.
  */
 
 /** Records as in a batch of format 2; `records` ascend by offset. */
@@ -50,7 +50,7 @@ function regionOf(records: readonly LegacyRecord[]): RecordsRegion {
   return { bytes, count: records.length, baseTimestamp, maxTimestamp };
 }
 
-/** Bytes of a record behind its length. */
+/** The size of a record, excluding its length prefix. */
 function bodyBytes(record: LegacyRecord, baseOffset: number, baseTimestamp: number): number {
   const { key, offset, timestamp, value } = record;
   return 2 + sizeOfVarlong(timestamp - baseTimestamp) + sizeOfVarint(offset - baseOffset) +
@@ -68,7 +68,7 @@ function writeField(bytes: Uint8Array, at: number, field: Uint8Array | null): nu
   return start + field.length;
 }
 
-/** The batch around `packed`, which is `region` as the codec in `attributes` leaves it. */
+/** Builds the batch around `packed`, which is `region` compressed with the codec in `attributes`. */
 function sealed(
   records: readonly LegacyRecord[],
   region: RecordsRegion,
@@ -94,7 +94,7 @@ function sealed(
   return bytes;
 }
 
-/** Whether what was read begins with a message of format 0 or 1: then `upgradedRun` it. */
+/** Whether `bytes` starts with a message of format 0 or 1, and so needs `upgradedRun`. */
 export function startsLegacy(bytes: Uint8Array): boolean {
   return legacyBytesOf(bytes, 0, bytes.length) > 0;
 }
@@ -102,11 +102,11 @@ export function startsLegacy(bytes: Uint8Array): boolean {
 export interface UpgradeTools {
   readonly codecs: Codecs;
   readonly crc32c: Crc32c;
-  /** What one wrapper may unpack to. */
+  /** The maximum decompressed size of one wrapper. */
   readonly unpackedBytesMax: number;
-  /** For what will be stored: what was compressed is so again. */
+  /** Recompresses with the original codec, for output that will be stored. */
   readonly keepsCodec?: boolean;
-  /** Called between messages, so that others have their turn. */
+  /** Called between messages to yield to the event loop. */
   readonly giveWay?: () => Promise<void>;
 }
 
@@ -115,13 +115,13 @@ const MESSAGES_PER_TURN = 256;
 
 export interface UpgradedRun {
   readonly bytes: Uint8Array;
-  /** How much of what was given is in them. */
+  /** The number of input bytes consumed. */
   readonly sourceBytes: number;
 }
 
 /**
- * The whole batches and messages in `bytes` as batches of format 2 alone; ends before what is cut off or none
- * of them. Throws RecordsError, CompressionError. Large wrappers are unpacked off the loop.
+ * Converts the complete batches and messages in `bytes` to format 2, stopping at truncated or unrecognized data. Large
+ * wrappers are decompressed off the event loop. Throws RecordsError or CompressionError.
  */
 export async function upgradedRun(bytes: Uint8Array, tools: UpgradeTools): Promise<UpgradedRun> {
   const pieces: Uint8Array[] = [];
@@ -138,10 +138,10 @@ export async function upgradedRun(bytes: Uint8Array, tools: UpgradeTools): Promi
   return { bytes: Buffer.concat(pieces), sourceBytes: at };
 }
 
-/** Unpacked and packed on the loop up to so many bytes: a thread would cost more. */
+/** Codecs run on the event loop up to this size, because a thread handoff would cost more. */
 const CODEC_NOW_BYTES_MAX = 32 * 1024;
 
-/** The message [start, end) as a batch; a promise when a large wrapper is among what codecs have to do. */
+/** Converts the message [start, end) to a batch. Returns a promise if a codec runs off the event loop. */
 export function upgradedMessage(
   bytes: Uint8Array,
   start: number,

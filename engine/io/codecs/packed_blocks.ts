@@ -6,7 +6,7 @@ import { VarintCursor } from "../../core/base/varint.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import { parseLz4Frame } from "./lz4_frame.ts";
 
-/** Where the blocks of a snappy or LZ4 stream lie, for who unpacks blocks alone. Throws CompressionErrors. */
+/** Locates the blocks of a snappy or LZ4 stream for a block-level decoder. The finder throws CompressionError. */
 export function blocksOf(codec: Codec): FindBlocks {
   return codec === Codec.snappy ? findSnappyBlocks : findLz4Blocks;
 }
@@ -18,16 +18,16 @@ function findLz4Blocks(bytes: Uint8Array, blocks: PackedBlocks): void {
   }
 }
 
-/** "\x82SNAPPY\0", the version and the lowest version that can read it: in front of Java's chunks. */
+/** Java's stream header holds "\x82SNAPPY\0", the version and the minimum compatible version. */
 const XERIAL_HEADER_BYTES = 16;
 const XERIAL_MAGIC_HIGH = 0x82534e41 | 0;
 const XERIAL_MAGIC_LOW = 0x50505900;
 
-/** Java's chunks, each behind its length, or librdkafka's one block. A header in mid-stream is legal. */
+/** Accepts Java's length-prefixed chunks or librdkafka's single block. A header in mid-stream is legal. */
 function findSnappyBlocks(bytes: Uint8Array, blocks: PackedBlocks): void {
   if (!startsXerial(bytes, 0)) return addSnappy(bytes, 0, bytes.length, blocks);
   let at = XERIAL_HEADER_BYTES;
-  // Java's reader ends where there is not even the length of a chunk.
+  // Java's reader ignores trailing bytes that are too few for a chunk length.
   while (at + 4 <= bytes.length) {
     if (startsXerial(bytes, at)) {
       at += XERIAL_HEADER_BYTES;
@@ -41,7 +41,7 @@ function findSnappyBlocks(bytes: Uint8Array, blocks: PackedBlocks): void {
   }
 }
 
-/** A block opens with its unpacked length. */
+/** A block starts with its decompressed length. */
 function addSnappy(bytes: Uint8Array, start: number, end: number, blocks: PackedBlocks): void {
   const cursor = new VarintCursor(bytes, start, end);
   const length = cursor.readUvarint();

@@ -3,13 +3,13 @@ import { zlib } from "../late_packages.ts";
 import { checkZstdFrames } from "./zstd_frames.ts";
 
 /**
- * gzip and zstd within the call. The runtime's own calls take half to two thirds of the time of node:zlib's
- * for a small batch (bench/micro/judge.bench.ts), but know no cap: they serve where it is known to hold.
+ * Synchronous gzip and zstd decompression. For a small batch the runtime's built-ins take half to two thirds of
+ * node:zlib's time (bench/micro/judge.bench.ts). They have no output limit, so they get only bounded input.
  */
 
-/** A stream of so many bytes that lies about its size is a moment lost, not a second. */
+/** Up to this size, a stream that understates its decompressed size blocks for well under a second. */
 const BELIEVED_BYTES_MAX = 24 * 1024;
-/** For lies that small streams tell of their size: after the first one none is believed. */
+/** Cleared for good once a small stream has understated its size and exceeded the output limit. */
 let believesSizes = true;
 
 export function gunzipNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array {
@@ -20,11 +20,11 @@ export function gunzipNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array
       const unpacked = gunzipUnbounded(bytes);
       if (unpacked.length === size) return unpacked;
     } catch {
-      // Damaged, or larger than it says: told apart below.
+      // node:zlib below distinguishes a corrupt stream from an oversized one.
     }
   }
   try {
-    // Whole in one piece when its size is true.
+    // The output fits in one chunk if the declared size is correct.
     const chunkSize = Math.max(Math.min(size, outputBytesMax) + 1, CHUNK_BYTES_MIN);
     return zlib().gunzipSync(bytes, { maxOutputLength: outputBytesMax, chunkSize });
   } catch (error) {
@@ -44,14 +44,14 @@ const CHUNK_BYTES_MIN = 1024;
 /** How a member of a gzip stream begins. */
 const MEMBER = Uint8Array.of(0x1f, 0x8b, 0x08);
 
-/** The last four bytes of a gzip member are the size of what it holds, if it is true. */
+/** The last four bytes of a gzip member declare its decompressed size, which may be false. */
 export function statedSize(bytes: Uint8Array): number {
   const at = bytes.length - 4;
   if (at < 0) return 0;
   return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 }
 
-/** Or what looks like one, by chance. */
+/** May return a false positive, because compressed data can contain the magic. */
 function hasSecondMember(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(MEMBER, 1) >= 0;
 }

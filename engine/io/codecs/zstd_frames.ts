@@ -1,8 +1,8 @@
 import { CompressionError } from "../../core/model/compression.ts";
 
 /**
- * The outside of zstd data: one frame after the other, and nothing else. The runtime's reader gives what it
- * has when a stream ends early, and passes over what is no frame; Kafka's consumers stop at both.
+ * Validates that zstd data consists only of complete frames. The runtime's decoder tolerates truncation and skips other
+ * data, but Kafka's consumers reject both.
  *
  *   frame: magic 28 B5 2F FD | descriptor 1 | [window 1] | [dictionary id] | [content size] | blocks
  *          | [checksum 4]
@@ -20,13 +20,13 @@ const REPEATED_BYTE = 1;
 const COMPRESSED = 2;
 const UNPACKED_BLOCK_BYTES_MAX = 128 * 1024;
 
-/** Walks from block to block: where the walk stands, and how much those behind it unpack to at most. */
+/** The scan position, and an upper bound on the decompressed size of the blocks before it. */
 interface FrameWalk {
   at: number;
   unpackedBytesMax: number;
 }
 
-/** How much it unpacks to at most, by its blocks alone. @throws CompressionError "CORRUPT" */
+/** Returns an upper bound on the decompressed size, from block headers alone. @throws CompressionError "CORRUPT" */
 export function checkZstdFrames(bytes: Uint8Array): number {
   const walk: FrameWalk = { at: 0, unpackedBytesMax: 0 };
   while (walk.at < bytes.length) {

@@ -6,7 +6,7 @@ import { chainProblem } from "./certificate_policy.ts";
 import { readCertificate, readCertificates } from "./x509.ts";
 import type { Certificate } from "./x509.ts";
 
-/** About 10 MB. A client that was forgotten cannot resume its session with OpenSSL. */
+/** About 10 MB. An evicted client cannot resume its session with OpenSSL. */
 const REMEMBERED_MAX = 100_000;
 /** Bounds the signatures that one client makes us verify. The JVM takes chains of 10. */
 const ISSUERS_MAX = 16;
@@ -20,9 +20,9 @@ const ISSUERS_MAX = 16;
  * Owner: one TLS context, whose tickets become invalid together with it.
  */
 export class ClientVerifier {
-  /** By subject, the one that expires last first. */
+  /** Keyed by subject and sorted by descending expiry. */
   readonly #anchors: ReadonlyMap<string, readonly Certificate[]>;
-  /** The expiry of its chain, by the hash of a certificate, in order of last use. */
+  /** Maps a certificate's hash to its chain's expiry, in LRU order. */
   readonly #passed = new Map<string, number>();
 
   constructor(anchors: readonly string[]) {
@@ -63,7 +63,7 @@ export class ClientVerifier {
     return end < 0 ? null : chain.slice(0, end + 1);
   }
 
-  /** By signature, since a client could add a strong certificate that has the name of its weak issuer. */
+  /** Matches issuers by signature, because a client could add a strong certificate named like its weak issuer. */
   #search(certificate: Certificate, unused: Set<Certificate>): Certificate[] | null {
     if (this.#isAnchor(certificate)) return [certificate];
     const anchor = this.#anchors.get(certificate.issuer)?.find((issuer) => hasSigned(issuer, certificate));

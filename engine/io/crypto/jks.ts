@@ -26,7 +26,7 @@ export function keyOfJks(store: Buffer, password: string, keyPassword: string): 
   return entry === undefined ? "" : `${entry.key}\n${entry.cert}`;
 }
 
-/** As Java has it: the trusted certificates, and of a key entry its own certificate but not its issuers. */
+/** Like Java, trusts the certificate entries and each key entry's own certificate, but not its issuers. */
 export function trustedOfJks(store: Buffer): Uint8Array[] {
   return read((jks) => jks.parseJks(store)).flatMap(({ cert, chain }) => (cert ?? chain?.[0])?.value ?? []);
 }

@@ -4,17 +4,17 @@ import type { HashName } from "./hmac.ts";
 
 /** What both sides of SCRAM compute (RFC 5802). */
 
-/** By the names of the mechanisms. */
+/** Keyed by mechanism name. */
 export const SCRAM_HASHES: ReadonlyMap<string, HashName> = new Map([
   ["SCRAM-SHA-256", "sha256"],
   ["SCRAM-SHA-512", "sha512"],
 ]);
-/** What they are called in requests and records (KIP-554). */
+/** The mechanism IDs used in requests and records (KIP-554). */
 export const SCRAM_NUMBERS: ReadonlyMap<string, number> = new Map([
   ["SCRAM-SHA-256", 1],
   ["SCRAM-SHA-512", 2],
 ]);
-/** Kafka's bounds; more would let a stranger have the other side compute for long. */
+/** Kafka's bounds. A higher count would let an unauthenticated peer consume excessive CPU time. */
 export const SCRAM_ITERATIONS_MIN = 4096;
 export const SCRAM_ITERATIONS_MAX = 16_384;
 
@@ -25,7 +25,7 @@ export function saltedPassword(
   salt: Uint8Array,
   iterations: number,
 ): Uint8Array {
-  // Loaded by who has a password: a server has only keys.
+  // Loaded lazily, because a server has only derived keys and no passwords.
   const { pbkdf2Sync } = require("node:crypto") as typeof Crypto;
   return pbkdf2Sync(password, salt, iterations, name === "sha256" ? 32 : 64, name);
 }
@@ -38,7 +38,7 @@ export function serverKeyOf(name: HashName, salted: Uint8Array): Uint8Array {
   return hmac(name, salted, "Server Key");
 }
 
-/** The client's key, hidden under a signature that only this exchange has; and the other way round. */
+/** XORs `key` with the client signature, which turns the client key into the proof and vice versa. */
 export function maskedKey(
   name: HashName,
   storedKey: Uint8Array,
@@ -53,7 +53,7 @@ export function storedKeyOf(name: HashName, clientKey: Uint8Array): Uint8Array {
   return hash(name, clientKey);
 }
 
-/** What a server keeps: the password cannot be had from it. */
+/** The keys that a server stores. The password cannot be recovered from them. */
 export function keptKeysOf(
   name: HashName,
   salted: Uint8Array,

@@ -5,9 +5,9 @@ import type { Element } from "../../core/model/der.ts";
 import { isJks, trustedOfJks } from "./jks.ts";
 
 /**
- * The certificates that a trust store of Java holds, in PEM: JKS, or PKCS12 as every Java since 2021 and
- * OpenSSL 3 write it. The checksums, which need the password, are not looked at: who can change the file can
- * change its settings, too. Throws RangeError for anything else, and for a wrong password.
+ * Returns the certificates of a trust store as PEM. Reads JKS, and PKCS12 as written by OpenSSL 3 and Java since 2021.
+ * The password-based checksums are not verified: anyone who can modify the file can also modify its settings. Throws
+ * RangeError for other formats and for a wrong password.
  */
 export function trustedOf(store: Buffer, password: string): string[] {
   const certificates = isJks(store) ? trustedOfJks(store) : certificatesOf(bagsOfPkcs12(store, password));
@@ -57,7 +57,7 @@ const CIPHERS: Readonly<Record<string, readonly [name: string, keyBytes: number]
 };
 const ITERATIONS_MAX = 10_000_000;
 
-/** RFC 7292: safes in a safe, plain or encrypted, and in them bags of which some hold certificates. */
+/** RFC 7292: the AuthenticatedSafe holds plain or encrypted SafeContents, some of whose bags hold certificates. */
 function bagsOfPkcs12(store: Uint8Array, password: string): Bag[] {
   const [, outer] = partsOf(elementAt(store, 0));
   const [, wrapped] = partsOf(outer);

@@ -41,7 +41,7 @@ export function readCertificate(bytes: Uint8Array): Certificate {
   };
 }
 
-/** Of PEM or DER. Leaves out what cannot be read, which then vouches for nobody. */
+/** Parses PEM or DER. Unreadable certificates are skipped, and so are never trusted. */
 export function readCertificates(all: readonly (string | Uint8Array)[]): Certificate[] {
   return all.flatMap((one) => {
     try {

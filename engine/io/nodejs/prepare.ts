@@ -4,7 +4,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { Needs } from "../platform.ts";
 
 interface DenoPermissions {
-  /** Asks at a terminal. */
+  /** Prompts the user if there is a terminal. */
   requestSync(permission: { name: string; path?: string }): { readonly state: string };
 }
 
@@ -14,7 +14,7 @@ let hasWarned = false;
 /** Throws UsageError for permissions that Deno lacks, and warns once of a missing native library. */
 export function prepareRuntime({ listens, writes }: Needs): void {
   const missing = ["read", "env", "sys", "ffi"].filter((name) => !isGranted(name));
-  // Native code is not held to these two, so it is for us to honour them.
+  // Deno does not enforce "write" and "net" for native code, so this function checks them.
   const path = () => (writes === "temporary" ? tmpdir() : writes!.dir);
   const knowsPath = writes !== "temporary" || !missing.includes("env");
   if (writes !== null && !isGranted("write", knowsPath ? path() : undefined)) missing.push("write");
@@ -37,6 +37,6 @@ function isGranted(name: string, path?: string): boolean {
 function refusal(names: readonly string[]): UsageError {
   const flags = names.map((name) => `--allow-${name}`).join(" ");
   const error = new UsageError(`millrace needs more permissions: run deno again with ${flags}`);
-  error.stack = `${error.name}: ${error.message}`; // where this stands helps nobody
+  error.stack = `${error.name}: ${error.message}`; // a stack trace would not help the user
   return error;
 }

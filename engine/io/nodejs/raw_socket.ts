@@ -2,10 +2,10 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { PortableSocket, RawCertificate, RawSocket } from "../portable_socket.ts";
 
-/** node:net takes every write whole, and keeps the array: so much is copied for it at a time. */
+/** node:net accepts any write in full and retains the array, so this bounds the bytes copied at a time. */
 const QUEUED_BYTES_MAX = 256 * 1024;
 
-/** Where a server's socket that was not made by tls.Server has its verdict. */
+/** Exposes the verification result of a server socket that tls.Server did not create. */
 interface Verifying {
   readonly ssl?: { verifyError?(): Error | null };
 }

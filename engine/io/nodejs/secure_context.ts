@@ -4,10 +4,10 @@ import { createSecureContext } from "node:tls";
 import { contextOptions } from "../tls_side.ts";
 import type { TlsSide } from "../tls_side.ts";
 
-/** Options for a socket of node:tls. Throws what TLS says against the key. */
+/** Builds the options for a node:tls socket. Throws the TLS library's error for an invalid key. */
 export function secureContextOf(side: TlsSide, _checksPeers: boolean): object {
   const own = side.own && { ...side.own, key: checkedKey(side.own), passphrase: undefined };
-  // Without a context of its id, a session with a client's certificate cannot be resumed.
+  // A session with a client certificate can be resumed only if a session ID context is set.
   const options = { ...contextOptions({ ...side, own }), sessionIdContext: "millrace" };
   return { secureContext: createSecureContext(options) };
 }

@@ -13,7 +13,7 @@ export async function connectTls(target: TlsTarget, events: TcpEvents): Promise<
       socket: plain,
       host,
       ...(host !== address && { servername: host }),
-      // Judged below: with the true reason, and without the name of the host where that is not wanted.
+      // `target.judge` validates the certificate, so it can report the exact reason and skip the hostname check.
       rejectUnauthorized: false,
       checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
     });

@@ -13,7 +13,7 @@ export async function requestOnce(url: URL, { form, headers, signal, tls }: WebR
   const options = {
     ...tls,
     signal,
-    // No connection is kept, which would hold on to the keys of now.
+    // A pooled connection would keep using the old keys after a rotation.
     agent: false,
     method: form === undefined ? "GET" : "POST",
     headers: { ...headers, ...(form !== undefined && FORM_HEADER) },

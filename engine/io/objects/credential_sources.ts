@@ -1,4 +1,4 @@
-/** Where credentials come from. Each package of Amazon's SDK is loaded when its source is first asked. */
+/** Credential sources. Each AWS SDK package is loaded when its source is first used. */
 import { readFile } from "node:fs/promises";
 import type * as Container from "@aws-sdk/credential-provider-http";
 import type * as Profile from "@aws-sdk/credential-provider-ini";
@@ -17,7 +17,7 @@ export interface IssuedCredentials {
   readonly expiration?: Date | undefined;
 }
 
-/** Asks anew at each call. */
+/** Fetches credentials on every call, without caching. */
 export type CredentialSource = () => Promise<IssuedCredentials>;
 
 const SET_KEYS = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
@@ -27,8 +27,8 @@ const METADATA_LIMITS = { timeout: 2_000, maxRetries: 1 };
 const EMPTY_PROFILE = "Could not resolve credentials using profile: [default]";
 
 /**
- * In the order of the SDK for Java, which the plugin uses. A source that is set up and fails is an error:
- * the next one would be another identity. Touches neither disk nor network. Throws UsageError.
+ * Selects a source in the order of the Java SDK, which the plugin uses. A configured source that fails is an error,
+ * because falling back would change the identity. Performs no I/O. Throws UsageError.
  */
 export function credentialSource(bucket: Bucket, env: Environment, region: string): CredentialSource {
   const { credentials, credentialsFile, credentialsProvider } = bucket;

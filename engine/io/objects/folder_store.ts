@@ -8,7 +8,7 @@ const WRITE_BYTES = 4 * 1024 * 1024;
 const CREATE_ATTEMPTS_MAX = 20;
 const UNFINISHED = ".unfinished-";
 
-/** A file for each object, as the plugin's FileSystemStorage has it. No call blocks the event loop. */
+/** Stores one file per object, like the plugin's FileSystemStorage. No call blocks the event loop. */
 export class FolderStore implements ObjectStore {
   readonly name: string;
   readonly #random: Random;
@@ -57,7 +57,7 @@ export class FolderStore implements ObjectStore {
   remove(key: string): Promise<void> {
     return this.#at(key, async (path) => {
       await fs.rm(path, { force: true });
-      // An `rmdir` fails for a folder that is in use, which ends the climb.
+      // `rmdir` fails on a non-empty directory, which ends the pruning.
       for (let dir = dirname(path); dir !== this.name; dir = dirname(dir)) {
         if (
           !(await fs.rmdir(dir).then(
@@ -117,7 +117,7 @@ async function create(path: string): Promise<fs.FileHandle> {
       await fs.mkdir(dirname(path), { recursive: true });
       return await fs.open(path, "wx");
     } catch (error) {
-      // `mkdir` says EEXIST if the folder that it has just met is gone when it looks closer.
+      // A recursive `mkdir` fails with EEXIST if an existing directory is removed during the call.
       const isRace = /^(ENOENT|EEXIST)$/.test((error as NodeJS.ErrnoException).code ?? "");
       if (!isRace || attempt === CREATE_ATTEMPTS_MAX) throw error;
     }

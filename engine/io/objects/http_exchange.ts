@@ -1,4 +1,4 @@
-/** One HTTP request, whose deadline measures silence: a slow link may take as long as it needs. */
+/** One HTTP request with an idle timeout, so a slow link may take as long as it needs. */
 import type { Cancel, Clock } from "../clock.ts";
 
 export interface HttpRequest {
@@ -17,20 +17,20 @@ export interface HttpResponse {
 /** Shared by the requests to one server. */
 export interface Link {
   readonly silenceMsMax: number;
-  /** Of the last large download; 0 at first, and after a failure. */
+  /** The rate of the last large download. It is 0 initially and after a failure. */
   bytesPerMs: number;
 }
 
 /**
- * Watching a download's progress nearly doubles its processor time, so one that should fit so many times
- * into the timeout is read in one call. If the link collapses meanwhile, that costs one attempt.
+ * Tracking progress nearly doubles a download's CPU time, so one that is expected to fit this many times into the
+ * timeout is read in one call. If the link slows down meanwhile, that costs one attempt.
  */
 const QUICK_MARGIN = 30;
 const PIECE_BYTES = 64 * 1024;
-/** Socket buffers take megabytes at once and drain unseen. Each MiB in them gets one more timeout. */
+/** Socket buffers absorb megabytes and drain without visible progress, so each MiB adds one timeout period. */
 const BUFFERED_BYTES_PER_TIMEOUT = 1024 * 1024;
 const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
-/** After so many timeouts, a request has to keep up the least rate, so that an endless trickle ends too. */
+/** After this many timeout periods a request must sustain BYTES_PER_MS_MIN, which ends an endless trickle. */
 const TIMEOUTS_AT_ANY_RATE = 30;
 const BYTES_PER_MS_MIN = 1;
 

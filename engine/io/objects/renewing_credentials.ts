@@ -12,10 +12,10 @@ const RETRY_MS = 10_000;
 const LOOKUP_MS_MAX = 30_000;
 
 /**
- * RenewingCredentials: keeps what a source gave, and asks it again in time, one lookup at a time. While the
- * credentials are valid, no request waits for a lookup or fails with it.
+ * RenewingCredentials: caches a source's credentials and renews them before they expire, one lookup at a time. While
+ * they are valid, no request waits for a lookup or fails because of one.
  *
- * Errors: Error, with a message for people.
+ * Errors: Error, with a user-facing message.
  */
 export class RenewingCredentials {
   readonly #source: CredentialSource;
@@ -56,7 +56,7 @@ export class RenewingCredentials {
       const { expiration, sessionToken = null, ...keys } = await Promise.race([this.#source(), aborted]);
       this.#held = checkedCredentials({ ...keys, sessionToken });
       const leftMs = (expiration?.getTime() ?? NaN) - this.#clock.wallMs();
-      // S3 judges those that arrive expired: AWS extends them during an outage, and this clock may be wrong.
+      // Credentials that arrive expired are still tried: AWS extends them in an outage, and our clock may be wrong.
       this.#expiresAtMs = leftMs > 0 ? expiration!.getTime() : Infinity;
       keepMs = leftMs > 0 ? Math.max(leftMs - RENEW_AHEAD_MS, leftMs / 2) : REREAD_MS;
       return this.#held;

@@ -39,10 +39,10 @@ const BACKOFF_MS_FIRST = 100;
 const PASSING = /^(RequestTimeout|SlowDown|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
 const STALE = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/;
 const CLOSED: Failure = { text: "the store is closed", mayPass: false };
-/** There is one for each day and secret. */
+/** The cache holds one signing key per day and secret. */
 const SIGNING_KEYS_MAX = 8;
 
-/** S3Requests: signs requests to one bucket, and repeats them with exponential backoff and full jitter. */
+/** S3Requests: signs requests to one bucket, and retries them with exponential backoff and full jitter. */
 export class S3Requests {
   readonly #bucket: Bucket;
   readonly #clock: Clock;
@@ -193,7 +193,7 @@ function meansMissing({ key, method, query = {} }: S3Request, code: string): boo
   return method !== "POST" && code === "NoSuchKey";
 }
 
-/** An error's other elements may repeat the request, with its key id and session token. */
+/** Reports only Code and Message from the body, because other elements may echo the key ID and session token. */
 function failureOf(request: S3Request, response: HttpResponse): Failure | null {
   const [{ method, root }, { body, headers, status }] = [request, response];
   const isOk = status >= 200 && status < 300;

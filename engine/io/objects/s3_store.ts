@@ -14,7 +14,7 @@ const PARTIAL_CONTENT = 206;
 interface Sent {
   readonly range: ByteRange;
   readonly md5: Buffer;
-  /** Of the response. */
+  /** The response headers. */
   readonly headers: Headers;
 }
 
@@ -87,11 +87,11 @@ export class S3Store implements ObjectStore {
         const slot = parts.length % PARTS_AT_ONCE;
         const body = (bodies[slot] = await source.read(range, bodies[slot]));
         parts.push(this.#putBody({ key, query }, range, body));
-        parts.at(-1)!.catch(ignore); // it is awaited in its turn
+        parts.at(-1)!.catch(ignore); // awaited later
       }
       return await Promise.all(parts);
     } finally {
-      await Promise.allSettled(parts); // a part that arrives after the abort would stay
+      await Promise.allSettled(parts); // a part that arrives after the abort would leak
     }
   }
 
@@ -101,7 +101,7 @@ export class S3Store implements ObjectStore {
     );
     const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
     const root = "CompleteMultipartUploadResult";
-    // An upload that is gone may have been completed by an attempt whose response was lost: `put` looks.
+    // A missing upload may have been completed by an attempt whose response was lost, so `put` verifies the object.
     const sent = this.#requests.send({ method: "POST", key, query: { uploadId }, body, root });
     return (await sent.catch(unlessMissing)) !== undefined;
   }
@@ -124,7 +124,7 @@ export class S3Store implements ObjectStore {
   async remove(key: string): Promise<void> {
     const response = await this.#requests.send({ method: "DELETE", key }).catch(unlessMissing);
     if (response === undefined || response.status === NO_CONTENT) return;
-    // Some stores say 200, but so do gateways. Only a GET tells a missing key from another 404.
+    // Some stores return 200, but so do gateways. Only a GET distinguishes a missing key from other 404s.
     const look = this.#requests.send({ method: "GET", key, headers: { range: "bytes=0-0" } });
     if ((await look.catch(unlessMissing)) === undefined) return;
     throw new ObjectStoreError(`${this.name} has not confirmed that ${key} is deleted`);

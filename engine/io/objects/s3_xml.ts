@@ -1,4 +1,4 @@
-/** The little of XML that S3's responses use: elements without attributes that matter, and text. */
+/** Parses the XML subset in S3 responses: elements and text. Attributes are ignored. */
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
 /** The contents of all elements of this name, as XML. */
@@ -12,7 +12,7 @@ export function elementsOf(xml: string, name: string): string[] {
     });
 }
 
-/** Of the first such element; null: there is none. */
+/** The text of the first element with this name, or null. */
 export function textOf(xml: string, name: string): string | null {
   const [text] = elementsOf(xml, name);
   return text?.replace(/&(?:#(\d{1,6})|#x([\da-f]{1,5})|(\w+));/gi, decodeEntity) ?? null;

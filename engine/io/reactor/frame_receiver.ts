@@ -1,39 +1,39 @@
 import { readInt32 } from "../../core/base/int64.ts";
 
-/** The length of what follows. */
+/** The size of a frame's length prefix. */
 const PREFIX_BYTES = 4;
-/** When less is missing of a response, memory of its own costs more than it saves. */
+/** If fewer bytes of a response are missing, a dedicated buffer costs more than it saves. */
 const DIRECT_BYTES_MIN = 32 * 1024;
-/** A longer one is kept as its bytes come: a peer may only declare its length. */
+/** Longer frames are not preallocated, because a peer may declare a length and never send the data. */
 const DIRECT_FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * FrameReceiver: a stream of frames, handed on as it comes, but for a long frame that is not all there: that
- * is handed on whole.
+ * FrameReceiver: forwards a stream of frames as it arrives, except that it assembles a long, incomplete frame and
+ * forwards it in one piece.
  *
  *   received  | frame | frame | long fra|     `missing`, then `filled`  |
  *   handed on | frame | frame |         | long frame .................. |
  *
- * Owner: one connection. Errors: none; a length that cannot be is for whoever reads the frames.
+ * Owner: one connection. Errors: none; the frame reader rejects invalid lengths.
  */
 export class FrameReceiver {
   readonly #handOn: (bytes: Uint8Array) => void;
   /** The long frame that is being received, with its prefix. */
   #long: Uint8Array | null = null;
   #filled = 0;
-  /** Of the last long frame: new memory costs more than to fill it. An idle follower holds none. */
+  /** The last long frame's buffer, reused as allocating costs more than filling. Weak, so idle followers free it. */
   #memory: WeakRef<ArrayBufferLike> | null = null;
   #isMemoryFree = false;
-  /** Of a frame that is handed on as it comes, what has not come. */
+  /** The bytes still to arrive of a frame that is forwarded incrementally. */
   #passing = 0;
-  /** A prefix of which only a part has come. */
+  /** A partially received length prefix. */
   #prefix: Uint8Array | null = null;
 
   constructor(handOn: (bytes: Uint8Array) => void) {
     this.#handOn = handOn;
   }
 
-  /** The array is the receiver's. Nothing may be `missing`. */
+  /** Takes ownership of `bytes`. `missing` must be null. */
   received(bytes: Uint8Array): void {
     this.#split(this.#withPrefix(bytes));
   }
@@ -48,14 +48,14 @@ export class FrameReceiver {
     return this.#long?.length ?? 0;
   }
 
-  /** What was `missing` is there. */
+  /** The caller has filled `missing`. */
   filled(): void {
     const long = this.#long!;
     this.#long = null;
     this.#handOn(long);
   }
 
-  /** Any part of a frame that was handed on, once: the next long one may take its place. */
+  /** Releases a forwarded frame's buffer for the next long frame. Call once, with any view of the frame. */
   giveBack(bytes: Uint8Array): void {
     if (bytes.buffer === this.#memory?.deref()) this.#isMemoryFree = true;
   }
@@ -97,7 +97,7 @@ export class FrameReceiver {
         this.#filled = left;
         break;
       }
-      // A negative length ends the connection: nothing behind it is looked at.
+      // A negative length closes the connection, so the bytes after it are not parsed.
       this.#passing = frameBytes < PREFIX_BYTES ? Infinity : Math.max(0, missing);
       at = this.#passing > 0 ? bytes.length : at + frameBytes;
     }

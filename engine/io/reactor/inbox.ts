@@ -8,17 +8,17 @@ interface Loan {
 }
 
 /**
- * Inbox: hands what one socket receives to its handler, as views of slabs, and takes them back. A handler
- * that does not tell what it needs gets copies.
+ * Inbox: lends one socket's received bytes to its handler as slab views, and reclaims them. A handler without
+ * `neededBytes` gets copies.
  *
- * Invariant: a loan is returned only when the handler's `neededBytes` has left it behind.
+ * Invariant: a loan is returned only when it lies wholly before the last `neededBytes` delivered.
  *
  * Owner: one socket.
  */
 export class Inbox {
   readonly #slabs: SlabPool;
   readonly #loans: Loan[] = [];
-  /** Copies of what arrived while the handler was not to be called. */
+  /** Copies of the data that arrived while delivery was suspended. */
   readonly #held: Uint8Array[] = [];
   #deliveredBytes = 0;
 
@@ -45,7 +45,7 @@ export class Inbox {
     this.#held.push(slab.bytes!.slice(at, at + count));
   }
 
-  /** The oldest of what is held. */
+  /** Delivers the oldest held chunk. */
   deliverHeld(handler: SocketHandler): void {
     const bytes = this.#held.shift()!;
     this.#deliveredBytes += bytes.length;
@@ -60,12 +60,12 @@ export class Inbox {
     }
   }
 
-  /** What is lent now stays as it is, for as long as anybody has a view of it. */
+  /** Keeps the lent bytes intact for as long as any view of them is reachable. */
   keep(): void {
     for (const { slab } of this.#loans.splice(0)) this.#slabs.giveBack(slab, true);
   }
 
-  /** The connection is gone, but its requests may still be at work. */
+  /** The connection is closed, but its in-flight requests may still use their views. */
   close(): void {
     this.#held.length = 0;
     this.keep();

@@ -7,18 +7,15 @@ import { SendJob } from "./send_job.ts";
 
 /** Under TLS, more than this gets a larger write buffer. */
 const SMALL_BYTES_MAX = 32 * 1024;
-/** From so many bytes on, a job is worth a thread: for 16 KiB the detour costs a fifth more. */
+/** Jobs of at least this size are worth a thread. At 16 KiB the handoff costs a fifth more. */
 export const BULK_BYTES_MIN = 128 * 1024;
-/**
- * So many bulk jobs after a small response make room for the next. Readers alone would lose a tenth by that.
- */
+/** This many bulk jobs yield the CPU after a small response. Always yielding would slow pure readers by a tenth. */
 const YIELDING_JOBS = 64;
 
 /**
- * Outbox: the two jobs of one socket: the one that a shard runs, and the next, which takes the writes.
+ * Outbox: double-buffers one socket's sends. A shard runs one job while the next collects writes.
  *
- * The end of a job is reported only if something waits for it: a small response then costs no event, and
- * wakes nobody.
+ * The shard reports completion only for a watched job, so a small response costs no event and no wake-up.
  *
  * Owner: one socket.
  */
@@ -27,7 +24,7 @@ export class Outbox {
   readonly #reactor: Reactor;
   readonly #slot: Slot;
   #running: SendJob;
-  /** Null: no job runs, as far as the loop has looked. */
+  /** Null if no job is running. It stays set until the event loop observes the completion. */
   #lane: Lane | null = null;
   #isWatched = false;
 
@@ -38,13 +35,13 @@ export class Outbox {
     this.#running = new SendJob(reactor.jobs);
   }
 
-  /** Bytes that were taken, and that the kernel does not have yet. */
+  /** Bytes accepted but not yet passed to the kernel. */
   get pendingBytes(): number {
     const running = this.#lane === null ? 0 : this.#running.sendBytes - this.#slot.jobSentBytes;
     return running + this.next.sendBytes;
   }
 
-  /** For an error of the job that runs. */
+  /** The running job's files, for error reports. */
   get files(): readonly DiskFile[] {
     return this.#running.files;
   }
@@ -64,12 +61,12 @@ export class Outbox {
     return false;
   }
 
-  /** The loop's shard has had its go: what a job holds is given back now, or when its end is reported. */
+  /** Called after the loop's shard has run. Releases the job's resources now, or when its completion is reported. */
   reclaim(): void {
     if (this.#lane?.shard.isThread === false) this.watch();
   }
 
-  /** Hands `next` to a shard. No job may run. */
+  /** Hands `next` to a shard. No job may be running. */
   start(lane: Lane, isAwaited: boolean): void {
     const job = this.next;
     const reactor = this.#reactor;
@@ -96,7 +93,7 @@ export class Outbox {
     this.#isWatched = false;
   }
 
-  /** Drops what has not left. True: a shard will confirm that with ShardEvent.STOPPED. */
+  /** Discards unsent data. Returns true if a shard will confirm with ShardEvent.STOPPED. */
   cancel(): boolean {
     this.next.clear();
     if (this.#lane !== null) this.#reactor.command(this.#lane, Command.CANCEL, this.#slot);

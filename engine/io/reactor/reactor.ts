@@ -12,13 +12,13 @@ import { SlabPool } from "./slabs.ts";
 import type { Slab } from "./slabs.ts";
 import { FEWER_THREADS, noteRefusal } from "../../../native/refusals.ts";
 
-/** What a shard can receive before the loop has looked at any of it. Up to SLABS_MAX of reactor.h. */
+/** Bounds what a shard can receive before the event loop processes it. At most SLABS_MAX in reactor.h. */
 const SLABS_A_SHARD = 6;
-/** Responses that are ready leave together, but no more than so many wait for the rest of a turn. */
+/** Responses are sent in batches, but at most this many sockets wait for the end of the tick. */
 const SENDERS_A_FLUSH = 32;
-/** Nor more than so many copied bytes, which then are still in the processor's cache. */
+/** This many copied bytes also trigger a flush, while they are still in the CPU cache. */
 const BYTES_A_FLUSH = 96 * 1024;
-/** After so long, memory that load has left behind and threads without a socket are given back. */
+/** The delay before unused slabs and threads without sockets are released. */
 const TIDY_MS = 1_000;
 
 const COPIED_INSTEAD = "fetched records are copied instead, which takes more CPU time";
@@ -39,7 +39,7 @@ export interface Lane {
   readonly shard: Shard;
   readonly onEvent: OnEvent;
   readonly slabs: Set<Slab>;
-  /** The slab that bytes came in last, unless it is full. */
+  /** The slab that last received data, or null once it is full. */
   current: Slab | null;
   /** Large jobs that it runs. */
   largeJobs: number;
@@ -67,21 +67,21 @@ export class Reactor {
   readonly slabs: SlabPool;
   readonly jobs: JobResources;
   readonly sendRoom: SendRoom;
-  /** Whose bytes came last, and how often in a row. */
+  /** The member that last received data, and its number of consecutive reads. */
   served: Member | null = null;
   servedInRow = 0;
-  /** Large jobs that are still to yield, because somebody got a small response and may soon ask again. */
+  /** How many more bulk jobs yield the CPU, because a client got a small response and may soon send a request. */
   yieldingJobs = 0;
-  /** Threads that take sockets under load, as the listeners last said. */
+  /** The number of threads that serve sockets under load, as last set by a listener. */
   socketThreads = 0;
   /** Bytes that were copied into jobs since the doorbell last rang. */
   turnBytes = 0;
   #flushedBytes = 0;
   readonly #mode: IoMode;
   readonly #gauge = new LoadGauge(processCpuMs);
-  /** By the id of their slot. */
+  /** Indexed by slot ID. */
   readonly #members: (Member | null)[] = [];
-  /** The loop's, then those of threads. */
+  /** Lane 0 belongs to the event loop, and the rest to threads. */
   readonly #lanes: Lane[] = [];
   #doorbell: Doorbell | null = null;
   #memberCount = 0;
@@ -111,7 +111,7 @@ export class Reactor {
     return this.#mode === "threads" || this.#gauge.isBusy;
   }
 
-  /** The descriptor is the reactor's once this has returned. The new member holds the process alive. */
+  /** The reactor owns the descriptor once this returns. The new member keeps the process alive. */
   join(member: Member, fd: number, isListener: boolean): Slot {
     if (this.#doorbell === null) this.#open();
     const slot = this.calls.takeSlot(fd, isListener);
@@ -123,12 +123,12 @@ export class Reactor {
     return slot;
   }
 
-  /** A member no longer keeps the process alive. Once, and before `leave`. */
+  /** Stops a member from keeping the process alive. Each member calls this once, before `leave`. */
   letGo(): void {
     this.#doorbell!.hold(--this.#holds > 0);
   }
 
-  /** No shard has the slot any more. */
+  /** Frees the slot, which no shard may still be using. */
   leave(slot: Slot, isListener: boolean): void {
     if (this.served === this.#members[slot.id]) this.served = null;
     this.#members[slot.id] = null;
@@ -137,7 +137,7 @@ export class Reactor {
     if (!isListener && --this.#socketCount === 0 && this.#lanes.length > 1) this.#tidySoon();
   }
 
-  /** The next of `count` threads in turn; the loop if there is none. */
+  /** Picks one of `count` threads round-robin, or the loop if there are none. */
   nextThread(count: number): Lane {
     return count === 0 ? this.loop : this.#thread(this.#nextThread++ % count);
   }
@@ -157,7 +157,7 @@ export class Reactor {
     this.#planFlush();
   }
 
-  /** At most once until the member's `flush` is called. */
+  /** A member may call this at most once before its next `flush`. */
   flushSoon(member: Member): void {
     const waitingBytes = this.turnBytes - this.#flushedBytes;
     if (this.#dirty.length >= SENDERS_A_FLUSH || waitingBytes >= BYTES_A_FLUSH) this.#submit();
@@ -175,7 +175,7 @@ export class Reactor {
     }
   }
 
-  /** A thread that the system refuses is replaced by the last one that there is, or by the loop. */
+  /** If a thread cannot be started, falls back to the last existing thread or to the loop. */
   #thread(index: number): Lane {
     try {
       while (this.#lanes.length <= index + 1) this.#addLane(this.calls.openShard(this.loop.shard));
@@ -227,7 +227,7 @@ export class Reactor {
     this.#closeIfUnused();
   };
 
-  /** What a flush itself leads to waits for the loop to turn: a fast reader must not keep it for ever. */
+  /** A flush caused by another flush waits for the next tick, so a fast reader cannot starve the event loop. */
   #planFlush(): void {
     if (this.#isFlushPlanned) return;
     this.#isFlushPlanned = true;
@@ -255,7 +255,7 @@ export class Reactor {
     if (dirty.length > 0) this.#dirty = [];
     for (const member of dirty) member.flush();
     let isSubmitted = true;
-    // Threads first: they work while the loop does.
+    // Threads get their commands first, so they run in parallel with the loop's shard.
     for (let index = this.#lanes.length - 1; index >= 0; index--) {
       if (!this.#lanes[index]!.shard.submit()) isSubmitted = false;
     }
@@ -277,7 +277,7 @@ export class Reactor {
     this.#doorbell?.close();
     this.#doorbell = null;
     this.#closeLanes(0);
-    // Deno's test runner takes a timer that is left over for a leak, even one that is unref'd.
+    // Deno's test runner reports a pending timer as a leak, even if it is unref'd.
     if (this.#tidyTimer !== null) clearTimeout(this.#tidyTimer);
     this.#tidyTimer = null;
     while (this.slabs.trim());
@@ -287,7 +287,7 @@ export class Reactor {
     for (const { shard } of this.#lanes.slice(1)) shard.halt();
   };
 
-  /** Threads first: they ring the loop's bell. */
+  /** Closes the threads first, because they signal the loop's eventfd. */
   #closeLanes(from: 0 | 1): void {
     process.off("exit", this.#haltThreads);
     for (const { shard, slabs } of this.#lanes.splice(from).reverse()) {

@@ -13,15 +13,15 @@ import { logFailedAccept, logReset } from "../net.ts";
 import type { Logger } from "../logger.ts";
 
 const ACCEPTS_A_TURN = 64;
-/** After most errors of accept the listener stays readable: the loop would spin. */
+/** The listener stays readable after most accept errors, so the event loop would spin without a backoff. */
 const RETRY_MS = 100;
 
 export interface ListenerHome extends Omit<SocketHome, "hasFixedReceiveBuffer" | "logger" | "threads"> {
-  /** Asked whenever a client connects. */
+  /** Called whenever a client connects. */
   readonly threadsNow: () => ThreadCounts;
 }
 
-/** ReactorListener: accepts connections on the loop's shard. Owner: whoever listens, until `stop`. */
+/** ReactorListener: accepts connections on the loop's shard. Owner: its creator, until `stop`. */
 export class ReactorListener implements Member, SocketHome {
   readonly reactor: Reactor;
   readonly leaving: LeavingCount;
@@ -33,7 +33,7 @@ export class ReactorListener implements Member, SocketHome {
   readonly #fd: number;
   readonly #slot: Slot;
   #isStopped = false;
-  /** An error of accept was logged, and clients have been waiting ever since. */
+  /** An accept error was logged, and the backlog has not been drained since. */
   #isFailing = false;
 
   /** Takes over the listening socket `fd`, unless it throws NativeError. */
@@ -99,7 +99,7 @@ export class ReactorListener implements Member, SocketHome {
     const { native } = this.reactor;
     const { isSendGrowing, receiveBytes, sendBytes } = this.#options.buffers;
     native.setNoDelay(fd, true);
-    // A kernel that refuses a size keeps its own: slower, never wrong.
+    // If the kernel rejects a size it keeps its default, which affects only performance.
     if (sendBytes > 0) native.setSendBuffer(fd, sendBytes);
     if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);
     const room = sendBytes > 0 && isSendGrowing === true ? { descriptor: fd, sendBytes } : null;
@@ -119,7 +119,7 @@ export class ReactorListener implements Member, SocketHome {
   }
 }
 
-/** An IPv4 client of an IPv6 socket gets its own form; IPv6 the short one of RFC 5952. */
+/** Formats an IPv4-mapped address as IPv4, and other IPv6 addresses in the short form of RFC 5952. */
 function addressText(ip: Uint8Array): string {
   const text = addressOfBytes(ip);
   if (ip.length === 4) return text;

@@ -18,14 +18,12 @@ import type { TlsAcceptor } from "./tls_acceptor.ts";
 import type { Logger } from "../logger.ts";
 
 /**
- * A socket counts as the only one that is served after so many reads in a row. To send 1 MiB takes the loop
- * 0.2 to 0.4 ms: a client that sends a hundred requests a second beside a reader shall not meet that.
+ * A socket counts as the only active one after this many consecutive reads. Sending 1 MiB blocks the loop for 0.2 to
+ * 0.4 ms, which must not delay another client that sends a hundred requests a second.
  */
 const ALONE_MIN = 32;
 
-/**
- * Once a turn has made so many bytes of responses, a thread sends the larger ones while the loop makes more.
- */
+/** Once a tick has produced this many response bytes, a thread sends the larger responses in parallel. */
 const HELPED_TURN_BYTES_MIN = 192 * 1024;
 const HELPED_BYTES_MIN = 4096;
 
@@ -43,17 +41,16 @@ export interface SocketHome {
 
 /**
  *   open      the handler is attached
- *   leaving   closed by its owner: what was taken still leaves, what arrives is dropped (see leaving.ts)
- *   closing   shards are asked to let go of it; then the descriptor is closed
+ *   leaving   closed by its owner: accepted output is still sent, input is dropped (see leaving.ts)
+ *   closing   waiting for the shards to release the socket; then the descriptor is closed
  */
 type Phase = "open" | "leaving" | "closing";
 
 /**
- * ReactorSocket: one accepted connection. Its input is with one lane, which also runs its jobs, except for
- * bulk sends of a plain socket. It moves to another lane only while no job runs, and once the old one has
- * confirmed.
+ * ReactorSocket: one accepted connection. One lane reads it and runs its jobs, except for bulk plaintext sends. It
+ * changes lanes only while no job is running, and after the old lane has confirmed the stop.
  *
- * Owner: its listener's handler, until `close` or `onClose`. Errors: an exception of the handler cuts it.
+ * Owner: its listener's handler, until `close` or `onClose`. Errors: a handler exception resets the connection.
  */
 export class ReactorSocket implements Socket, Member {
   readonly localAddress: string;
@@ -73,13 +70,13 @@ export class ReactorSocket implements Socket, Member {
   #handler: SocketHandler | null = null;
   #phase: Phase = "open";
   #lane: Lane;
-  /** ShardEvent.STOPPED that are still to come. */
+  /** The number of outstanding ShardEvent.STOPPED events. */
   #stops = 0;
   #isReading = false;
   #isPaused = false;
   #isDirty = false;
   #wantsWritable = false;
-  /** The loop has sent no bulk job since bytes came. */
+  /** True until the first bulk job after a read. */
   #isFirst = false;
   #hasEnded = false;
   #peerEnd: "open" | "untold" | "told" = "open";
@@ -88,7 +85,7 @@ export class ReactorSocket implements Socket, Member {
   #droppedBytes = 0;
   #timer: ReturnType<typeof setTimeout> | null = null;
 
-  /** Throws NativeError; the descriptor is the caller's then. */
+  /** Throws NativeError, in which case the caller still owns the descriptor. */
   constructor(home: SocketHome, addresses: SocketAddresses, fd: number, room: RoomUser | null) {
     const { reactor, threads, tls } = home;
     this.localAddress = addresses.localAddress;
@@ -107,7 +104,7 @@ export class ReactorSocket implements Socket, Member {
     this.#lane = tls === null ? this.#wantedLane(reactor.loop) : reactor.nextThread(threads.forSockets);
   }
 
-  /** Null turns the connection away. */
+  /** A null handler rejects the connection. */
   attach(handler: SocketHandler | null): void {
     if (handler === null) return this.close();
     if (this.#phase !== "open") return;
@@ -171,7 +168,7 @@ export class ReactorSocket implements Socket, Member {
     else this.#syncReading();
   }
 
-  /** Tells the handler what arrived while it was not to be called. */
+  /** Delivers the data and the EOF that arrived while delivery was suspended. */
   #catchUp(): void {
     const mayTell = () => this.#phase === "open" && !this.#isPaused && this.identity !== null;
     this.#guarded(() => {
@@ -231,7 +228,7 @@ export class ReactorSocket implements Socket, Member {
     this.#startJob(this.#wantsWritable || this.#hasEnded);
   }
 
-  /** If there is something to send, and nothing in its way. */
+  /** Starts the next job, unless it is empty or a stop, a handshake or another job is pending. */
   #startJob(isAwaited: boolean): void {
     const outbox = this.#outbox;
     if (outbox.next.length === 0 || this.#stops > 0 || this.identity === null || outbox.watch()) return;
@@ -243,8 +240,8 @@ export class ReactorSocket implements Socket, Member {
   }
 
   /**
-   * A single reader is served best by the loop: with a thread it waits twice, for the job's start and for its
-   * end. That holds while nobody else would wait meanwhile, and the kernel takes the whole job at once.
+   * The loop serves a lone reader fastest, because a thread adds a wake-up at the start and end of each job. That holds
+   * only if no other client would be delayed and the kernel accepts the whole job at once.
    */
   #laneFor(bytes: number): Lane {
     const reactor = this.#reactor;
@@ -284,7 +281,7 @@ export class ReactorSocket implements Socket, Member {
     return current.shard.isThread ? current : this.#reactor.nextThread(this.#home.threads.forSockets);
   }
 
-  /** Where the system gives no thread, this costs two commands for each read of a busy socket. */
+  /** If no thread can be started, this costs two commands for each read of a busy socket. */
   #move(): void {
     if (this.#stops === 0 && !this.#outbox.watch()) this.#stopAndAsk();
   }
@@ -295,7 +292,7 @@ export class ReactorSocket implements Socket, Member {
     this.#reactor.command(this.#lane, Command.STOP_AND_TELL, this.#slot);
   }
 
-  /** No shard has the socket. */
+  /** Called once all shards have released the socket. */
   #stopped(): void {
     if (this.#phase === "closing") return this.#free();
     if (this.identity === null) {
@@ -350,7 +347,7 @@ export class ReactorSocket implements Socket, Member {
     if (this.#phase !== "open") return;
     // Before the handshake there is no response to lose.
     if (this.identity === null || !this.#home.leaving.begin()) return this.cut();
-    // A peer that was told the end has had time to close.
+    // A peer that was already sent EOF has had time to close.
     const wasTold = this.#hasEnded && this.pendingBytes === 0;
     this.end();
     this.#phase = "leaving";
@@ -368,7 +365,7 @@ export class ReactorSocket implements Socket, Member {
     this.cut();
   }
 
-  /** At once, whatever the peer sees of it. */
+  /** Closes immediately, even if the peer sees a reset. */
   cut(): void {
     if (this.#phase === "closing") return;
     // A reset could overtake the alert that tells the peer why.

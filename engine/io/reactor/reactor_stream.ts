@@ -9,15 +9,14 @@ import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
 import type { Lane, Member, Reactor } from "./reactor.ts";
 import type { Slab } from "./slabs.ts";
 
-/** What is read before the length of a frame is known is copied once more. */
+/** Reads are small, because bytes read before a frame's length is known need an extra copy. */
 const READ_BYTES_MAX = 48 * 1024;
 
 /**
- * ReactorStream: an outgoing connection that carries frames, a follower's above all. The loop's shard sends,
- * and receives the beginning of each response. The rest of a long one goes straight into one piece of memory,
- * under load by a network thread.
+ * ReactorStream: an outgoing framed connection, used mainly by followers. The loop's shard sends, and receives the
+ * start of each response. The rest of a long one is read directly into one buffer, under load by a network thread.
  *
- * Owner: whoever connects, until `close`, `reset` or `onEnd`. Errors: an exception of `onData` ends it.
+ * Owner: the caller of `connect`, until `close`, `reset` or `onEnd`. Errors: an exception from `onData` closes it.
  */
 export class ReactorStream implements TcpStream, Member {
   readonly #reactor: Reactor;
@@ -27,13 +26,13 @@ export class ReactorStream implements TcpStream, Member {
   readonly #events: TcpEvents;
   readonly #receiver: FrameReceiver;
   #connecting: PromiseWithResolvers<void> | null = Promise.withResolvers();
-  /** The one that reads. */
+  /** The lane that reads the socket. */
   #lane: Lane;
-  /** What the outbox had no room for. */
+  /** Writes that did not fit in the outbox. */
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #drainWaiters: (() => void)[] = [];
-  /** ShardEvent.STOPPED that are still to come; null until it has ended. */
+  /** The number of outstanding ShardEvent.STOPPED events, or null while the stream is open. */
   #stops: number | null = null;
 
   private constructor(reactor: Reactor, fd: number, events: TcpEvents) {
@@ -49,7 +48,7 @@ export class ReactorStream implements TcpStream, Member {
     this.#outbox.start(reactor.loop, true);
   }
 
-  /** To a numeric address. Rejects with a NetError that has the kernel's own code. */
+  /** Connects to a numeric address. Rejects with a NetError that carries the kernel's error code. */
   static async connect(
     reactor: Reactor,
     address: string,
@@ -84,7 +83,7 @@ export class ReactorStream implements TcpStream, Member {
     const reactor = this.#reactor;
     if (missing.length < BULK_BYTES_MIN || reactor.socketThreads === 0 || !reactor.isSpread) return;
     reactor.command(reactor.loop, Command.STOP, this.#slot);
-    // The loop's shard must have let go before another one begins.
+    // The loop's shard must stop reading before another shard starts.
     if (reactor.loop.shard.submit()) this.#lane = reactor.nextThread(reactor.socketThreads);
     reactor.command(this.#lane, Command.READ, this.#slot);
   }
@@ -124,7 +123,7 @@ export class ReactorStream implements TcpStream, Member {
     this.#send();
   }
 
-  /** The kernel has what it can take when this returns, so a `close` may follow. */
+  /** Synchronously passes as much to the kernel as it accepts, so a `close` may follow. */
   #send(): void {
     const outbox = this.#outbox;
     const { loop } = this.#reactor;

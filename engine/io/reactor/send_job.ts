@@ -5,16 +5,16 @@ import type { DiskFile } from "../disk.ts";
 const HEADER_BYTES = 16;
 const [SEGMENT_BYTES, SEGMENT_END] = [-1, -2];
 
-/** A job that outgrows its buffer moves to the next size, if one is to be had. */
+/** A job that outgrows its buffer moves to the next size, if one is available. */
 const SIZES = [512, 32 * 1024, 256 * 1024] as const;
 /** By size. A client that does not read holds up to two buffers, so few get the largest. */
 const IN_USE_MAX = [Infinity, Infinity, 64] as const;
 const SPARE_MAX = [1_024, 128, 8] as const;
 
-/** So few bytes are copied sooner than a view of them is made. */
+/** Up to this size, a copy loop is faster than creating a view. */
 const LOOPED_BYTES_MAX = 96;
 
-/** A job takes no further file range after so much. */
+/** A job accepts no more file ranges once they total this size. */
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 class JobBuffer {
@@ -46,7 +46,7 @@ export class JobResources {
     this.filesMax = filesMax;
   }
 
-  /** The smallest that holds `bytes`, else the largest to be had. Null: none is larger than `current`. */
+  /** Returns the smallest buffer that fits `bytes`, else the largest available, or null if none exceeds `current`. */
   larger(current: JobBuffer | null, bytes: number): JobBuffer | null {
     let index = 0;
     while (SIZES[index]! < bytes && this.#inUse[index + 1]! < IN_USE_MAX[index + 1]!) index++;
@@ -63,15 +63,15 @@ export class JobResources {
 }
 
 /**
- * SendJob: what one socket sends in one go, laid out for reactor.c: copied bytes, file ranges, and the end of
- * the stream. There is always room for the end.
+ * SendJob: one socket's list of segments to send, laid out for reactor.c: copied bytes, file ranges and the
+ * end-of-stream marker. The buffer always has space for that marker.
  *
  * Owner: one socket. While a shard runs the job, nothing here may be changed.
  */
 export class SendJob {
-  /** Of the list. */
+  /** The size of the segment list in bytes. */
   length = 0;
-  /** What goes to the peer, and how much of that comes from files. */
+  /** The total bytes to send, and how many of them come from files. */
   sendBytes = 0;
   fileBytes = 0;
   readonly files: DiskFile[] = [];
@@ -88,12 +88,12 @@ export class SendJob {
     return this.#buffer!.address;
   }
 
-  /** It holds nothing that others might be waiting for. */
+  /** True if the job holds no scarce resource: no file, and only the smallest buffer. */
   get isLight(): boolean {
     return this.files.length === 0 && this.#buffer!.sizeIndex === 0;
   }
 
-  /** Returns how many were taken. */
+  /** Returns the number of bytes accepted. */
   addBytes(bytes: Uint8Array, start: number, end: number): number {
     const at = this.#openAt >= 0 ? this.length : padded(this.length) + HEADER_BYTES;
     const buffer = this.#reserve(at + end - start);
@@ -120,7 +120,7 @@ export class SendJob {
     return true;
   }
 
-  /** A send of no bytes, which ends when the socket is connected, or with the reason why it is not. */
+  /** Adds an empty send, which completes when the socket connects or fails with the connect error. */
   addConnect(): void {
     this.#reserve(0);
     this.#addHeader(SEGMENT_BYTES, 0, 0);
@@ -136,7 +136,7 @@ export class SendJob {
     return padded(this.length);
   }
 
-  /** Gives back its files and its buffer, and is empty again. */
+  /** Releases the files and the buffer, and empties the job. */
   clear(): void {
     while (this.files.length > 0) {
       this.files.pop()!.giveBack();
@@ -159,7 +159,7 @@ export class SendJob {
     return at;
   }
 
-  /** The buffer, for a list that is to end at `end`. It may be too small all the same. */
+  /** Tries to grow the buffer for a list of `end` bytes. The result may still be too small. */
   #reserve(end: number): JobBuffer {
     const current = this.#buffer;
     if (current !== null && end + HEADER_BYTES <= current.bytes.length) return current;

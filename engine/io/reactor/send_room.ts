@@ -1,29 +1,29 @@
 import type { Native } from "../../../native/native.ts";
 
-/** What consumers ask of a partition at once: 1 MiB, and a little, as batches come whole. */
+/** Consumers fetch 1 MiB per partition. The margin allows for whole batches. */
 export const ROOM_BYTES = 1088 * 1024;
 
 /**
- * So many connections have room at a time. The room of a reader that has stopped stays taken: this many times
- * the system's largest buffer (tcp_wmem) is what they can hold.
+ * The limit on enlarged send buffers. A stalled reader keeps its buffer, so such readers can pin this many times the
+ * system's maximum buffer size (tcp_wmem).
  */
 export const ROOMS_MAX = 16;
 
-/** A connection that may have room: its socket, and the buffer that it has else. */
+/** A connection whose send buffer may be enlarged: its socket and its normal buffer size. */
 export interface RoomUser {
   readonly descriptor: number;
   readonly sendBytes: number;
 }
 
 /**
- * SendRoom: which connections may have a whole large answer in the system's buffer. One call then sends it,
- * and nobody has to come back for the rest. But what a reader has not taken stays in memory: so not all do.
+ * SendRoom: decides which connections get a send buffer that fits a whole large response, so one system call sends it.
+ * Their number is limited, because unread data stays in kernel memory.
  *
  *   users   | longest unused | ... | used last |      each: a socket with a buffer of ROOM_BYTES or more
  *
- * A room passes to another connection once all that was sent there has been read.
+ * A grant passes to another connection only after all data sent under it has been read.
  *
- * Owner: the reactor. Errors: none; who gets no room sends as before.
+ * Owner: the reactor. Errors: none; other connections keep their normal buffers.
  */
 export class SendRoom {
   readonly #native: Native;
@@ -33,7 +33,7 @@ export class SendRoom {
     this.#native = native;
   }
 
-  /** Whether this connection has room now. */
+  /** Tries to enlarge the connection's send buffer. Returns whether it is now enlarged. */
   take(user: RoomUser): boolean {
     if (this.#users.delete(user)) {
       this.#users.add(user);
@@ -45,7 +45,7 @@ export class SendRoom {
     return true;
   }
 
-  /** The descriptor closes. */
+  /** Called when the descriptor is about to be closed. */
   leave(user: RoomUser): void {
     this.#users.delete(user);
   }
@@ -55,7 +55,7 @@ export class SendRoom {
     if (oldest === undefined) return false;
     this.#users.delete(oldest);
     if (this.#native.unreadBytes(oldest.descriptor) !== 0) {
-      this.#users.add(oldest); // the next one to ask looks at another
+      this.#users.add(oldest); // the next call tries another connection
       return false;
     }
     this.#native.setSendBuffer(oldest.descriptor, oldest.sendBytes);

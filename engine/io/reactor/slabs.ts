@@ -2,20 +2,20 @@ import { SLAB_BYTES } from "../../../native/reactor.ts";
 import type { ReactorCalls } from "../../../native/reactor.ts";
 import { memoryAt } from "../../../native/builtins.ts";
 
-/** So many slabs may be lent at one time: 64 MiB. What arrives beyond that is copied. */
+/** At most 64 MiB of slabs are lent at a time. Further input is copied. */
 const LENT_MAX = 256;
 const SLABS_A_MAPPING = 16;
 
 export class Slab {
   readonly id: number;
   readonly address: number;
-  /** Null while the collector decides whether a view is left. */
+  /** Null while the pool waits for the remaining views to be garbage collected. */
   bytes: Uint8Array | null = null;
   /** Views that handlers still use. */
   loans = 0;
   /** A shard may still write into it. */
   isFilling = false;
-  /** A view of it may be used for any time. */
+  /** A view of the slab may stay in use indefinitely. */
   isKept = false;
 
   constructor(id: number, address: number) {
@@ -25,21 +25,21 @@ export class Slab {
 }
 
 /**
- * SlabPool: the memory that shards receive into. New memory for each read would cost more than the read.
+ * SlabPool: the receive buffers of shards. Allocating for each read would cost more than the read.
  *
  *   free -> filling, with a shard -> full -> every loan returned -> free
  *                                       `--> kept: free once the collector has found no view of it
  *
- * Invariant: a slab is filled again only when nothing that was lent of it can be looked at.
+ * Invariant: a slab is reused only when no lent view of it can still be read.
  *
  * Owner: the reactor. Errors: `take` throws NativeError when the system has no memory.
  */
 export class SlabPool {
   readonly #calls: Pick<ReactorCalls, "discard" | "map">;
   readonly #all: Slab[] = [];
-  /** The last is the most likely to be in the processor's cache. */
+  /** A stack, because the most recently freed slab is the most likely to be in the CPU cache. */
   readonly #free: Slab[] = [];
-  /** Free, and without pages. */
+  /** Free slabs that have no physical pages. */
   readonly #untouched: Slab[] = [];
   readonly #kept = new FinalizationRegistry<Slab>((slab) => {
     slab.isKept = false;
@@ -47,7 +47,7 @@ export class SlabPool {
     this.#freeIfUnused(slab);
   });
   #lentCount = 0;
-  /** So many of `#free` have not been taken since the last `trim`. */
+  /** The number of slabs in `#free` that have not been taken since the last `trim`. */
   #unusedCount = 0;
 
   constructor(calls: Pick<ReactorCalls, "discard" | "map">) {
@@ -68,13 +68,13 @@ export class SlabPool {
     return slab;
   }
 
-  /** Its shard is done with it. */
+  /** Called when the shard has stopped writing to the slab. */
   filled(slab: Slab): void {
     slab.isFilling = false;
     this.#freeIfUnused(slab);
   }
 
-  /** False: too much is lent already, so copy. */
+  /** Returns false at the lending limit. The caller then copies the data. */
   lend(slab: Slab): boolean {
     if (slab.loans === 0 && !slab.isKept) {
       if (this.#lentCount >= LENT_MAX) return false;
@@ -91,9 +91,7 @@ export class SlabPool {
     this.#freeIfUnused(slab);
   }
 
-  /**
-   * Gives the system the pages of slabs that nobody took since the last call. False: none is left to trim.
-   */
+  /** Releases the pages of slabs that were unused since the last call. Returns false if none is left to trim. */
   trim(): boolean {
     for (const slab of this.#free.splice(0, this.#unusedCount)) {
       this.#calls.discard(slab.address, SLAB_BYTES);

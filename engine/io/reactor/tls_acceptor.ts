@@ -5,10 +5,9 @@ import { NOT_TRUSTED, NO_HANDSHAKE } from "../net.ts";
 import type { PeerIdentity, TlsListening } from "../net.ts";
 
 /**
- * TlsAcceptor: the OpenSSL context of one listener, rebuilt when its keys change, and the verdict on each
- * handshake.
+ * TlsAcceptor: holds a listener's OpenSSL context, rebuilds it when the keys change, and validates each handshake.
  *
- * Owner: one ReactorListener. `admit`, `tellRefusal` and `end` need a slot that no shard has.
+ * Owner: one ReactorListener. `admit`, `tellRefusal` and `end` require a slot that no shard is using.
  */
 export class TlsAcceptor {
   readonly #tls: NativeTls;
@@ -21,7 +20,7 @@ export class TlsAcceptor {
     this.#listening = listening;
   }
 
-  /** Null: OpenSSL does not take the listener's keys. */
+  /** Returns null if OpenSSL rejects the listener's keys. */
   static open(tls: NativeTls, listening: TlsListening): TlsAcceptor | null {
     const acceptor = new TlsAcceptor(tls, listening);
     return acceptor.#currentContext() === null ? null : acceptor;
@@ -36,7 +35,7 @@ export class TlsAcceptor {
     return false;
   }
 
-  /** After a handshake. Null: the peer is not let in. */
+  /** Validates the peer after a handshake. Returns null if it is rejected. */
   admit(slot: Slot, peer: string): PeerIdentity | null {
     const { clientAuth, identity, onRefused } = this.#listening;
     const certificate = this.#tls.tell(slot.address, "certificate");
@@ -55,9 +54,7 @@ export class TlsAcceptor {
     return { subject: certificate === null ? null : subjectOf(certificate), serverName };
   }
 
-  /**
-   * Load balancers and controllers connect and hang up to see whether the port is open: that has no error.
-   */
+  /** Reports a failed handshake. Port probes by load balancers and controllers leave no error and are ignored. */
   tellRefusal(slot: Slot, peer: string): void {
     const distrust = this.#tls.tell(slot.address, "verifyError");
     const error = this.errorOf(slot);

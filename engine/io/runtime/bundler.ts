@@ -1,2 +1,2 @@
-/** For the page, which only the command line serves: so only Bun has it. */
+/** Bundles the web UI. Only the CLI serves it, so only Bun needs an implementation. */
 export { bundleScript } from "../bun/bundler.ts";

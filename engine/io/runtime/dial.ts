@@ -19,14 +19,14 @@ export function hasPendingDials(): boolean {
   return pendingDials.size > 0;
 }
 
-/** Rejects with the system's error (code ECONNREFUSED ...) when nobody answers. */
+/** Rejects with the system's error, such as ECONNREFUSED, if the connect fails. */
 export function connectTcp(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
   return dial(host, port, events, (address, own) => connectAddress(address, port, own));
 }
 
 /**
- * What all dialers of the system share. It resolves `host` for every connection. It rejects with code
- * ECONNREFUSED only when every address of the host has really refused.
+ * The common part of all system dialers. It resolves `host` for every connection, and rejects with ECONNREFUSED only if
+ * every address of the host has really refused.
  */
 export async function dial(
   host: string,
@@ -43,7 +43,7 @@ export async function dial(
     }));
 }
 
-/** Tries the addresses in order, overlapping slow attempts. `events` hear only of the first to connect. */
+/** Tries the addresses in order, overlapping slow attempts. Only the first to connect reports to `events`. */
 export async function dialFirst(
   addresses: readonly string[],
   events: TcpEvents,

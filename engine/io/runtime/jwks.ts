@@ -4,9 +4,9 @@ import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import type { Clock } from "../clock.ts";
 import { askProvider, readFileAt } from "./web.ts";
 
-/** The shortest pause between two requests for an unknown key: anybody may name one. */
+/** Rate-limits refreshes for unknown keys, because any unauthenticated client can trigger one. */
 const LOOK_MS_MIN = 1_000;
-/** After a failure. */
+/** The retry delay after a failed refresh. */
 const RETRY_MS = 10_000;
 
 interface KnownKey {
@@ -23,7 +23,7 @@ interface Scheme {
   readonly isPss?: boolean;
 }
 
-/** The algorithm "none" is no proof. */
+/** The algorithm "none" is omitted, because it authenticates nothing. */
 const SCHEMES: ReadonlyMap<string, Scheme> = new Map<string, Scheme>([
   ["RS256", { hash: "sha256", keyType: "rsa" }],
   ["RS384", { hash: "sha384", keyType: "rsa" }],
@@ -50,11 +50,10 @@ export interface JwksOptions {
 }
 
 /**
- * Jwks: the keys of an identity provider, as its JWKS document lists them at an address (http, https) or in a
- * file. Read again when they are old, and when none of them has signed a token. While the document cannot be
- * read the known keys stay; a document that can be read replaces them, even by none.
+ * Jwks: an identity provider's keys, from a JWKS document at an HTTP(S) URL or in a file. They are refreshed when stale
+ * or when none verifies a token. A failed read keeps them; a readable document replaces them even if empty.
  *
- * Owner: a listener. Errors: none; what cannot be read is told to `onProblem`, and nobody gets in by it.
+ * Owner: a listener. Errors: none; read failures go to `onProblem` and never authenticate a client.
  */
 export class Jwks {
   readonly #options: JwksOptions;
@@ -84,7 +83,7 @@ export class Jwks {
     return this.#keys !== known && isSignedByAny(token, scheme, this.#keys);
   }
 
-  /** Unless the last attempt ended less than `pauseMs` ago. */
+  /** Reloads the keys, unless the last attempt ended less than `pauseMs` ago. */
   #read(pauseMs: number): Promise<void> | null {
     const { clock } = this.#options;
     if (clock.monotonicMs() - this.#attemptedAt < pauseMs) return this.#reading;
@@ -138,7 +137,7 @@ function isSignedBy({ signature, signed }: Jwt, scheme: Scheme, key: Crypto.KeyO
 
 const RSA_BITS_MIN = 2048;
 
-/** Throws for what is no JWKS document. Only a file may hold shared secrets: a URL publishes them. */
+/** Throws for an invalid JWKS document. Only a file may hold shared secrets, because a URL publishes them. */
 function keysOf(document: string, mayHoldSecrets: boolean): KnownKey[] {
   let keys: unknown;
   try {
@@ -157,7 +156,7 @@ function keysOf(document: string, mayHoldSecrets: boolean): KnownKey[] {
       if ((key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN) < RSA_BITS_MIN) return [];
       return [{ id: textOf(jwk["kid"]), algorithm: textOf(jwk["alg"]), key }];
     } catch {
-      return []; // of a kind that is not known here
+      return []; // unsupported key
     }
   });
 }

@@ -1,2 +1,2 @@
-/** What the embedding API calls before it touches this machine. Throws UsageError. */
+/** The embedding API calls this before it performs any I/O. Throws UsageError. */
 export { prepareRuntime } from "../bun/prepare.ts";

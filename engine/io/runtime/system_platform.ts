@@ -8,7 +8,7 @@ import { systemDisk } from "../system/disk_system.ts";
 import { SystemNet } from "./net_system.ts";
 import type * as Dialers from "./dialer.ts";
 
-/** This machine. A single node connects to nobody, and never loads the dialers. */
+/** The real platform. A single node opens no outgoing connections, so the dialers are loaded lazily. */
 export function systemPlatform(clock = new SystemClock()): Platform {
   return {
     clock,

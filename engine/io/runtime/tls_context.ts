@@ -16,11 +16,11 @@ import type { PeerChain } from "../net.ts";
 export interface TlsIdentityOptions {
   /** False for a listener that asks for no certificates. */
   readonly checksPeers?: boolean;
-  /** Its stores stand in for those of the settings that cannot be loaded at first. */
+  /** Supplies a replacement for each configured store that fails to load initially. */
   readonly fallback?: TlsSettings;
 }
 
-/** The certificates that vouch for peers; "system": the well-known CAs. */
+/** The trust anchors for peers. "system" means the well-known CAs. */
 type Trust = readonly string[] | "system" | "nobody";
 
 interface Loaded {
@@ -31,7 +31,7 @@ interface Loaded {
   readonly material: () => TlsMaterial | null;
   /** Made when the first client shows a certificate. */
   verifier?: Verifiers.ClientVerifier;
-  /** Why a store of the settings is not the one in use. */
+  /** Why a configured store is not in use, or null. */
   readonly problem: string | null;
 }
 
@@ -48,7 +48,7 @@ const LOOK_MS_MIN = 1_000;
  * no secret. Later ones go to `onChanged`.
  */
 export class TlsIdentity {
-  /** Called after each change of the settings or files; null: all of it is in use. */
+  /** Called after each change of the settings or files, with null if the change was fully applied. */
   onChanged: (problem: string | null) => void = () => {};
   #settings: TlsSettings;
   #checksPeers: boolean;
@@ -81,7 +81,7 @@ export class TlsIdentity {
     return this.#current.material();
   }
 
-  /** True: no certificate of a peer may be accepted, whatever TLS says of it. */
+  /** If true, every peer certificate must be rejected, even if the TLS library accepts it. */
   get trustsNobody(): boolean {
     return this.#loaded.trust === "nobody";
   }
@@ -101,7 +101,7 @@ export class TlsIdentity {
     return this.#current.problem;
   }
 
-  /** Of the certificate that peers are shown. */
+  /** The expiry of the certificate presented to peers. */
   get expiry(): CertificateExpiry | null {
     const { own } = this.#current;
     return own === null ? null : expiryOf(own.chain[0]!);
@@ -119,7 +119,7 @@ export class TlsIdentity {
     try {
       return certificate.checkIP(host) !== undefined;
     } catch {
-      return certificate.checkHost(host) !== undefined; // it is no IP address
+      return certificate.checkHost(host) !== undefined; // not an IP address
     }
   }
 
@@ -160,7 +160,7 @@ export class TlsIdentity {
   }
 }
 
-/** By content: a file's times and size do not show a change of permissions, or of a folder above it. */
+/** Hashes the contents, because mtime and size miss changes to permissions or to a parent directory. */
 function fingerprintOf(settings: TlsSettings, checksPeers: boolean): string {
   const contentOf = (store: TlsStore | null) => {
     try {
@@ -174,7 +174,7 @@ function fingerprintOf(settings: TlsSettings, checksPeers: boolean): string {
   return JSON.stringify([settings, checksPeers, contents]);
 }
 
-/** What is used in the place of a store that cannot be loaded. Each may throw. */
+/** Fallbacks for a store that cannot be loaded. Each may throw. */
 interface Substitutes {
   own(error: UsageError): OwnKey | null;
   trust(error: UsageError): Trust;
@@ -203,7 +203,7 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
   };
 }
 
-/** For TLS 1.2: all that Bun offers, so that no client is lost between the two libraries. */
+/** All TLS 1.2 ciphers that Bun offers, so both TLS libraries accept the same clients. */
 const USUAL_CIPHERS =
   "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1:kRSA+AESGCM:kRSA+AES+SHA1:!aNULL";
 
@@ -221,9 +221,9 @@ function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trus
   };
 }
 
-/** A certificate request has 64 KiB, for the signature algorithms too. Like Kafka, we then send no names. */
+/** A CertificateRequest holds 64 KiB, signature algorithms included. Like Kafka, we omit a list that is too long. */
 const NAMES_BYTES_MAX = 65_000;
-/** The length in the list, and the header in DER. */
+/** Each name has a length prefix and a DER header. */
 const NAME_OVERHEAD_BYTES = 6;
 
 function namesFit(anchors: readonly string[]): boolean {

@@ -6,15 +6,12 @@ import type { TlsIdentity } from "./tls_context.ts";
 
 const OTHER_HOST = "ERR_TLS_CERT_ALTNAME_INVALID";
 
-/**
- * Connects encrypted, to whoever has a certificate of a trusted authority. `checksHost`: and one for the very
- * host that was asked for.
- */
+/** Connects over TLS to peers with a certificate from a trusted CA. `checksHost` enables hostname verification. */
 export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
   return dialerOf(identity, (code) => code === OTHER_HOST && !checksHost);
 }
 
-/** Only for a port that this very process listens on: nobody else can be there, so no authority is needed. */
+/** Skips certificate verification, so it is only for a port that this process itself listens on. */
 export function ownTlsDialer(identity: TlsIdentity): Dialer {
   return dialerOf(identity, () => true);
 }
@@ -34,7 +31,7 @@ function dialerOf(identity: TlsIdentity, isHarmless: (code: string) => boolean):
 
 function refusalText(code: string, host: string): string {
   if (code === OTHER_HOST) return `its certificate is not for ${host}`;
-  // The system's codes have no underscore: somebody hung up, or spoke something else.
+  // An errno name, which has no underscore, means that the peer disconnected or used another protocol.
   if (/^E[A-Z]+$/.test(code)) return "no common TLS version or cipher, or it requires a certificate";
   return `its certificate is not trusted (${code}): add its CA to ssl.truststore.location`;
 }

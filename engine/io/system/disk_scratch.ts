@@ -4,15 +4,15 @@ import { join } from "node:path";
 import type { Disk, DiskFile } from "../disk.ts";
 import { systemDisk } from "./disk_system.ts";
 
-/** A new temporary folder. It goes when it is disposed of. */
+/** Creates a temporary directory that is deleted on disposal. */
 export function scratchDirectory(): Disposable & { readonly path: string } {
   const path = mkdtempSync(join(tmpdir(), "millrace-test-"));
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 /**
- * A disk of this machine for data that is thrown away. Its syncs never reach the device: that of a file ends
- * when the promise of `sync` resolves, all others at once.
+ * A real disk for disposable data, which never fsyncs. A file's `sync` completes when the `sync` callback resolves, and
+ * all other syncs complete immediately.
  */
 export function scratchDisk(sync: (path: string) => Promise<void>): Disk {
   const disk: Disk = systemDisk({ readOnly: false });

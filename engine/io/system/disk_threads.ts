@@ -11,7 +11,7 @@ import type { PendingSyncs } from "../pending_syncs.ts";
 import type { WritePlacement } from "../placement.ts";
 import { isUnavailable, noteRefusal } from "../../../native/refusals.ts";
 
-/** To check a smaller batch takes the loop less time than to hand it over. */
+/** The event loop validates a smaller batch faster than it could hand it to a thread. */
 const SCAN_BYTES_MIN = 64 * 1024;
 const JOINED_PIECE_BYTES_MAX = 8 * 1024;
 /** As in io_threads.c. */
@@ -33,7 +33,7 @@ export class DiskThreads {
     this.#crew = { threads: [], watch: pending };
   }
 
-  /** One pwritev: `done` hears the bytes written, or -errno. */
+  /** Runs one pwritev. `done` receives the bytes written, or -errno. */
   write(fd: number, pieces: readonly Uint8Array[], position: number, done: (result: number) => void): void {
     const first = pieces.length > PIECES_A_JOB ? fewerOf(pieces) : pieces;
     this.#run({ kind: JobKind.WRITE, fd, position, pieces: first }, (result, out) => {
@@ -42,7 +42,7 @@ export class DiskThreads {
     });
   }
 
-  /** Null: the event loop is to do it. */
+  /** Returns null if the caller should scan on the event loop. */
   scan(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null {
     if (!this.placement.isSpread || bytes < SCAN_BYTES_MIN || pieces.length > PIECES_A_JOB) return null;
     return new Promise((resolve) => {
@@ -59,7 +59,7 @@ export class DiskThreads {
     return this.#call("open", { kind: JobKind.OPEN, flags, pieces: [terminated(path)] });
   }
 
-  /** The descriptor is gone, whatever the system says. */
+  /** Ignores errors, because the descriptor is released regardless. */
   close(fd: number): Promise<void> {
     if (!SHARES_DESCRIPTORS) return this.#onRuntimeThread((done) => fs.close(fd, () => done(null)));
     return new Promise((resolve) => this.#run({ kind: JobKind.CLOSE, fd }, () => resolve()));
@@ -73,7 +73,7 @@ export class DiskThreads {
     await this.#call("rename", { kind: JobKind.RENAME, pieces: [terminated(from), terminated(to)] });
   }
 
-  /** Nothing there: no error. */
+  /** Succeeds if the file does not exist. */
   async unlink(path: string): Promise<void> {
     await this.#call("unlink", { kind: JobKind.UNLINK, pieces: [terminated(path)] }).catch(nullIfMissing);
   }

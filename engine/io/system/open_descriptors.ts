@@ -2,12 +2,12 @@ import { readdirSync, statSync } from "node:fs";
 
 const DESCRIPTORS = "/proc/self/fd";
 
-/** How many this process has open. */
+/** The number of descriptors that this process has open. */
 export function openDescriptors(): number {
   try {
-    // From Linux 6.2 on the size is their number, and thousands need not be listed.
+    // Since Linux 6.2 the directory's size is the count, which avoids listing thousands of entries.
     return statSync(DESCRIPTORS).size || readdirSync(DESCRIPTORS).length;
   } catch {
-    return NaN; // not Linux, or none is left to look with
+    return NaN; // not Linux, or out of descriptors
   }
 }

@@ -1,6 +1,6 @@
 import type { DescriptorPool } from "./disk_descriptors.ts";
 
-/** One disk reserves at most one in so many of the pool's descriptors. */
+/** One disk reserves at most 1/POOL_SHARE of the pool's descriptors. */
 const POOL_SHARE = 8;
 
 /**

@@ -2,7 +2,7 @@ import { readdirSync, readlinkSync, realpathSync } from "node:fs";
 
 const DESCRIPTORS = "/proc/self/fd";
 
-/** Whether this process has the file open, in whichever thread. False where the system does not tell. */
+/** Whether any thread of this process has the file open. Returns false if that cannot be determined. */
 export function isOpenInThisProcess(path: string): boolean {
   try {
     const wanted = realpathSync(path);
@@ -12,7 +12,7 @@ export function isOpenInThisProcess(path: string): boolean {
   }
 }
 
-/** Null: closed in the meantime, such as the one that lists the folder. */
+/** Returns null for a descriptor that has since been closed, such as the one used to list the directory. */
 function targetOf(descriptor: string): string | null {
   try {
     return readlinkSync(`${DESCRIPTORS}/${descriptor}`);

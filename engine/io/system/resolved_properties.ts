@@ -1,4 +1,4 @@
-/** The parts of a server.properties that depend on this machine, written out before the file is judged. */
+/** Resolves the machine-dependent parts of a server.properties before it is validated. */
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve, sep } from "node:path";
@@ -52,7 +52,7 @@ function lookUp({ allowedPaths, allowedVariables, kind }: Provider, path: string
   return found(parseProperties(text).get(key), `${path} has no property ${key}`);
 }
 
-/** Kafka would keep the placeholder, and so take it for the password. */
+/** Throws for a missing value. Kafka would keep the placeholder and use it as the password. */
 function found(value: string | undefined, otherwise: string): string {
   if (value === undefined) throw new UsageError(otherwise);
   return value;

@@ -5,7 +5,7 @@ import { Durations } from "../../core/base/durations.ts";
  * then stall every writer at once.
  */
 const WRITE_BACK_BYTES_MAX = 32 << 20;
-/** So much at once delays requests by 15 to 35 ms, so an idle disk gets smaller pieces in between. */
+/** Writing back the maximum at once delays requests by 15 to 35 ms, so an idle disk gets smaller writebacks. */
 const WRITE_BACK_BYTES_MIN = 1 << 20;
 const WRITE_BACK_PAUSE_MS = 50;
 
@@ -18,21 +18,21 @@ export class DirtyRun {
   start = 0;
   end = 0;
   isWritingBack = false;
-  /** Since when it has had WRITE_BACK_BYTES_MIN. */
+  /** When the run reached WRITE_BACK_BYTES_MIN. */
   longSinceMs = 0;
 }
 
-/** SyncPace: how fast the fsyncs of one disk are, and what follows for the next one. */
+/** SyncPace: tracks one disk's fsync latency, and decides when and where the next fsync runs. */
 export class SyncPace {
   readonly times = new Durations();
-  /** Nobody is served from this disk but the program that embeds it. */
+  /** The disk serves only the embedding program, so an fsync may block the event loop. */
   mayBlock: boolean;
   readonly #nowMs: () => number;
   #lastTookMs = Infinity;
   #endedMs = -Infinity;
   #writtenBackMs = -Infinity;
   #running = 0;
-  /** No other fsync or write came while the last fsync ran: its caller does one thing at a time. */
+  /** No other fsync or write overlapped the last fsync, which suggests a sequential caller. */
   #wasAlone = false;
 
   constructor(mayBlock: boolean, nowMs = (): number => performance.now()) {

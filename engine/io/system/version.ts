@@ -1,6 +1,6 @@
 import manifest from "../../../package.json" with { type: "json" };
 
-/** Of this release, as `package.json` has it. */
+/** The version in `package.json`. */
 export function releaseVersion(): string {
   return manifest.version;
 }

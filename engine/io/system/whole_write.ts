@@ -29,7 +29,7 @@ export function writeWhole(native: Native, latch: FaultLatch, write: WholeWrite)
   throw latch.latchIfGrave(new WriteFault(path, code, Math.max(written, 0)));
 }
 
-/** The same on an I/O thread. `done` hears the fault, or null and where it ends. */
+/** Like `writeWhole`, on an I/O thread. `done` receives the fault, or null and the end position. */
 export function writeWholeBeside(
   threads: DiskThreads,
   latch: FaultLatch,
@@ -48,7 +48,7 @@ export function writeWholeBeside(
   threads.write(fd, pieces, position, wrote);
 }
 
-/** What is left of `pieces` behind their first `count` bytes. */
+/** Returns `pieces` without their first `count` bytes. */
 function piecesAfter(pieces: readonly Uint8Array[], count: number): Uint8Array[] {
   const rest: Uint8Array[] = [];
   let skip = count;

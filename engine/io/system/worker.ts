@@ -1,4 +1,4 @@
-/** Both ends of a Worker. Its first message says that it listens. */
+/** Both ends of a Worker. Its first message signals that it is ready. */
 import { Worker, parentPort, workerData } from "node:worker_threads";
 
 export interface RunningWorker<Message> {
@@ -34,7 +34,7 @@ export function workerSetup(): unknown {
   return workerData;
 }
 
-/** Within the Worker. The result sends to its parent. */
+/** Called in the Worker. Returns a function that sends to the parent. */
 export function listenToParent<Received, Sent>(
   receive: (message: Received) => void,
 ): (message: Sent) => void {
