@@ -1,6 +1,7 @@
 import { JobKind } from "../../../native/reactor.ts";
 import type { Slot } from "../../../native/reactor.ts";
 import { Command } from "../../../native/shard.ts";
+import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../disk.ts";
 import type { Lane, Reactor } from "./reactor.ts";
 import { SendJob } from "./send_job.ts";
@@ -68,6 +69,7 @@ export class Outbox {
 
   /** Hands `next` to a shard. No job may be running. */
   start(lane: Lane, isAwaited: boolean): void {
+    assert(this.#running.length === 0, "a send job starts while another is running", this.#running.length);
     const job = this.next;
     const reactor = this.#reactor;
     this.next = this.#running;

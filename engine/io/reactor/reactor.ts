@@ -4,6 +4,7 @@ import type { Native } from "../../../native/native.ts";
 import type { ReactorCalls, Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
 import type { OnEvent, Shard } from "../../../native/shard.ts";
+import { assert } from "../../core/base/assert.ts";
 import { LoadGauge, processCpuMs } from "../placement.ts";
 import type { IoMode } from "../placement.ts";
 import { JobResources } from "./send_job.ts";
@@ -125,11 +126,13 @@ export class Reactor {
 
   /** Stops a member from keeping the process alive. Each member calls this once, before `leave`. */
   letGo(): void {
+    assert(this.#holds > 0, "a reactor member calls letGo twice");
     this.#doorbell!.hold(--this.#holds > 0);
   }
 
   /** Frees the slot, which no shard may still be using. */
   leave(slot: Slot, isListener: boolean): void {
+    assert(this.#memberCount > this.#holds, "a reactor member leaves before letGo", this.#memberCount, this.#holds);
     if (this.served === this.#members[slot.id]) this.served = null;
     this.#members[slot.id] = null;
     this.calls.freeSlot(slot);

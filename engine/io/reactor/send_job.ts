@@ -1,4 +1,5 @@
 import { addressOf } from "../../../native/builtins.ts";
+import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../disk.ts";
 
 /** As `struct segment` in reactor.h. */
@@ -151,6 +152,7 @@ export class SendJob {
   #addHeader(file: number, length: number, position: number): number {
     const { doubles, words } = this.#buffer!;
     const at = padded(this.length);
+    assert(at + HEADER_BYTES <= words.length * 4, "a segment header overflows the job buffer", at);
     words[at / 4] = file;
     words[at / 4 + 1] = length;
     doubles[at / 8 + 1] = position;

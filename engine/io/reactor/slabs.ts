@@ -1,6 +1,7 @@
 import { SLAB_BYTES } from "../../../native/reactor.ts";
 import type { ReactorCalls } from "../../../native/reactor.ts";
 import { memoryAt } from "../../../native/builtins.ts";
+import { assert } from "../../core/base/assert.ts";
 
 /** At most 64 MiB of slabs are lent at a time. Further input is copied. */
 const LENT_MAX = 256;
@@ -62,6 +63,7 @@ export class SlabPool {
   take(): Slab {
     if (this.#free.length === 0 && this.#untouched.length === 0) this.#grow();
     const slab = this.#free.pop() ?? this.#untouched.pop()!;
+    assert(slab.loans === 0, "a slab is reused while it is lent", slab.id, slab.loans);
     this.#unusedCount = Math.min(this.#unusedCount, this.#free.length);
     slab.bytes ??= new Uint8Array(memoryAt(slab.address, SLAB_BYTES));
     slab.isFilling = true;
@@ -86,6 +88,7 @@ export class SlabPool {
 
   /** Ends one loan. `isKept`: its view may still be used. */
   giveBack(slab: Slab, isKept: boolean): void {
+    assert(slab.loans > 0, "a slab is returned without a loan", slab.id);
     slab.isKept ||= isKept;
     if (--slab.loans === 0 && !slab.isKept) this.#lentCount--;
     this.#freeIfUnused(slab);
