@@ -37,7 +37,7 @@ export const AUTHORIZER_CONFIGS = [
     "With an authorizer: allow everyone to access a resource that has no ACL.",
     OF_AUTHORIZER,
   ),
-  define("authorizer", "string", "", `A shorter name of authorizer.class.name; ${SHORT} decides by ACLs.`, {
+  define("authorizer", "string", "", `An alias of authorizer.class.name; ${SHORT} enables ACLs.`, {
     ...OF_AUTHORIZER,
     check: isKnown,
   }),

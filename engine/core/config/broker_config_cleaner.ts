@@ -6,13 +6,13 @@ export const DEDUPE_BYTES_PER_THREAD_MIN = 1024 * 1024;
 
 /** How compaction goes about its work; what is compacted, and when, is the topics' affair. */
 export const CLEANER_CONFIGS = [
-  define("log.cleaner.backoff.ms", "long", "15000", "How long compaction waits before it looks again when there was nothing to do, in milliseconds.", { check: atLeast(0), update: "cluster-wide" }),
-  define("log.cleaner.dedupe.buffer.size", "long", "134217728", "The most memory for the keys of the logs that are being compacted; as much as they need is taken.", { update: "cluster-wide" }),
+  define("log.cleaner.backoff.ms", "long", "15000", "How long the log cleaner sleeps when there is nothing to compact, in milliseconds.", { check: atLeast(0), update: "cluster-wide" }),
+  define("log.cleaner.dedupe.buffer.size", "long", "134217728", "The memory limit for the log cleaner's offset maps, which are allocated as needed.", { update: "cluster-wide" }),
   define("log.cleaner.enable", "boolean", "true", "Run the log cleaner for compacted topics."),
-  define("log.cleaner.io.buffer.load.factor", "double", "0.9", "How full the memory for keys may get.", { check: fraction, update: "cluster-wide" }),
+  define("log.cleaner.io.buffer.load.factor", "double", "0.9", "The maximum load factor of the log cleaner's offset maps.", { check: fraction, update: "cluster-wide" }),
   define("log.cleaner.io.buffer.size", "int", "524288", "Memory for reading and writing during compaction.", { check: atLeast(0), update: "cluster-wide" }),
-  define("log.cleaner.io.max.bytes.per.second", "double", "1.7976931348623157E308", "The most bytes that compaction reads and writes in a second, all logs together.", { check: positive, update: "cluster-wide" }),
-  define("log.cleaner.threads", "int", "1", "Logs that are compacted at a time; 0 for none.", { check: atLeast(0), update: "cluster-wide" }),
+  define("log.cleaner.io.max.bytes.per.second", "double", "1.7976931348623157E308", "The limit on the log cleaner's combined read and write rate, across all logs.", { check: positive, update: "cluster-wide" }),
+  define("log.cleaner.threads", "int", "1", "The number of logs compacted concurrently; 0 disables compaction.", { check: atLeast(0), update: "cluster-wide" }),
 ] as const;
 
 function fraction(value: unknown): string | null {

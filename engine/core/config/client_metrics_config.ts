@@ -18,8 +18,8 @@ const PUSH_INTERVAL_MS_MAX = 3_600_000;
 /** By name, in alphabetical order. */
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigDefinition> = new Map([
   define("interval.ms", "int", "300000", () => null, "How often a client pushes metrics, in milliseconds."),
-  define("match", "list", "", listOf(), "Which clients are meant: name=pattern, all of which must hold."),
-  define("metrics", "list", "", listOf(), "Beginnings of the names of metrics that are pushed; * for all."),
+  define("match", "list", "", listOf(), "Selects the clients that match all of these name=pattern pairs."),
+  define("metrics", "list", "", listOf(), "Name prefixes of the metrics that clients push; * for all."),
 ].map((definition) => [definition.name, definition]));
 
 const MATCHABLE: readonly string[] = [
