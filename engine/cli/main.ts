@@ -1,5 +1,5 @@
 import { runProcess } from "./shell/process.ts";
-import type { Commands } from "./shell/process.ts";
+import type { Commands, HelpGroups } from "./shell/process.ts";
 
 /** Each with what it needs, loaded when it is asked for: a broker starts without the other commands. */
 const COMMANDS: Commands = {
@@ -35,5 +35,23 @@ const COMMANDS: Commands = {
   bench: async () => (await import("./bench/bench.ts")).benchCommand,
 };
 
+const HELP_GROUPS: HelpGroups = {
+  Servers: ["serve", "format", "zookeeper"],
+  Messaging: ["topics", "produce", "consume", "groups", "get-offsets", "delete-records", "transactions"],
+  Cluster: [
+    "cluster",
+    "configs",
+    "reassign",
+    "elect-leaders",
+    "quorum",
+    "features",
+    "log-dirs",
+    "broker-api-versions",
+  ],
+  Security: ["secure", "acls", "delegation-tokens"],
+  "Data files and backups": ["dump", "check", "recover", "backup", "restore", "recover-topics"],
+  Testing: ["test-broker", "bench"],
+};
+
 // No await at the top: a bundle with bytecode, which starts faster, cannot have one.
-void runProcess(COMMANDS);
+void runProcess(COMMANDS, HELP_GROUPS);

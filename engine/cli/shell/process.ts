@@ -22,19 +22,26 @@ const EXIT_CHECK_MS = 200;
 /** By name, each loaded when it is asked for. */
 export type Commands = Readonly<Record<string, () => Promise<Command>>>;
 
+/** The command names under each heading of `millrace --help`, in display order. */
+export type HelpGroups = Readonly<Record<string, readonly string[]>>;
+
 const terminal = new ProcessTerminal();
 
-async function overview(table: Commands): Promise<string> {
-  const commands = await Promise.all(Object.values(table).map((load) => load()));
-  const lines = commands.map(({ name, summary }) => `  ${name.padEnd(COMMAND_COLUMN)} ${summary}`);
-  return `Usage: millrace COMMAND [flags]\n\n${lines.join("\n")}\n\nDetails: millrace COMMAND --help\n`;
+async function overview(table: Commands, groups: HelpGroups): Promise<string> {
+  const sections: string[] = [];
+  for (const [heading, names] of Object.entries(groups)) {
+    const commands = await Promise.all(names.map((name) => table[name]!()));
+    const lines = commands.map(({ name, summary }) => `  ${name.padEnd(COMMAND_COLUMN)} ${summary}`);
+    sections.push(`${heading}:\n${lines.join("\n")}`);
+  }
+  return `Usage: millrace COMMAND [flags]\n\n${sections.join("\n\n")}\n\nDetails: millrace COMMAND --help\n`;
 }
 
-async function run(table: Commands, args: readonly string[]): Promise<number> {
+async function run(table: Commands, groups: HelpGroups, args: readonly string[]): Promise<number> {
   const [name, ...rest] = args;
-  if (name === "help" && rest[0] !== undefined) return run(table, [rest[0], "--help"]);
+  if (name === "help" && rest[0] !== undefined) return run(table, groups, [rest[0], "--help"]);
   if (name === undefined || name === "--help" || name === "-h" || name === "help") {
-    terminal.out(await overview(table));
+    terminal.out(await overview(table, groups));
     return name === undefined ? 1 : 0;
   }
   if (name === "--version") {
@@ -106,10 +113,13 @@ function followLauncher(): void {
 }
 
 /** The process: its arguments name a command of the table, its exit code is the command's. */
-export async function runProcess(table: Commands): Promise<void> {
+export async function runProcess(
+  table: Commands,
+  groups: HelpGroups = { Commands: Object.keys(table) },
+): Promise<void> {
   followLauncher();
   try {
-    process.exitCode = await run(table, process.argv.slice(2));
+    process.exitCode = await run(table, groups, process.argv.slice(2));
     await terminal.finished();
   } catch (error) {
     if (error instanceof OutputClosed) {

@@ -59,6 +59,16 @@ describe.each(SURFACES)("the command line of %s", (_release, surface) => {
   });
 });
 
+test("`millrace --help` lists each current command once, under a group heading", async () => {
+  const ran = Bun.spawnSync([process.execPath, join(ROOT, "engine/cli/main.ts"), "--help"]);
+  const sections = ran.stdout.toString().split("\n\n").slice(1, -1);
+  expect(sections.length).toBeGreaterThan(1);
+  expect(sections[0]).toStartWith("Servers:\n  serve ");
+  for (const section of sections) expect(section).toMatch(/^[A-Z][a-z ]+:(\n {2}\S.*)+$/);
+  const listed = Array.from(sections.join("\n").matchAll(/^ {2}(\S+)/gm), ([, name]) => name!);
+  expect(listed.sort()).toEqual([...(await commandsOf(ROOT)).keys()].sort());
+});
+
 describe.each(SURFACES)("server.properties of %s", (_release, surface) => {
   function problemWith(name: string, { meaning, value }: PropertyUse): string | null {
     const { config, problems, unknown, withoutEffect } = parseBrokerConfig(new Map([[name, value]]));
